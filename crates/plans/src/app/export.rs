@@ -1,7 +1,7 @@
 //! Describes a stored app by the keys of a file.
 
 use quorid_api::{Account, Client, Read};
-use quorid_directory::access::OpenTo;
+use quorid_directory::{access::OpenTo, app::App};
 use quorid_presets::SsoAppPreset;
 
 use super::{
@@ -11,11 +11,11 @@ use super::{
         CLIENT_KEYS_ADDRESS, GROUP_FILTER, ID_TOKEN_LIFETIME, LOGOUT_NOTICE_ADDRESS, LOGOUT_URI,
         MAPPED_CLAIM, NEEDS_DPOP, NEEDS_PKCE, NEEDS_PUSHED_REQUESTS, PUBLIC_CLIENT, REDIRECT_URI,
         REFRESH_TOKEN_LIFETIME, SAML_ATTRIBUTE, SAML_ENTITY, SAML_KEY, SAML_RELAY_STATE,
-        SAML_SCOPE, SAML_STRICT, SIGNING_ALGORITHM, STAFF_CLAIM, SUBJECT, TOKEN_FORMAT, WORKLOAD,
+        SAML_SCOPE, SAML_STRICT, SIGNING_ALGORITHM, STAFF_CLAIM, SUBJECT, WORKLOAD,
     },
     groups::{AppGroups, Grants},
     spec::{AppSpec, address},
-    stored::{call_names, is_client, values},
+    stored::{is_client, to_service, values},
 };
 use crate::{Result, files::NoFiles, names::Names};
 
@@ -41,12 +41,25 @@ impl Exporter {
         let one = |attribute| values(&app, attribute).first().cloned();
         let flag = |attribute| (values(&app, attribute) == ["true"]).then_some(true);
         let Grants { api_scopes, roles } = Grants::read(&app, &self.0);
-        let is_opened = [REDIRECT_URI, API_ADDRESS, TOKEN_FORMAT]
-            .into_iter()
-            .any(|attribute| list(attribute).is_some());
-        let mut calls = call_names(&app, services);
+        let is_opened = App::parse(&to_service(&app)).is_audience();
         // A deleted API has only its id, which no file can name.
-        calls.retain(|name| !values(&app, CALLS_API).contains(name));
+        let called_name = |id: &String| {
+            let service = services.iter().find(|service| service.id == *id);
+            let other = app.referenced.iter().find(|account| account.id == *id);
+            let name = service.map(|service| &service.login_name);
+            name.or(other.map(|account| &account.login_name)).cloned()
+        };
+        let calls: Vec<_> = values(&app, CALLS_API)
+            .iter()
+            .filter_map(called_name)
+            .collect();
+        let groups: Vec<_> = self
+            .0
+            .groups_of(&app.id)
+            .map(|group| group.group_name.clone())
+            .collect();
+        // Registration implies `public` and `consent`, unless the entry says otherwise.
+        let not_implied = flag(ALLOWS_REGISTRATION).map(|_| false);
         let url = one(APP_ADDRESS).and_then(|stored| {
             address(&stored)
                 .ok()
@@ -61,15 +74,15 @@ impl Exporter {
             redirect_uris: list(REDIRECT_URI).unwrap_or_default(),
             logout_uris: list(LOGOUT_URI).unwrap_or_default(),
             logout_notice_address: one(LOGOUT_NOTICE_ADDRESS),
-            groups: is_opened.then(|| open_to.groups().to_vec()),
+            groups: is_opened.then_some(groups),
             everybody: (is_opened && open_to.groups().is_empty())
                 .then_some(open_to == OpenTo::Everybody),
             flows: list(CLIENT_FLOW),
             pkce: flag(NEEDS_PKCE),
             dpop: flag(NEEDS_DPOP),
             pushed_requests: flag(NEEDS_PUSHED_REQUESTS),
-            public: flag(PUBLIC_CLIENT),
-            consent: flag(ASKS_CONSENT),
+            public: flag(PUBLIC_CLIENT).or(not_implied),
+            consent: flag(ASKS_CONSENT).or(not_implied),
             display_name: one(APP_NAME),
             id_token_lifetime: one(ID_TOKEN_LIFETIME),
             access_token_lifetime: one(ACCESS_TOKEN_LIFETIME),

@@ -9,12 +9,12 @@ use std::{
 
 use futures_util::TryStreamExt as _;
 use quorid_api::{Account, Client, Group, Read};
-use quorid_directory::{access::OpenTo, grant_value};
+use quorid_directory::{access::OpenTo, app::App, grant_value};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use super::{
-    attribute::{API_ADDRESS, API_SCOPE, GRANTS, OPEN_TO, OPENS_APP, REDIRECT_URI, TOKEN_FORMAT},
-    stored::values,
+    attribute::{API_SCOPE, GRANTS, OPEN_TO, OPENS_APP},
+    stored::{to_service, values},
 };
 use crate::{
     Result,
@@ -96,10 +96,7 @@ impl Grants {
             }
         };
         let mut roles = BTreeSet::new();
-        if [REDIRECT_URI, API_ADDRESS, TOKEN_FORMAT]
-            .iter()
-            .any(|attribute| !values(account, attribute).is_empty())
-        {
+        if App::parse(&to_service(account)).is_audience() {
             roles.extend(access.granted(service).map(|(_, value)| value));
         }
         let mut api_scopes = Vec::new();

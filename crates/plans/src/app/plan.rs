@@ -4,6 +4,7 @@
 //! command sends only the requests that are still needed.
 
 mod attributes;
+mod checks;
 mod client_ids;
 mod draft;
 mod groups;
@@ -20,20 +21,24 @@ use quorid_api::{
     Account, AccountName, Attribute, AttributeEdit, ChangeSsoRequest, Client, Error as ApiError,
     NewAccount, NewToken, Read, Reason, SsoConfiguration, UpdateAccount, UpdateGroup,
 };
-use quorid_directory::access::EVERYBODY;
+use quorid_directory::{
+    access::EVERYBODY,
+    app::{App, Kind, Protocol},
+    is_api,
+};
 use quorid_formats::SERVICE;
 
 use self::{attributes::Stored, groups::GroupChanges};
 use super::{
     attribute::{
-        API_ADDRESS, API_SCOPE, CALLS_API, CLAIM, CLIENT_KEY, ENABLING, OPEN_TO, PUBLIC_CLIENT,
-        REDIRECT_URI, SAML_ENTITY, SAML_KEY, STAFF_CLAIM, WORKLOAD,
+        API_SCOPE, CALLS_API, CLAIM, CLIENT_KEY, ENABLING, OPEN_TO, REDIRECT_URI, SAML_KEY,
+        STAFF_CLAIM, WORKLOAD,
     },
     groups::AppGroups,
     keys,
     metadata::redirect_hosts,
     spec::{CheckedSpec, distinct},
-    stored::{self, account_name, is_client, values},
+    stored::{self, account_name, is_client, to_service, values},
     warnings,
 };
 use crate::{Change, Error, ErrorKind, Files, Result, names::Names, provider};
@@ -87,34 +92,10 @@ pub struct Plan {
     pub omitted: Vec<&'static str>,
     /// The part that the account has after the change.
     pub kind: Kind,
+    /// Whether it is then an API whose tokens require a granted scope.
+    pub needs_scope: bool,
     /// Hosts of the redirect URIs, if the app has a metadata document.
     pub redirect_hosts: Vec<String>,
-}
-
-/// The kind of a service. An app may be an API too, and both may call APIs.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Kind {
-    /// People log in to it.
-    App,
-    /// It accepts access tokens.
-    Api {
-        /// Whether its tokens need a grant.
-        has_scopes: bool,
-    },
-    /// It calls APIs in its own name.
-    Machine,
-}
-
-impl Kind {
-    /// The name within a sentence.
-    #[must_use]
-    pub fn name(self) -> &'static str {
-        match self {
-            Self::App => "app",
-            Self::Api { .. } => "API",
-            Self::Machine => "machine",
-        }
-    }
 }
 
 /// Result of a command that registers or changes an app.
@@ -184,7 +165,8 @@ impl Plan {
         }
         let account = &present.clone().unwrap_or_default();
         let stored = Stored { account, mode };
-        let mut planned_values = resolve_calls(&mut spec, &planned.apis, &names, client).await?;
+        let mut planned_values =
+            resolve_calls(&mut spec, account, &planned.apis, &names, client).await?;
         let claims = spec.values(CLAIM).iter().chain(spec.values(STAFF_CLAIM));
         planned_values.extend(
             claims
@@ -198,15 +180,19 @@ impl Plan {
         let omitted = stored.settle_omitted(&mut spec, access);
         stored.load(&mut spec, files).await?;
         stored.add_defaults(&mut spec);
-        stored.check(&spec)?;
-        let mut warnings = saml::complete(&mut spec, stored, &names, client).await?;
+        let after = stored.service_after(&spec, &names);
+        let mut warnings = checks::check(&spec, &to_service(account), &after)?;
+        warnings.extend(saml::complete(&mut spec, stored, &names, client).await?);
         warnings.append(&mut spec.warnings);
-        if let [key] = spec.values(SAML_KEY) {
+        if let [key] = spec.values(SAML_KEY)
+            && !values(account, SAML_KEY).contains(key)
+        {
             check_saml_key(key, client).await?;
         }
         for (name, _) in spec
             .values(WORKLOAD)
             .iter()
+            .filter(|workload| !values(account, WORKLOAD).contains(workload))
             .filter_map(|workload| workload.split_once(':'))
             .filter(|(name, _)| !planned.providers.contains(*name))
         {
@@ -214,14 +200,8 @@ impl Plan {
         }
         client_ids::check(&spec, account, &names, client).await?;
         let redirect_uris = stored.after(&spec, REDIRECT_URI);
-        let kind = if !redirect_uris.is_empty() {
-            Kind::App
-        } else if stored.after(&spec, API_ADDRESS).is_empty() {
-            Kind::Machine
-        } else {
-            let has_scopes = !stored.after(&spec, API_SCOPE).is_empty();
-            Kind::Api { has_scopes }
-        };
+        let app = App::parse(&after);
+        let kind = app.kind;
         // Otherwise a removed line would open the app.
         if mode == Mode::Whole && kind != Kind::Machine && spec.groups.is_none() {
             return Err(Error::input("a whole file must say who gets in")
@@ -251,6 +231,7 @@ impl Plan {
             names,
             planned_values,
             kind,
+            needs_scope: app.needs_scope(),
         })
     }
 
@@ -327,10 +308,11 @@ impl Plan {
             let edits = self.edits_of(&account);
             let account = self.update(client, account, edits).await?;
             let called_apis = stored::called_apis(&account, read, &self.names, client).await?;
-            let is_public = values(&account, PUBLIC_CLIENT) == ["true"];
+            let service = to_service(&account);
+            let app = App::parse(&service);
             let secrets = client.client_secrets(Some(&account_name(&account)), read);
             let has_secret = pin!(secrets).try_next().await?.is_some();
-            let saml = if values(&account, SAML_ENTITY).is_empty() {
+            let saml = if app.protocol == Protocol::Oauth {
                 None
             } else {
                 let first_key = ChangeSsoRequest {
@@ -339,7 +321,7 @@ impl Plan {
                 };
                 Some(client.change_sso(first_key).await?)
             };
-            let secret = if has_secret || !stored::needs_secret(&account) {
+            let secret = if has_secret || !app.needs_secret() {
                 None
             } else {
                 let created = client.create_client_secret(NewToken::of(account_name(&account)));
@@ -348,7 +330,7 @@ impl Plan {
             Ok(Registered {
                 account,
                 called_apis,
-                is_public,
+                is_public: app.is_public,
                 secret,
                 saml,
             })
@@ -490,6 +472,7 @@ async fn check_saml_key(id: &str, client: &Client) -> Result {
 /// Sets `calls_api` to the ids of the called APIs. Those that are only planned stay names, which are also returned.
 async fn resolve_calls(
     spec: &mut CheckedSpec,
+    account: &Account,
     planned_apis: &BTreeSet<String>,
     names: &Names,
     client: &Client,
@@ -503,7 +486,8 @@ async fn resolve_calls(
         let selector = AccountName::meant_by(name);
         let found = stored::get(&selector, Read::Linearizable, names, client).await?;
         let reference = match found {
-            Some(api) if !values(&api, API_ADDRESS).is_empty() => api.id,
+            Some(api) if is_api(&to_service(&api)) => api.id,
+            Some(other) if values(account, CALLS_API).contains(&other.id) => other.id,
             _ if planned_apis.contains(name) => {
                 planned.push(name.clone());
                 name.clone()

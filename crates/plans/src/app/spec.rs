@@ -12,7 +12,7 @@ use quorid_presets::{PRESETS, SAML_PRESETS, SsoAppPreset, is_plain_name, plain_a
 use serde::{Deserialize, Serialize};
 
 pub use self::saml::SamlSpec;
-pub(crate) use self::tokens::claim_name;
+pub(crate) use self::tokens::{claim_name, syntax_of};
 use super::{
     attribute::{
         ALLOWS_ENDPOINT_AUDIENCE, ALLOWS_REGISTRATION, API_ADDRESS, APP_ADDRESS, APP_NAME,
@@ -251,7 +251,7 @@ pub struct CheckedSpec {
     pub attributes: Vec<(&'static str, Vec<String>)>,
     /// Names of the groups whose members may open the app; `None` keeps the present ones.
     pub groups: Option<Vec<String>>,
-    /// Whether everybody may open the app afterwards. `groups` is empty then.
+    /// Whether everybody may open the app afterwards.
     pub everybody: bool,
     /// Scopes of an API with their groups. `None` keeps the present ones.
     pub scopes: Option<Vec<Grant>>,
@@ -265,6 +265,10 @@ pub struct CheckedSpec {
     pub document: Option<Source>,
     /// The properties for SAML.
     pub saml: SamlSpec,
+    /// Whether the request says `consent = false`.
+    pub disables_consent: bool,
+    /// The entry's table `attributes`, which the plan of the file applies.
+    pub additional: Attributes,
     /// Warnings about the files and documents that were read.
     pub warnings: Vec<String>,
 }
@@ -295,7 +299,7 @@ impl AppSpec {
     /// Validates the requested properties of the app and adds those from its preset.
     pub fn check(mut self, files: &dyn Files) -> Result<CheckedSpec> {
         let name = login_name(&self.name)?;
-        let everybody = self.opens_to_everybody()?;
+        let everybody = self.opens_to_everybody();
         let mut saml = self.take_saml(files)?;
         let document = self.document_source()?;
         let token_attributes = self.token_attributes(&name)?;
@@ -377,10 +381,6 @@ impl AppSpec {
         let registers = self.registration == Some(true);
         let is_public = registers || preset.is_some_and(|preset| preset.is_public);
         let asks_consent = registers || document.is_some();
-        if asks_consent && self.consent == Some(false) {
-            let why = "an app with registration or a metadata document always asks for consent";
-            return Err(Error::invalid(why));
-        }
         for (attribute, flag) in [
             (PUBLIC_CLIENT, self.public.or(is_public.then_some(true))),
             (ASKS_CONSENT, self.consent.or(asks_consent.then_some(true))),
@@ -409,19 +409,16 @@ impl AppSpec {
             key_files: self.keys,
             document,
             saml,
+            disables_consent: self.consent == Some(false),
+            additional: self.attributes,
             warnings: Vec::new(),
         })
     }
 
     /// An empty list of groups means everybody, unless the file says otherwise.
-    fn opens_to_everybody(&self) -> Result<bool> {
+    fn opens_to_everybody(&self) -> bool {
         let has_no_groups = self.groups.as_ref().map(Vec::is_empty);
-        if self.everybody == Some(true) && has_no_groups == Some(false) {
-            return Err(Error::invalid(
-                "an app is open to everybody or to groups, not to both",
-            ));
-        }
-        Ok(self.everybody.or(has_no_groups).unwrap_or(false))
+        self.everybody.or(has_no_groups).unwrap_or(false)
     }
 
     fn document_source(&self) -> Result<Option<Source>> {
@@ -477,6 +474,13 @@ impl CheckedSpec {
         if self.requested(attribute).is_none() {
             self.set(attribute, Vec::from_iter(value.map(str::to_owned)));
         }
+    }
+
+    /// Whether the request names a group that gets access.
+    pub(crate) fn has_groups(&self) -> bool {
+        self.groups
+            .as_ref()
+            .is_some_and(|groups| !groups.is_empty())
     }
 
     /// The name, if the service is requested to be an API.

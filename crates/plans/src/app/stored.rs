@@ -1,13 +1,10 @@
 //! Reads the service account of an app, an API or a machine.
 
 use quorid_api::{Account, AccountName, Client, Code, Error as ApiError, Read};
-use quorid_directory::{AttributeValue, DirectoryObject, Schema};
+use quorid_directory::{AttributeValue, DirectoryObject, Schema, is_oauth_client};
 use quorid_formats::SERVICE;
 
-use super::attribute::{
-    CALLS_API, CLIENT_ALIAS, CLIENT_KEY, CLIENT_KEYS_ADDRESS, ENABLING, PUBLIC_CLIENT, SAML_ENTITY,
-    TOKEN_FORMAT, WORKLOAD,
-};
+use super::attribute::{CALLS_API, CLIENT_ALIAS};
 use crate::{
     Error, Result,
     names::{self, Names},
@@ -77,27 +74,9 @@ pub fn client_id(app: &Account) -> &str {
     values(app, CLIENT_ALIAS).first().unwrap_or(&app.login_name)
 }
 
-/// Whether a client has keys, stored or published.
-pub fn has_key(client: &Account) -> bool {
-    !values(client, CLIENT_KEY).is_empty() || !values(client, CLIENT_KEYS_ADDRESS).is_empty()
-}
-
-/// Whether a client proves its identity by a client secret.
-pub(crate) fn needs_secret(client: &Account) -> bool {
-    let has = |attribute| !values(client, attribute).is_empty();
-    values(client, PUBLIC_CLIENT) != ["true"]
-        && !has_key(client)
-        && !has(WORKLOAD)
-        && !has(SAML_ENTITY)
-}
-
 /// Whether an account is an app, an API or a machine.
 pub fn is_client(account: &Account) -> bool {
-    account.kind == SERVICE
-        && ENABLING
-            .iter()
-            .chain([&TOKEN_FORMAT])
-            .any(|attribute| !values(account, attribute).is_empty())
+    account.kind == SERVICE && is_oauth_client(&to_service(account))
 }
 
 /// The built-in attributes of an account, in the form that the rules of the directory take.

@@ -1,8 +1,11 @@
 //! Warnings of settings that are allowed, but rarely meant.
 
 use futures_util::TryStreamExt as _;
-use quorid_api::{Account, AccountKinds, Client, Read, Setting};
-use quorid_directory::{DirectorySetting, duration_ms, providers::is_provider};
+use quorid_api::{Account, AccountKinds, Client, Read, Setting, UpdateAccount};
+use quorid_directory::{
+    DirectoryObject, DirectorySetting, ObjectKind, Schema, app::App, duration_ms,
+    providers::is_provider,
+};
 
 use super::{
     attribute::{
@@ -11,8 +14,8 @@ use super::{
         REFRESH_TOKEN_LIFETIME,
     },
     groups::AppGroups,
-    spec::CheckedSpec,
-    stored::{is_client, to_service, values},
+    spec::{CheckedSpec, distinct},
+    stored::{self, is_client, to_service, values},
 };
 use crate::{Result, names::Names};
 
@@ -123,6 +126,55 @@ pub(crate) async fn of_request(
         }
     }
     Ok(warnings)
+}
+
+/// A service before `quorid modify` edits its attributes, which no plan checks.
+#[derive(Debug)]
+pub struct Baseline {
+    service: DirectoryObject,
+    names: Names,
+}
+
+impl Baseline {
+    /// Reads the account that `change` edits. `None` if the edits concern no app option, or if the
+    /// account cannot be read: a missing warning must not prevent the change.
+    pub async fn read(change: &UpdateAccount, client: &Client) -> Option<Self> {
+        // A built-in attribute has a prefix if a custom one has taken its name.
+        let is_edited = |name: &str| {
+            change
+                .edits
+                .iter()
+                .any(|edit| edit.attribute.ends_with(name))
+        };
+        let mut rows = Schema::builtin().rows().iter();
+        if !rows.any(|row| row.kinds == ObjectKind::SERVICES && is_edited(&row.name)) {
+            return None;
+        }
+        let names = Names::read(client, Read::Linearizable).await.ok()?;
+        let account = stored::get(&change.account, Read::Linearizable, &names, client).await;
+        let service = to_service(&account.ok()??);
+        Some(Self { service, names })
+    }
+
+    /// Warns of each violation that the edits have added.
+    pub fn warnings(&self, changed: &Account) -> Vec<String> {
+        let mut changed = changed.clone();
+        self.names.normalize(&mut changed.attributes);
+        let service = to_service(&changed);
+        let before = App::parse(&self.service);
+        let after = App::parse(&service);
+        if !before.is_client && !after.is_client {
+            return Vec::new();
+        }
+        let added = after.added_violations(&before);
+        let warnings = added.iter().map(|violation| {
+            format!(
+                "inconsistent app options: {}",
+                violation.describe(&changed.login_name)
+            )
+        });
+        distinct(warnings.collect())
+    }
 }
 
 /// Warns if groups still grant scopes or roles under the former name of a service.

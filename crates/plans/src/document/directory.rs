@@ -8,10 +8,12 @@ use quorid_api::{
     GroupName, HistoryOf, Read,
     proto::{ReferencedAccount, deleted_object::Object},
 };
-use quorid_directory::{AttributeNumber, AttributeSyntax, MANAGED_BY, Schema, SchemaAttribute};
+use quorid_directory::{
+    AttributeNumber, AttributeSyntax, MANAGED_BY, Schema, SchemaAttribute, app::App,
+};
 use quorid_formats::SERVICE;
 
-use crate::{Error, Result, app::stored::needs_secret, names::Names, schema};
+use crate::{Error, Result, app::stored::to_service, names::Names, schema};
 
 /// Attributes that other parts of a file or other programs set, by their usual names.
 const FOREIGN: [&str; 21] = [
@@ -259,7 +261,7 @@ impl Directory {
             .cloned();
         let mut account = account.unwrap_or_default();
         self.names.normalize(&mut account.attributes);
-        needs_secret(&account)
+        App::parse(&to_service(&account)).needs_secret()
     }
 
     /// All values of a built-in attribute.

@@ -17,12 +17,12 @@ mod saml;
 pub(super) mod tried;
 
 use quorid_directory::{
-    API_ADDRESS, API_SCOPE, APP_ADDRESS, APP_NAME, AttributeEdit, AttributeNumber, AttributeValue,
-    CLIENT_KEY, CLIENT_KEYS_ADDRESS, DirectoryObject, EditAction, ObjectId, ObjectKind,
-    ObjectSelector, PUBLIC_CLIENT, Role, TokenPurpose,
+    API_ADDRESS, APP_ADDRESS, APP_NAME, AttributeEdit, AttributeNumber, AttributeValue,
+    DirectoryObject, EditAction, ObjectId, ObjectKind, ObjectSelector, Role, TokenPurpose,
     access::OpenTo,
-    client::{awaits_address, usual_id},
-    is_api, is_app, is_oauth_client,
+    app::{App, Kind, Protocol, uses_saml},
+    client::usual_id,
+    is_api, is_app,
 };
 use quorid_languages::Language;
 use quorid_oidc::{
@@ -48,46 +48,6 @@ use crate::{
 pub(super) const GRANTED: &str = "granted";
 pub(super) const SECRET_REVOKED: &str = "secret-revoked";
 
-/// The part that a service account has in OAuth.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Kind {
-    App,
-    Api,
-    Machine,
-}
-
-impl Kind {
-    /// Returns the kinds of a service account, at least one. An app can also be an API. An account without any of their
-    /// attributes counts as an unfinished app.
-    pub(super) fn all_of(service: &DirectoryObject) -> &'static [Self] {
-        match (is_app(service), is_api(service)) {
-            (true, true) => &[Self::App, Self::Api],
-            (false, true) => &[Self::Api],
-            (false, false) if is_oauth_client(service) && !awaits_address(service) => {
-                &[Self::Machine]
-            }
-            (_, false) => &[Self::App],
-        }
-    }
-
-    /// The name within a sentence.
-    fn name(self) -> &'static str {
-        match self {
-            Self::App => "app",
-            Self::Api => "API",
-            Self::Machine => "machine",
-        }
-    }
-
-    pub(super) fn title(self) -> &'static str {
-        match self {
-            Self::App => "App",
-            Self::Api => "API",
-            Self::Machine => "Machine",
-        }
-    }
-}
-
 /// URL path of the page of an app.
 pub(super) fn path(app: &ObjectId) -> Url<'static> {
     Url::App(*app)
@@ -106,7 +66,9 @@ pub(super) async fn list(visit: &Visit) -> Result<Reply, ServiceError> {
     let reading = visit.reading().await?;
     let mut rows = Vec::new();
     for (listed, service) in clients(&reading).await? {
-        let (app, kinds) = (listed.app, Kind::all_of(&service));
+        let app = listed.app;
+        let parsed = App::parse(&service);
+        let kinds = parsed.kinds();
         let open_to = reading.open_to(&service).await?;
         let mut groups: Vec<_> = open_to
             .groups()
@@ -116,10 +78,8 @@ pub(super) async fn list(visit: &Visit) -> Result<Reply, ServiceError> {
         if groups.is_empty() && kinds != [Kind::Machine] {
             let open = match open_to {
                 OpenTo::Groups(_) => "nobody",
-                OpenTo::Everybody if service.values(API_SCOPE).is_empty() || is_app(&service) => {
-                    "everybody"
-                }
-                OpenTo::Everybody => "everybody with a scope",
+                OpenTo::Everybody if parsed.needs_scope() => "everybody with a scope",
+                OpenTo::Everybody => "everybody",
             };
             groups.push(open.to_owned());
         }
@@ -262,7 +222,7 @@ fn settings(
     app: &DirectoryObject,
     secret: Option<&str>,
 ) -> Result<(PageSection, Option<PageSection>), ServiceError> {
-    let kinds = Kind::all_of(app);
+    let kinds = App::parse(app).kinds();
     let section = PageSection::new(&format!("Settings for the {}", kinds[0].name()));
     let sso = match visit.service().sso().availability()? {
         SsoAvailability::Ready(sso) => sso,
@@ -272,7 +232,7 @@ fn settings(
             return Ok((section.lead(lead), None));
         }
     };
-    if saml::is_used_by(app) {
+    if uses_saml(app) {
         return Ok((saml::settings(section, &sso, app), None));
     }
     let issuer = &sso.issuer;
@@ -334,7 +294,8 @@ pub(super) async fn page(
     page.links.extend(reports::link(visit, &page, &app));
 
     let picker = GroupPicker::read(visit, &reading).await?;
-    let kinds = Kind::all_of(&app);
+    let parsed = App::parse(&app);
+    let kinds = parsed.kinds();
     page.sections.extend(tried::section(&app));
     let mut rest = Vec::new();
     if kinds == [Kind::Machine] {
@@ -357,11 +318,11 @@ pub(super) async fn page(
     page.sections.extend(presets);
     page = page.section(settings);
     page.sections.extend(addresses.map(PageSection::folded));
-    if app.text(PUBLIC_CLIENT) != "true" && !saml::is_used_by(&app) {
+    if !parsed.is_public && parsed.protocol == Protocol::Oauth {
         page = page.section(secrets(visit, named, &app).await?);
     }
     page.sections.extend(rest);
-    if !saml::is_used_by(&app) {
+    if parsed.protocol == Protocol::Oauth {
         page = page.section(access::flows(&app).folded());
     }
     let details = details::section(visit, &reading, &app, &allowed.attributes, given.as_ref())?;
@@ -410,9 +371,7 @@ async fn secrets(
     let lead = "To replace a client secret without an interruption: create another one, put it into the program, and \
                 revoke the old one.";
     let mut table = tokens::table(visit, named, TokenPurpose::ClientSecret, &to).await?;
-    let needs_one = is_app(app)
-        && app.values(CLIENT_KEY).is_empty()
-        && app.values(CLIENT_KEYS_ADDRESS).is_empty();
+    let needs_one = is_app(app) && !App::parse(app).has_key;
     if !needs_one {
         table.empty = "There is none.";
     }

@@ -1,7 +1,7 @@
 //! The routes of the web console: who may use each path, and the page or form that answers it.
 
 use http::{HeaderMap, StatusCode};
-use quorid_directory::{ObjectId, ObjectSelector, Role};
+use quorid_directory::{ObjectId, ObjectSelector, Role, app::Kind};
 use quorid_frontend::route_table::HttpRouteTable;
 use quorid_runtime::seams::BoxFuture;
 use quorid_service::ServiceError;
@@ -9,7 +9,7 @@ use quorid_service::ServiceError;
 use super::{
     Reply,
     accounts::{account, dormant, importing, invitations},
-    apps::{self, Kind, reports},
+    apps::{self, reports},
     authentication::{
         confirmation, factor_reset,
         factors::{self, FactorPage},

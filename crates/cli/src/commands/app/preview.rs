@@ -2,10 +2,8 @@
 
 use clap::Args;
 use quorid_api::{AccountName, Read, proto::PreviewClaimsRequest};
-use quorid_plans::app::{
-    attribute::REDIRECT_URI,
-    stored::{account_name, find, values},
-};
+use quorid_directory::is_app;
+use quorid_plans::app::stored::{account_name, find, to_service};
 use serde::Serialize;
 use serde_json::{Map, Value};
 
@@ -57,7 +55,7 @@ pub(super) async fn run(args: PreviewArgs, context: &Context) -> CommandResult {
         }
         None => app.clone(),
     };
-    if args.person.is_none() && !values(&app, REDIRECT_URI).is_empty() {
+    if args.person.is_none() && is_app(&to_service(&app)) {
         let name = &app.login_name;
         let failure = CommandFailure::usage(format!("people log in to `{name}`: name one of them"));
         return Err(failure.hint(format!("quorid app preview {name} PERSON")));

@@ -4,11 +4,8 @@ use std::time::Duration;
 
 use clap::Args;
 use quorid_api::{Account, NewToken, Read, TokenName};
-use quorid_directory::PresentedToken;
-use quorid_plans::app::{
-    attribute::PUBLIC_CLIENT,
-    stored::{account_name, client_id, find, values},
-};
+use quorid_directory::{PresentedToken, app::App};
+use quorid_plans::app::stored::{account_name, client_id, find, to_service};
 use serde::Serialize;
 
 use crate::{
@@ -55,7 +52,7 @@ pub(super) async fn run(args: SecretArgs, context: &Context) -> CommandResult {
     if let Some(id) = args.revoke {
         return revoke(&app, &id, context).await;
     }
-    if values(&app, PUBLIC_CLIENT).iter().any(|it| it == "true") {
+    if App::parse(&to_service(&app)).is_public {
         let name = &app.login_name;
         let failure = CommandFailure::usage(format!(
             "the app `{name}` is public and has no client secret"

@@ -4,12 +4,13 @@
 
 use clap::Args;
 use quorid_api::{Account, Read};
+use quorid_directory::app::uses_saml;
 use quorid_plans::{
     app::{
-        attribute::{APP_ADDRESS, REDIRECT_URI, SAML_ENTITY},
+        attribute::{APP_ADDRESS, REDIRECT_URI},
         groups::AppGroups,
         spec,
-        stored::{called_apis, find, values},
+        stored::{called_apis, find, to_service, values},
     },
     names::Names,
 };
@@ -77,7 +78,7 @@ pub(super) async fn run(args: ShowAppArgs, context: &Context) -> CommandResult {
     let names = Names::read(&context.client, read).await?;
     let apis = called_apis(&app, read, &names, &context.client).await?;
     let mut saml = None;
-    if !values(&app, SAML_ENTITY).is_empty() && matches!(read, Read::Linearizable) {
+    if uses_saml(&to_service(&app)) && matches!(read, Read::Linearizable) {
         saml = context
             .client
             .sso()
@@ -113,7 +114,7 @@ fn presets(
 ) -> CommandResult<Vec<&'static SsoAppPreset>> {
     let name = app.login_name.as_str();
     let mut presets = SsoAppPreset::fitting(name, url, values(app, REDIRECT_URI), wanted);
-    presets.retain(|_| values(app, SAML_ENTITY).is_empty());
+    presets.retain(|_| !uses_saml(&to_service(app)));
     match wanted.filter(|_| presets.is_empty()) {
         None => Ok(presets),
         Some(wanted) => {

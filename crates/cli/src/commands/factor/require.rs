@@ -6,9 +6,10 @@ use quorid_api::{
     AccountName, AttributeEdit, Client, Error, GroupName, MemberChanges, Read, SettingChange,
     UpdateAccount, UpdateGroup,
 };
-use quorid_directory::{API_ADDRESS, DirectorySetting, LoginRequirement, REDIRECT_URI};
+use quorid_directory::{DirectorySetting, LoginRequirement, is_api, is_app};
 use quorid_lab::table::TextTable;
 use quorid_plans::{
+    app::stored::to_service,
     names::Names,
     requirement::{Impact, Scope, WITHOUT_SSO},
 };
@@ -158,14 +159,15 @@ impl StoredLoginRequirement {
             (LoginRequirementHolder::Group(group.group_name), is_set)
         } else if let Some(name) = &options.app {
             let app = AccountName::meant_by(name);
-            let app = client.get_account(&app, Read::Linearizable).await?;
-            let has = |attribute| !names.values(&app.attributes, attribute).is_empty();
-            let applies = has(REDIRECT_URI) || has(API_ADDRESS) && !options.fresh_login;
+            let mut app = client.get_account(&app, Read::Linearizable).await?;
+            names.normalize(&mut app.attributes);
+            let service = to_service(&app);
+            let applies = is_app(&service) || is_api(&service) && !options.fresh_login;
             if !applies {
                 let why = format!("`{name}` is not an app, because it has no redirect URI");
                 return Err(CommandFailure::usage(why).hint("quorid app list"));
             }
-            let is_set = names.values(&app.attributes, requirement.attribute()) == ["true"];
+            let is_set = requirement.is_set_by(&service);
             (LoginRequirementHolder::App(app.login_name), is_set)
         } else {
             let (setting, holder) = match requirement.setting_for_everybody() {

@@ -1,10 +1,11 @@
 //! Instructions for a machine: how it gets scopes, and a command that gets a token.
 
 use quorid_api::Account;
+use quorid_directory::app::App;
 use quorid_plans::app::{
     attribute::{API_ADDRESS, WORKLOAD},
     groups::{AppGroups, Grants},
-    stored::{has_key, values},
+    stored::{to_service, values},
 };
 use quorid_presets::{HIDDEN_SECRET, Snippet};
 
@@ -39,7 +40,7 @@ pub(crate) fn snippet(
             issuer.url
         ));
         form += &format!(" -d client_id={name}{ASSERTION}");
-    } else if !has_key(machine) {
+    } else if !App::parse(&to_service(machine)).has_key {
         curl += &format!(" -u {name}:{}", if_empty(secret, HIDDEN_SECRET));
     } else {
         notes.push(format!(

@@ -1,12 +1,13 @@
 //! Settings that an operator pastes into an app.
 
+use quorid_directory::app::{App, Kind};
 use quorid_plans::{
     Change,
     app::{
         attribute::{API_ADDRESS, REDIRECT_URI, WORKLOAD},
         groups::{AppGroups, Grants},
-        plan::{Kind, Outcome, Plan, Registered},
-        stored::{call_names, client_id, has_key, values},
+        plan::{Outcome, Plan, Registered},
+        stored::{call_names, client_id, to_service, values},
     },
 };
 use quorid_presets::Snippet;
@@ -152,10 +153,9 @@ fn summary(plan: &Plan, dry_run: bool) -> String {
         (Outcome::Unchanged, _) => format!("the {kind} {name} exists already"),
     };
     if plan.kind != Kind::Machine {
-        let needs_scope = plan.kind == Kind::Api { has_scopes: true };
         line += &format!(
             "; open to {}",
-            open_to(plan.is_for_everybody(), plan.groups(), needs_scope)
+            open_to(plan.is_for_everybody(), plan.groups(), plan.needs_scope)
         );
     }
     if !plan.redirect_hosts.is_empty() {
@@ -202,7 +202,7 @@ impl SsoAppSettingsOutput {
             grants: Grants::read(account, access),
             calls: call_names(account, apis),
             resources: resources.cloned().collect(),
-            has_key: has_key(account),
+            has_key: App::parse(&to_service(account)).has_key,
             has_workload: !values(account, WORKLOAD).is_empty(),
             snippet,
             saml: app.saml.and_then(|sso| saml::Settings::of(account, &sso)),

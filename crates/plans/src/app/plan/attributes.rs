@@ -1,31 +1,29 @@
 //! Completes the requested attributes of an app from files, presets and the directory, and compares them with the
 //! stored ones.
 
-use quorid_api::{Account, AttributeEdit, proto::attribute_edit::Action};
+use quorid_api::{Account, Attribute, AttributeEdit, proto::attribute_edit::Action};
 use quorid_directory::{
+    AttributeSyntax, DirectoryObject,
     access::{EVERYBODY, GROUPS},
-    grant_value,
 };
 use quorid_presets::SsoAppPreset;
 
 use super::Mode;
 use crate::{
-    Change, Error, Files, Result,
+    Change, Files, Result,
     app::{
         attribute::{
-            ACCESS_TOKEN_LIFETIME, ALLOWS_ENDPOINT_AUDIENCE, ALLOWS_REGISTRATION, API_ADDRESS,
-            API_SCOPE, APP_ADDRESS, APP_NAME, CALLS_API, CLAIM, CLIENT_ALIAS, CLIENT_FLOW,
-            CLIENT_KEY, CLIENT_KEYS_ADDRESS, GROUP_FILTER, LOGOUT_URI, MAPPED_CLAIM, NEEDS_DPOP,
-            NEEDS_PKCE, NEEDS_PUSHED_REQUESTS, OPEN_TO, PUBLIC_CLIENT, REDIRECT_URI,
-            REFRESH_TOKEN_LIFETIME, SAML_ATTRIBUTE, SAML_ENTITY, SAML_KEY, SAML_RELAY_STATE,
-            SAML_SCOPE, SAML_STRICT, SIGNING_ALGORITHM, STAFF_CLAIM, SUBJECT, TOKEN_FORMAT,
-            WORKLOAD,
+            API_ADDRESS, API_SCOPE, APP_ADDRESS, APP_NAME, CALLS_API, CLAIM, CLIENT_ALIAS,
+            CLIENT_KEY, CLIENT_KEYS_ADDRESS, GROUP_FILTER, LOGOUT_URI, MAPPED_CLAIM, OPEN_TO,
+            PUBLIC_CLIENT, REDIRECT_URI, SAML_ATTRIBUTE, SAML_ENTITY, SIGNING_ALGORITHM,
+            STAFF_CLAIM, SUBJECT, WORKLOAD,
         },
         keys,
         metadata::{Keys, Source},
-        spec::{CheckedSpec, claim_name, display_name, distinct},
-        stored::{is_client, values},
+        spec::{CheckedSpec, claim_name, display_name, distinct, syntax_of},
+        stored::{to_service, values},
     },
+    names::Names,
 };
 
 /// Attributes with several values, to which `quorid app add` adds.
@@ -40,22 +38,6 @@ const LISTS: [&str; 10] = [
     CLIENT_ALIAS,
     CLIENT_KEY,
     WORKLOAD,
-];
-
-/// The claims that every app can get.
-pub(super) const USUAL_CLAIMS: [&str; 12] = [
-    "sub",
-    "preferred_username",
-    "name",
-    "given_name",
-    "family_name",
-    "email",
-    "email_verified",
-    "locale",
-    "zoneinfo",
-    "updated_at",
-    "groups",
-    "roles",
 ];
 
 /// An app's stored attributes, and the way in which a command changes them.
@@ -177,9 +159,7 @@ impl Stored<'_> {
                 spec.set(attribute, kept.chain(wanted).cloned().collect());
             }
         }
-        if spec.groups.iter().flatten().next().is_some()
-            && values(self.account, OPEN_TO) == [EVERYBODY]
-        {
+        if spec.has_groups() && !spec.everybody && values(self.account, OPEN_TO) == [EVERYBODY] {
             spec.set_default(OPEN_TO, Some(GROUPS));
         }
         // An app that is in use knows its people by their present names.
@@ -199,172 +179,25 @@ impl Stored<'_> {
         }
     }
 
-    /// Refuses properties that make no sense for what the service is after the command.
-    pub(super) fn check(self, spec: &CheckedSpec) -> Result {
-        let name = &spec.name;
-        let has = |attribute| !self.after(spec, attribute).is_empty();
-        let is_set = |attribute| self.after(spec, attribute) == ["true"];
-        let asks = |attribute| !spec.values(attribute).is_empty();
-        let refuse = |why: String, hint: &str| Err(Error::invalid(why).hint(hint));
-        // A migrated client has the properties of an app before its first redirect URI.
-        let is_app = has(REDIRECT_URI) || has(TOKEN_FORMAT);
-        let is_api = has(API_ADDRESS);
-        let redirect = "--redirect-uri, as the app's documentation names it";
-        if asks(API_SCOPE) && !is_api {
-            let why = format!("`{name}` is not an API, and only APIs have scopes");
-            return refuse(
-                why,
-                "--api with its address; a client gets scopes from groups",
-            );
-        }
-        self.check_saml(spec)?;
-        self.check_sources(spec, MAPPED_CLAIM, "phone_number")?;
-        if !is_app && !is_api && !has(CALLS_API) {
-            let why = format!("the app `{name}` needs a redirect URI");
-            let end = is_client(self.account).then(|| format!("quorid app remove {name}"));
-            return Err(Error::invalid(why)
-                .hint(redirect)
-                .hint("--preset and --url, for the programs that `quorid app add --help` lists")
-                .hint("--api for an API, or --calls for a machine")
-                .hints(end));
-        }
-        let has_roles = spec.roles.iter().flatten().next().is_some();
-        if !is_app && (has_roles && !is_api || asks(PUBLIC_CLIENT)) {
-            let why = format!(
-                "`{name}` needs a redirect URI to be public, and that or an API address to have roles"
-            );
-            return refuse(why, redirect);
-        }
-        if !is_app && asks(NEEDS_PUSHED_REQUESTS) {
-            return refuse(
-                format!("`{name}` has no logins whose requests it could push"),
-                redirect,
-            );
-        }
-        if !is_app && !is_api && (asks(MAPPED_CLAIM) || asks(REFRESH_TOKEN_LIFETIME)) {
-            let why = format!(
-                "`{name}` is a machine, which has no claims of its own and no refresh tokens"
-            );
-            return refuse(why, "the same option for the API that it calls");
-        }
-        if !is_app && !is_api && spec.groups.iter().flatten().next().is_some() {
-            let why = format!("`{name}` is a machine, which no group opens");
-            return refuse(
-                why,
-                &format!("quorid group add GROUP {name} makes it a member"),
-            );
-        }
-        if is_set(PUBLIC_CLIENT) && self.has_key(spec) {
-            let why = format!("`{name}` cannot be public and have a client key");
-            let hint = format!("quorid modify {name} --clear public_client, or --clear client_key");
-            return Err(Error::invalid(why).hints(is_client(self.account).then_some(hint)));
-        }
-        if has(WORKLOAD) && is_set(PUBLIC_CLIENT) {
-            let why = format!("`{name}` cannot be public and have a workload");
-            return refuse(why, "no --public");
-        }
-        let was_confidential =
-            is_client(self.account) && values(self.account, PUBLIC_CLIENT) != ["true"];
-        if was_confidential
-            && is_set(PUBLIC_CLIENT)
-            && (asks(ALLOWS_REGISTRATION) || spec.document.is_some())
-        {
-            let why = format!(
-                "`{name}` would become public, and its tokens would work without its secret"
-            );
-            return refuse(
-                why,
-                &format!("another name; or first: quorid app add {name} --public"),
-            );
-        }
-        if is_set(ALLOWS_REGISTRATION) && !is_set(PUBLIC_CLIENT) {
-            let why = format!("`{name}` must be public to allow registration");
-            return refuse(why, "public = true, or registration = false");
-        }
-        let scopes = self.after(spec, API_SCOPE);
-        for role in spec.roles.iter().flatten().map(|grant| &grant.name) {
-            let value = grant_value(name, role);
-            if scopes.iter().any(|scope| grant_value(name, scope) == value) {
-                let why = format!("the role `{role}` would grant the scope of the same name");
-                return refuse(why, "another name for the role");
-            }
-        }
-        Ok(())
-    }
-
-    fn check_saml(self, spec: &CheckedSpec) -> Result {
-        let name = &spec.name;
-        let asks = |attribute: &&str| !spec.values(attribute).is_empty();
-        let refuse = |why: String, hint: &str| Err(Error::invalid(why).hint(hint));
-        let Some(entity) = self.after(spec, SAML_ENTITY).pop() else {
-            if [
-                SAML_ATTRIBUTE,
-                SAML_KEY,
-                SAML_RELAY_STATE,
-                SAML_SCOPE,
-                SAML_STRICT,
-            ]
-            .iter()
-            .any(asks)
-            {
-                return refuse(
-                    format!("`{name}` does not use SAML"),
-                    "--metadata FILE, or --saml-entity ID",
-                );
-            }
-            return Ok(());
+    /// The service account after the command.
+    pub(super) fn service_after(self, spec: &CheckedSpec, names: &Names) -> DirectoryObject {
+        let mut account = self.account.clone();
+        let mut set = |name: &str, values| {
+            account
+                .attributes
+                .retain(|attribute| attribute.name != name);
+            account.attributes.push(Attribute {
+                name: name.to_owned(),
+                values,
+            });
         };
-        if let Some(preset) = spec.preset {
-            let why = format!(
-                "`{name}` uses SAML, but the preset {} is for OpenID Connect",
-                preset.name
-            );
-            return refuse(why, &format!("--saml-entity {entity}, and no --preset"));
+        if let Some(keys) = spec.additional.get(names.actual(CLIENT_KEY)) {
+            set(CLIENT_KEY, keys.texts());
         }
-        let of_oauth = [
-            API_ADDRESS,
-            CALLS_API,
-            PUBLIC_CLIENT,
-            CLIENT_ALIAS,
-            CLIENT_KEY,
-            CLIENT_KEYS_ADDRESS,
-            ALLOWS_ENDPOINT_AUDIENCE,
-            WORKLOAD,
-            CLIENT_FLOW,
-            NEEDS_PKCE,
-            NEEDS_DPOP,
-            NEEDS_PUSHED_REQUESTS,
-            ACCESS_TOKEN_LIFETIME,
-            REFRESH_TOKEN_LIFETIME,
-            MAPPED_CLAIM,
-        ];
-        if of_oauth.iter().any(asks) || is_client(self.account) && !self.has(SAML_ENTITY) {
-            return refuse(
-                format!("`{name}` cannot use both SAML and OAuth"),
-                "another name for one of them",
-            );
+        for (name, _) in &spec.attributes {
+            set(name, self.after(spec, name));
         }
-        self.check_sources(spec, SAML_ATTRIBUTE, "account_id")
-    }
-
-    /// Refuses a template with a claim that the service does not have. `further` is one that only this attribute can name.
-    fn check_sources(self, spec: &CheckedSpec, attribute: &str, further: &str) -> Result {
-        let own = [self.after(spec, CLAIM), self.after(spec, STAFF_CLAIM)].concat();
-        let own = own.iter().map(|claim| claim_name(claim));
-        let known = Vec::from_iter(USUAL_CLAIMS.into_iter().chain([further]).chain(own));
-        let mut named = spec
-            .values(attribute)
-            .iter()
-            .filter_map(|text| text.split(['{', '}']).nth(1));
-        match named
-            .find(|name| !known.contains(name) && quorid_directory::Source::parse(name).is_none())
-        {
-            Some(claim) => Err(
-                Error::invalid(format!("`{}` has no claim `{claim}`", spec.name))
-                    .hint(format!("one of {}; --claim adds others", known.join(", "))),
-            ),
-            None => Ok(()),
-        }
+        to_service(&account)
     }
 
     /// Edits that give the account the requested values.
@@ -378,6 +211,12 @@ impl Stored<'_> {
             let is_same = missing.is_empty()
                 && wanted.len() == present.len()
                 && (*name != CLIENT_ALIAS || wanted.first() == present.first());
+            let stays_false = wanted.is_empty()
+                && present == ["false"]
+                && syntax_of(name) == AttributeSyntax::Flag;
+            if stays_false {
+                continue;
+            }
             if self.only_adds(spec, name) {
                 edits.extend((!missing.is_empty()).then(|| AttributeEdit::add(name, missing)));
             } else if !is_same && wanted.is_empty() {
@@ -433,8 +272,6 @@ impl Stored<'_> {
 
 #[cfg(test)]
 mod tests {
-    use quorid_api::Attribute;
-
     use super::*;
     use crate::{app::spec::AppSpec, files::NoFiles};
 

@@ -10,7 +10,7 @@ use quorid_directory::{
 
 use super::{Mode, Planned, attributes::Stored};
 use crate::{
-    Change, Result,
+    Change, Error, Result,
     app::{
         attribute::{API_SCOPE, GRANTS, OPEN_TO, OPENS_APP},
         groups::AppGroups,
@@ -80,6 +80,13 @@ impl GroupChanges {
         }
         let mut changes = Self::default();
         changes.compare_access(spec, stored, access, &named);
+        // An app that is open to everybody may keep the groups that it has.
+        let changes_access = changes.opens_to_all || !changes.opened.is_empty();
+        if spec.everybody && spec.has_groups() && changes_access {
+            return Err(Error::invalid(
+                "an app is open to everybody or to groups, not to both",
+            ));
+        }
         changes.compare_grants(spec, stored, access, &named);
         Ok(changes)
     }

@@ -1,13 +1,10 @@
 //! The parts of a SAML app that need feature level 14: strictness, and the indexes and attributes of its metadata.
 
 use quorid_api::{Attribute, Client, Error as ApiError, NewAccount, Reason};
-use quorid_directory::{AttributeSyntax, OauthSyntax};
+use quorid_directory::{AttributeSyntax, OauthSyntax, STANDARD_CLAIMS};
 use quorid_saml::{RequestedAttribute, SCOPED_ATTRIBUTES, ServiceProvider, usual_value};
 
-use super::{
-    Mode,
-    attributes::{Stored, USUAL_CLAIMS},
-};
+use super::{Mode, attributes::Stored};
 use crate::{
     Result,
     app::{
@@ -100,7 +97,7 @@ fn missing_attributes(
         let is_chosen =
             SCOPED_ATTRIBUTES.contains(&name) || requested.iter().any(|chosen| chosen == name);
         written.iter().any(|pair| claim_name(pair) == name)
-            || written.is_empty() && USUAL_CLAIMS.contains(&name)
+            || written.is_empty() && STANDARD_CLAIMS.contains(&name)
             || is_chosen && usual_value(name, &scope).is_some()
     };
     let missing = app

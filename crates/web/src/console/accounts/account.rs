@@ -6,7 +6,7 @@ mod logins;
 
 use quorid_directory::{
     DEPARTMENT, DISABLED, DirectoryObject, MAIL, ObjectKind, ObjectSelector, REAL_NAME, Role,
-    has_second_factor, is_oauth_client, providers::is_provider,
+    app::App, has_second_factor, is_oauth_client, providers::is_provider,
 };
 use quorid_languages::Language;
 use quorid_service::{AllowedObjectActions, Reader, ServiceError};
@@ -106,7 +106,7 @@ fn with_links(
         );
     }
     if is_oauth_client(account) && visit.has(Role::Operator) {
-        let kind = apps::Kind::all_of(account)[0];
+        let kind = App::parse(account).kinds()[0];
         page = page.link(kind.title(), apps::path(&account.id));
     }
     page

@@ -5,12 +5,13 @@ use quorid_directory::{
     AttributeEdit, AttributeValue, DirectoryObject, EditAction, FeatureLevel, OPEN_TO, OPENS_APP,
     ObjectId, ObjectKind, ObjectSelector,
     access::{EVERYBODY, GROUPS, OpenTo},
+    app::{App, Kind},
     client::{self, Flow},
     is_app,
 };
 use quorid_service::{ChangeRequest, Reader, ServiceError};
 
-use super::{GroupPicker, Kind, change_group, page, path, reference};
+use super::{GroupPicker, change_group, page, path, reference};
 use crate::{
     console::{
         Reply,
@@ -52,7 +53,7 @@ pub(super) async fn groups(
     let to = Url::AppGroups(app.id).to_string();
     let open_to = reading.open_to(app).await?;
     let stays_closed = reading.level()? >= FeatureLevel::STATED_ACCESS;
-    let is_app = Kind::all_of(app).contains(&Kind::App);
+    let is_app = App::parse(app).kinds().contains(&Kind::App);
     let lead = match (&open_to, open_to.groups().len()) {
         (OpenTo::Everybody, _) if is_app => {
             "Everybody may open this app. Once you add a group, only its members may."

@@ -2,11 +2,13 @@
 
 use http::StatusCode;
 use quorid_directory::{
-    API_SCOPE, DirectoryObject, EditAction, GRANTS, ObjectId, ObjectSelector, grant_value,
+    API_SCOPE, DirectoryObject, EditAction, GRANTS, ObjectId, ObjectSelector,
+    app::{App, Kind},
+    grant_value,
 };
 use quorid_service::{Reader, ServiceError};
 
-use super::{GRANTED, GroupPicker, Kind, change_group, find, page, path};
+use super::{GRANTED, GroupPicker, change_group, find, page, path};
 use crate::{
     console::{
         Reply,
@@ -58,7 +60,7 @@ pub(super) async fn sections(
     }
     let others = grants.iter().filter(|it| !values.contains(&it.value));
 
-    let kinds = Kind::all_of(app);
+    let kinds = App::parse(app).kinds();
     let rows = others.map(|grant| row(app, &grant.value[prefix.len()..], grant));
     let roles = kinds
         .iter()

@@ -4,7 +4,7 @@ use http::StatusCode;
 use quorid_directory::{
     API_ADDRESS, APP_ADDRESS, APP_NAME, ASKS_CONSENT, AttributeNumber, CALLS_API, CLIENT_FLOW,
     CLIENT_KEY, ObjectId, ObjectKind, ObjectSelector, PUBLIC_CLIENT, REDIRECT_URI, WORKLOAD,
-    client::Flow,
+    app::Kind, client::Flow,
 };
 use quorid_plans::app::{
     groups::Grant,
@@ -15,7 +15,7 @@ use quorid_presets::SsoAppPreset;
 use quorid_service::{ChangeRequest, Fault, Reader, ServiceError, SsoAvailability};
 
 use super::{
-    Kind, details, find, how_to_set_up, page, path,
+    details, find, how_to_set_up, page, path,
     plan::{self, Pasted},
     presets, saml, secret_page,
 };
@@ -192,7 +192,7 @@ async fn form_page(
             row.number == APP_ADDRESS && preset.is_some_and(SsoAppPreset::needs_url);
         input.error = wrong.get(&row.number).cloned();
         input.is_required |= row.number == form.required.0;
-        Some(details::worded(attribute, input))
+        Some(details::worded(row.number, input))
     };
     let attributes = preset.map_or(form.attributes, |_| PRESET_ATTRIBUTES);
     let mut all: Vec<_> = attributes.iter().filter_map(given).collect();
@@ -252,7 +252,7 @@ fn flows_field(
     let Some(row) = row.filter(|row| row.level <= level && !form.flows.is_empty()) else {
         return Ok(None);
     };
-    let input = details::worded("client_flow", fields::field(row));
+    let input = details::worded(CLIENT_FLOW, fields::field(row));
     let name = fields::name(row);
     let mut ticked: Vec<_> = visit.form.all(&name).collect();
     if ticked.is_empty() {

@@ -2,12 +2,14 @@
 
 use http::StatusCode;
 use quorid_directory::{
-    API_ADDRESS, DirectoryObject, LoginName, ObjectId, ObjectSelector, is_api, is_app,
+    API_ADDRESS, DirectoryObject, LoginName, ObjectId, ObjectSelector,
+    app::{App, Kind},
+    is_api, is_app,
 };
 use quorid_service::{Preview, PreviewRequest, Reader, ServiceError};
 use serde_json::{Map, Value};
 
-use super::{Kind, called_apis, clients, display_name, find, path};
+use super::{called_apis, clients, display_name, find, path};
 use crate::{
     console::{Reply, visit::Visit},
     html::page::{
@@ -36,7 +38,7 @@ pub(super) async fn section(
             ..field("client", "App or machine")
         });
     }
-    if Kind::all_of(app) != [Kind::Machine] {
+    if App::parse(app).kinds() != [Kind::Machine] {
         let help = if is_app(app) {
             "A login name."
         } else {

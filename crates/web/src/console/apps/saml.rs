@@ -1,6 +1,6 @@
 //! SAML parts of the pages of apps: metadata in the form of a new app, and the settings to enter in the app.
 
-use quorid_directory::{DirectoryObject, SAML_ENTITY, SAML_KEY};
+use quorid_directory::{DirectoryObject, SAML_KEY};
 use quorid_saml::{LOGIN_PATH, METADATA_PATH};
 use quorid_service::Issuer;
 
@@ -9,32 +9,6 @@ use crate::{
     html::page::{FormInputType, HtmlFormField, PageSection},
 };
 
-/// Attributes that mean nothing for an app with SAML.
-const ONLY_OAUTH: &[&str] = &[
-    "client_flow",
-    "needs_pkce",
-    "needs_dpop",
-    "needs_pushed_requests",
-    "workload",
-    "client_alias",
-    "public_client",
-    "allows_registration",
-    "logout_uri",
-    "logout_notice_address",
-    "calls_api",
-    "signing_algorithm",
-    "client_key",
-    "client_keys_address",
-    "allows_endpoint_audience",
-    "access_token_lifetime",
-    "refresh_token_lifetime",
-    "mapped_claim",
-];
-
-pub(super) fn is_used_by(app: &DirectoryObject) -> bool {
-    !app.values(SAML_ENTITY).is_empty()
-}
-
 /// Whether the visitor has asked for the form of a new SAML app.
 pub(super) fn is_chosen(visit: &Visit) -> bool {
     visit
@@ -42,15 +16,6 @@ pub(super) fn is_chosen(visit: &Visit) -> bool {
         .find("protocol")
         .unwrap_or(visit.query.get("protocol"))
         == "saml"
-}
-
-/// Whether an app's form has a field for this attribute.
-pub(super) fn shows(app: &DirectoryObject, attribute: &str) -> bool {
-    if is_used_by(app) {
-        !ONLY_OAUTH.contains(&attribute)
-    } else {
-        !attribute.starts_with("saml_")
-    }
 }
 
 pub(super) fn metadata_field(visit: &Visit) -> HtmlFormField {

@@ -1,0 +1,151 @@
+//! Rejects a request that adds a contradiction to an app.
+//!
+//! Contradictions that the app already has are accepted, so that it can still be changed and its
+//! export can be applied.
+
+use quorid_directory::{
+    ALLOWS_REGISTRATION, API_SCOPE, ASKS_CONSENT, AttributeNumber, DirectoryObject, SAML_ENTITY,
+    Violation,
+    app::{App, Protocol},
+    grant_value,
+};
+
+use crate::{Error, Result, app::spec::CheckedSpec, names::usual_name};
+
+const REDIRECT_HINT: &str = "--redirect-uri, as the app's documentation names it";
+
+/// Checks the change of a service from `before` to `after`. Returns a warning for each stored
+/// option that the change makes ineffective.
+pub(super) fn check(
+    spec: &CheckedSpec,
+    before: &DirectoryObject,
+    after: &DirectoryObject,
+) -> Result<Vec<String>> {
+    check_preset(spec, after)?;
+    let old = App::parse(before);
+    let new = App::parse(after);
+    let mut warnings = Vec::new();
+    for violation in new.added_violations(&old) {
+        let message = violation.describe(&spec.name);
+        if violation
+            .ineffective_option()
+            .is_none_or(|option| requests(spec, option))
+        {
+            return Err(Error::invalid(message).hints(hints(&violation, &spec.name, &old, &new)));
+        }
+        warnings.push(message);
+    }
+    warnings.dedup();
+    check_groups(spec, after)?;
+    check_registration(spec, before, after)?;
+    Ok(warnings)
+}
+
+fn requests(spec: &CheckedSpec, attribute: AttributeNumber) -> bool {
+    !spec.values(usual_name(attribute)).is_empty()
+}
+
+fn check_preset(spec: &CheckedSpec, after: &DirectoryObject) -> Result {
+    match spec.preset {
+        Some(preset) if App::parse(after).protocol == Protocol::Saml => {
+            let why = format!(
+                "`{}` uses SAML, but the preset {} is for OpenID Connect",
+                spec.name, preset.name
+            );
+            let entity = after.text(SAML_ENTITY);
+            Err(Error::invalid(why).hint(format!("--saml-entity {entity}, and no --preset")))
+        }
+        _ => Ok(()),
+    }
+}
+
+/// Checks the requested groups and roles, which are stored in groups and not in the service.
+fn check_groups(spec: &CheckedSpec, after: &DirectoryObject) -> Result {
+    let name = &spec.name;
+    let is_audience = App::parse(after).is_audience();
+    for role in spec.roles.iter().flatten().map(|grant| &grant.name) {
+        if !is_audience {
+            let why = format!("`{name}` needs a redirect URI or an API address to have roles");
+            return Err(Error::invalid(why).hint(REDIRECT_HINT));
+        }
+        let value = grant_value(name, role);
+        if after
+            .texts(API_SCOPE)
+            .any(|scope| grant_value(name, scope) == value)
+        {
+            let why = format!("the role `{role}` would grant the scope of the same name");
+            return Err(Error::invalid(why).hint("another name for the role"));
+        }
+    }
+    if spec.has_groups() && !is_audience {
+        let why = format!("`{name}` is a machine, which no group opens");
+        let hint = format!("quorid group add GROUP {name} makes it a member");
+        return Err(Error::invalid(why).hint(hint));
+    }
+    Ok(())
+}
+
+/// Checks what registration and metadata documents imply: a public client that asks for consent.
+fn check_registration(
+    spec: &CheckedSpec,
+    before: &DirectoryObject,
+    after: &DirectoryObject,
+) -> Result {
+    let name = &spec.name;
+    let has_document = spec.document.is_some();
+    let registers = requests(spec, ALLOWS_REGISTRATION);
+    let old = App::parse(before);
+    if (registers || has_document) && old.is_client && !old.is_public && App::parse(after).is_public
+    {
+        let why =
+            format!("`{name}` would become public, and its tokens would work without its secret");
+        let hint = format!("another name; or first: quorid app add {name} --public");
+        return Err(Error::invalid(why).hint(hint));
+    }
+    let is_stored = before.is_set(ALLOWS_REGISTRATION) && !before.is_set(ASKS_CONSENT);
+    if spec.disables_consent && (has_document || registers && !is_stored) {
+        let why = "an app with registration or a metadata document always asks for consent";
+        return Err(Error::invalid(why));
+    }
+    Ok(())
+}
+
+/// The next steps after a violation, in terms of the command line.
+fn hints(violation: &Violation, name: &str, old: &App<'_>, new: &App<'_>) -> Vec<String> {
+    let one = |hint: &str| vec![hint.to_owned()];
+    match violation {
+        Violation::ScopesWithoutApi => {
+            one("--api with its address; a client gets scopes from groups")
+        }
+        Violation::SamlOption(_) => one("--metadata FILE, or --saml-entity ID"),
+        Violation::OauthOption(_) | Violation::SwitchedToSaml => {
+            one("another name for one of them")
+        }
+        Violation::UnknownClaim { attribute, .. } => {
+            let known = new.template_claims(*attribute).join(", ");
+            vec![format!("one of {known}; --claim adds others")]
+        }
+        Violation::NoKind => {
+            let mut hints = vec![
+                REDIRECT_HINT.to_owned(),
+                "--preset and --url, for the programs that `quorid app add --help` lists"
+                    .to_owned(),
+                "--api for an API, or --calls for a machine".to_owned(),
+            ];
+            if old.is_client {
+                hints.push(format!("quorid app remove {name}"));
+            }
+            hints
+        }
+        Violation::PublicWithoutLogin | Violation::PushedWithoutLogin => one(REDIRECT_HINT),
+        Violation::AudienceOption(_) => one("the same option for the API that it calls"),
+        Violation::PublicWithKey if old.is_client => {
+            vec![format!(
+                "quorid modify {name} --clear public_client, or --clear client_key"
+            )]
+        }
+        Violation::PublicWithKey => Vec::new(),
+        Violation::PublicWithWorkload => one("no --public"),
+        Violation::RegistrationWithoutPublic => one("public = true, or registration = false"),
+    }
+}
