@@ -1,6 +1,7 @@
 //! Tests of `quorid apply`, and of the file that `quorid export` writes for it.
 
 mod drift;
+mod round_trip;
 mod whole;
 
 use std::{
