@@ -138,7 +138,7 @@ impl Permission {
 
     /// Whether a provider has the flag.
     pub fn is_set_on(self, provider: &DirectoryObject) -> bool {
-        provider.text(self.attribute()) == "true"
+        provider.is_set(self.attribute())
     }
 }
 

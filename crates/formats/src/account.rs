@@ -3,7 +3,7 @@
 use std::fmt;
 
 use quorid_api::{Attribute, proto::ImportedCredentials};
-use quorid_directory::{AttributeSyntax, LOGIN_NAME, REAL_NAME, Schema, SchemaAttribute};
+use quorid_directory::{AttributeSyntax, LOGIN_NAME, REAL_NAME, Schema, SchemaAttribute, is_true};
 use quorid_factors::TotpSeed;
 use quorid_passwords::is_hash;
 use uuid::Uuid;
@@ -246,7 +246,7 @@ impl ParsedAccount {
                 .parse(text)
                 .ok()?
                 .to_string();
-            Some((value != "true", value))
+            Some((!is_true(&value), value))
         };
         match self.attributes.iter_mut().find(|it| it.name == name) {
             Some(there)

@@ -1,7 +1,7 @@
 //! Names of built-in attributes in a cluster, where custom attributes may have taken the usual ones.
 
 use quorid_api::{Attribute, Client, Error as ApiError, Read};
-use quorid_directory::{AttributeNumber, Schema};
+use quorid_directory::{AttributeNumber, Schema, is_true};
 
 use crate::Result;
 
@@ -38,6 +38,11 @@ impl Names {
         values(attributes, self.of(number))
     }
 
+    /// Whether a built-in boolean attribute is set in a response.
+    pub fn is_set(&self, attributes: &[Attribute], number: AttributeNumber) -> bool {
+        is_set(self.values(attributes, number))
+    }
+
     /// Gives the built-in attributes of a response their usual names, and drops custom attributes with these names.
     pub fn normalize(&self, attributes: &mut Vec<Attribute>) {
         for (usual, actual) in &self.0 {
@@ -62,4 +67,9 @@ pub fn usual_name(number: AttributeNumber) -> &'static str {
 pub fn values<'a>(attributes: &'a [Attribute], name: &str) -> &'a [String] {
     let found = attributes.iter().find(|attribute| attribute.name == name);
     found.map_or(&[], |attribute| &attribute.values)
+}
+
+/// Decodes the values of a boolean attribute. Without a value, it is not set.
+pub(crate) fn is_set(values: &[String]) -> bool {
+    values.first().is_some_and(|value| is_true(value))
 }

@@ -9,7 +9,7 @@ use quorid_api::{
 };
 use quorid_directory::{
     AttributeSyntax, DirectorySetting, LoginRequirement, OPEN_TO, OPENS_APP, ROLE, SECOND_FACTORS,
-    access::OpenTo,
+    access::OpenTo, is_true,
 };
 use quorid_formats::SERVICE;
 use serde::Serialize;
@@ -187,9 +187,9 @@ pub struct Warnings(pub Vec<String>);
 impl Warnings {
     /// Prepares the warnings for edits of a group or an app. There are none unless an edit sets a requirement.
     pub async fn of_edits(client: &Client, edits: &[AttributeEdit], scope: Scope) -> Self {
-        let is_true = |text: &String| {
+        let enables = |text: &String| {
             let value = AttributeSyntax::Flag.parse(text);
-            value.is_ok_and(|value| value.as_text() == Some("true"))
+            value.is_ok_and(|value| value.as_text().is_some_and(is_true))
         };
         // Most edits concern no requirement, and need no request for the names.
         let usual = LoginRequirement::ALL.map(|requirement| usual_name(requirement.attribute()));
@@ -207,7 +207,7 @@ impl Warnings {
             let name = names.of(requirement.attribute());
             let last = edits.iter().rfind(|edit| edit.attribute == name);
             last.is_some_and(|edit| {
-                edit.action() != Action::Remove && edit.values.iter().any(is_true)
+                edit.action() != Action::Remove && edit.values.iter().any(enables)
             })
         };
         Self::read(client, is_set, &scope).await

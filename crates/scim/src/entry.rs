@@ -1,6 +1,6 @@
 //! Conversion between JSON and attribute values for SCIM, and the typed entries of lists such as `emails`.
 
-use quorid_directory::{AttributeSyntax, AttributeValue, SchemaAttribute};
+use quorid_directory::{AttributeSyntax, AttributeValue, SchemaAttribute, is_true};
 use serde_json::{Value as Json, json};
 
 use super::{
@@ -36,7 +36,7 @@ pub(super) fn part<'j>(parts: &'j serde_json::Map<String, Json>, name: &str) -> 
 pub(super) fn shown(row: &SchemaAttribute, value: &AttributeValue, base: &str) -> Json {
     match (row.syntax, value) {
         (_, AttributeValue::Number(number)) => Json::from(*number),
-        (AttributeSyntax::Flag, AttributeValue::Text(text)) => Json::from(text == "true"),
+        (AttributeSyntax::Flag, AttributeValue::Text(text)) => Json::from(is_true(text)),
         (AttributeSyntax::Reference, AttributeValue::Text(id)) => {
             json!({VALUE: id, "$ref": ScimResourceType::User.location(base, id)})
         }

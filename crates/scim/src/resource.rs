@@ -86,7 +86,7 @@ impl ScimResourceBuilder<'_> {
                 "active" => self
                     .reading
                     .shows(object, row.number)
-                    .then(|| Json::from(object.text(row.number) != "true")),
+                    .then(|| Json::from(!object.is_set(row.number))),
                 "externalId" => {
                     let own = |value: &quorid_directory::AttributeValue| {
                         let id = value.to_string();

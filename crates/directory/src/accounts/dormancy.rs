@@ -99,7 +99,7 @@ fn is_unused<V: StateView>(
     if after_ms == 0
         || account.kind != ObjectKind::Person
         || !account.may_log_in(now)
-        || account.text(NEVER_DORMANT) == "true"
+        || account.is_set(NEVER_DORMANT)
     {
         return Ok(false);
     }

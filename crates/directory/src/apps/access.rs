@@ -150,7 +150,7 @@ pub fn decide<O: ObjectView>(
         applicant,
         service,
         open_to: open_to(view, service)?,
-        lacks_confirmation: service.text(NEEDS_CONFIRMED_NAME) == "true"
+        lacks_confirmation: service.is_set(NEEDS_CONFIRMED_NAME)
             && has_unconfirmed_name(view, &applicant.account)?,
         needs_factor,
         now,

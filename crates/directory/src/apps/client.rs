@@ -146,7 +146,7 @@ pub fn kinds(service: &DirectoryObject) -> impl Iterator<Item = &'static str> {
 
 /// Whether an app's logins need PKCE (RFC 7636).
 pub fn needs_pkce(app: &DirectoryObject) -> bool {
-    is_public(app) && app.text(PKCE_OPTIONAL) != "true" || app.text(NEEDS_PKCE) == "true"
+    is_public(app) && !app.is_set(PKCE_OPTIONAL) || app.is_set(NEEDS_PKCE)
 }
 
 /// Whether a client's access tokens without an API have Keycloak's form.
@@ -178,5 +178,5 @@ pub fn is_agent(app: &DirectoryObject) -> bool {
     let has_document = app
         .texts(CLIENT_ALIAS)
         .any(|alias| alias.starts_with("https://"));
-    is_app(app) && (has_document || app.text(ALLOWS_REGISTRATION) == "true")
+    is_app(app) && (has_document || app.is_set(ALLOWS_REGISTRATION))
 }

@@ -97,9 +97,7 @@ fn follow_group<V: StateView>(
         return Ok(None);
     };
     let mut sources = [FOLLOWS_CLAIM, MAY_JOIN, REVIEW_PERIOD].into_iter();
-    if sources.any(|source| !group.values(source).is_empty())
-        || group.text(TAKES_REQUESTS) == "true"
-    {
+    if sources.any(|source| !group.values(source).is_empty()) || group.is_set(TAKES_REQUESTS) {
         return refuse(view, SchemaViolation::RuleAndOtherSource);
     }
     let change = record.attributes.get(&MEMBER_RULE);

@@ -278,7 +278,7 @@ impl AccountBar {
         };
         let from = time(VALID_FROM, 0).is_some_and(|from| from <= now.0);
         let until = time(EXPIRES, u64::MAX).is_some_and(|until| now.0 < until);
-        if text(DISABLED) == "true" {
+        if is_true(text(DISABLED)) {
             Some(Self::Disabled)
         } else if !until {
             Some(Self::Expired)

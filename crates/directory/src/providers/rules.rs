@@ -180,8 +180,8 @@ impl<V: StateView> OperationExecution<'_, V> {
         let is_name = |it: &AttributeEdit| {
             [LOGIN_NAME, REAL_NAME, GIVEN_NAME, FAMILY_NAME, MAIL].contains(&it.attribute)
         };
-        let may_create = provider.text(PROVIDER_CREATES) == "true"
-            && !provider.values(PROVIDER_ADMITS).is_empty();
+        let may_create =
+            provider.is_set(PROVIDER_CREATES) && !provider.values(PROVIDER_ADMITS).is_empty();
         require(may_create && edits.iter().all(is_name), Refusal::NotAllowed)?;
         let mut edits = [edits, &[replace_links([link.clone()])]].concat();
         if Permission::Names.is_set_on(&provider) {

@@ -117,9 +117,9 @@ impl Options {
                 scope: Vec::from_iter(app.texts(SCIM_SCOPE)).join(" "),
             });
         Self {
-            adopts: app.text(SCIM_ADOPTS) == "true",
-            deletes: app.text(SCIM_DELETES) == "true",
-            brakes_creation: app.text(SCIM_BRAKES_CREATION) == "true",
+            adopts: app.is_set(SCIM_ADOPTS),
+            deletes: app.is_set(SCIM_DELETES),
+            brakes_creation: app.is_set(SCIM_BRAKES_CREATION),
             user_name: app.text(SCIM_USER_NAME).parse().unwrap_or(usual_name),
             lacks: app.texts(SCIM_LACKS).flat_map(str::parse).collect(),
             oauth,

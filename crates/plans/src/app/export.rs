@@ -17,7 +17,11 @@ use super::{
     spec::{AppSpec, address},
     stored::{is_client, to_service, values},
 };
-use crate::{Result, files::NoFiles, names::Names};
+use crate::{
+    Result,
+    files::NoFiles,
+    names::{Names, is_set},
+};
 
 /// Makes the entries of stored apps.
 pub(crate) struct Exporter(AppGroups);
@@ -39,7 +43,7 @@ impl Exporter {
         let list =
             |attribute| Some(values(&app, attribute).to_vec()).filter(|list| !list.is_empty());
         let one = |attribute| values(&app, attribute).first().cloned();
-        let flag = |attribute| (values(&app, attribute) == ["true"]).then_some(true);
+        let flag = |attribute| is_set(values(&app, attribute)).then_some(true);
         let Grants { api_scopes, roles } = Grants::read(&app, &self.0);
         let is_opened = App::parse(&to_service(&app)).is_audience();
         // A deleted API has only its id, which no file can name.

@@ -13,7 +13,12 @@ use quorid_directory::{
 };
 use quorid_formats::SERVICE;
 
-use crate::{Error, Result, app::stored::to_service, names::Names, schema};
+use crate::{
+    Error, Result,
+    app::stored::to_service,
+    names::{Names, is_set},
+    schema,
+};
 
 /// Attributes that other parts of a file or other programs set, by their usual names.
 const FOREIGN: [&str; 21] = [
@@ -289,6 +294,11 @@ impl Directory {
         self.values(object, attribute)
             .first()
             .map_or("", String::as_str)
+    }
+
+    /// Whether a built-in boolean attribute is set.
+    pub(super) fn is_set(&self, object: &Stored, attribute: AttributeNumber) -> bool {
+        is_set(self.values(object, attribute))
     }
 
     pub(super) fn owner<'a>(&self, object: &'a Stored) -> &'a str {

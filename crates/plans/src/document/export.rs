@@ -6,7 +6,8 @@ use quorid_api::{Client, Read, Setting};
 use quorid_directory::{
     AttributeNumber, AttributeSyntax, MAY_JOIN, MEMBER_RULE, OWNED_BY_GROUP, PROVIDER_QUIRK, ROLE,
     SCIM_ADOPTS, SCIM_BRAKES_CREATION, SCIM_CLIENT_ID, SCIM_DELETES, SCIM_LACKS, SCIM_SCOPE,
-    SCIM_TOKEN_ADDRESS, SCIM_USER_NAME, SiteText, providers::Permission, provisioning::Protocol,
+    SCIM_TOKEN_ADDRESS, SCIM_USER_NAME, SiteText, is_true, providers::Permission,
+    provisioning::Protocol,
 };
 
 use super::{
@@ -111,7 +112,9 @@ pub async fn export(client: &Client) -> Result<String> {
             let attributes =
                 attributes(&|name| name.starts_with("provider_") || name == "app_name");
             let flag = |permission: Permission| {
-                (directory.text(stored, permission.attribute()) == "true").then_some(true)
+                directory
+                    .is_set(stored, permission.attribute())
+                    .then_some(true)
             };
             document.provider.push(
                 ProviderEntry {
@@ -223,7 +226,7 @@ fn attributes(
             .ok()
             .filter(|row| is_listed(row) && !has_key(usual_name(row)))?;
         let values = match texts.as_slice() {
-            [text] if row.syntax == AttributeSyntax::Flag => Values::Flag(text == "true"),
+            [text] if row.syntax == AttributeSyntax::Flag => Values::Flag(is_true(text)),
             [text] if row.values_max == 1 => Values::Text(text.clone()),
             _ => Values::List(texts.clone()),
         };
@@ -237,7 +240,7 @@ fn receivers(directory: &Directory, app: &Stored) -> impl Iterator<Item = Receiv
         Some(directory.text(app, protocol.address()).to_owned())
             .filter(|address| !address.is_empty())
     };
-    let flag = |number| (directory.text(app, number) == "true").then_some(true);
+    let flag = |number| directory.is_set(app, number).then_some(true);
     let values = |number| {
         let row = directory.schema.by_number(number);
         row.and_then(|row| app.attributes.get(&*row.name))

@@ -20,7 +20,7 @@ use quorid_api::{
 };
 use quorid_directory::{
     AccountBar, AttributeNumber, AttributeSyntax, DISABLED, LoginName, MANAGED_BY, MEMBER_RULE,
-    MIGRATED_STATE, MemberRule, Schema,
+    MIGRATED_STATE, MemberRule, Schema, is_true,
 };
 use quorid_formats::{
     SERVICE,
@@ -328,7 +328,7 @@ impl Plan {
         } else {
             absence(schema)
         };
-        if text(schema, &account.attributes, DISABLED) == "true" {
+        if is_true(text(schema, &account.attributes, DISABLED)) {
             return Ok(());
         }
         let is_active = barring(schema, &account.attributes).is_empty();

@@ -290,7 +290,7 @@ pub(super) fn of(account: &DirectoryObject) -> Settings {
         client_id: text(PROVIDER_CLIENT_ID),
         scopes: list(PROVIDER_SCOPE),
         admits: list(PROVIDER_ADMITS),
-        creates: account.text(PROVIDER_CREATES) == "true",
+        creates: account.is_set(PROVIDER_CREATES),
         links_by: text(PROVIDER_LINKS_BY),
         trusted_amr: list(PROVIDER_TRUSTED_AMR),
         keys: text(PROVIDER_KEYS),

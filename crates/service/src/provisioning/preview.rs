@@ -131,7 +131,7 @@ impl ReceiverView {
     fn action(&self, step: &Step) -> Option<&'static str> {
         let copy = step.copy.as_ref().filter(|it| !it.id.is_empty());
         Some(match step.wanted {
-            Wanted::Gone if self.app.text(SCIM_DELETES) == "true" => copy.map(|_| "delete")?,
+            Wanted::Gone if self.app.is_set(SCIM_DELETES) => copy.map(|_| "delete")?,
             Wanted::Gone => copy
                 .filter(|it| !it.is_group && it.state != CopyState::Inactive)
                 .map(|_| "deactivate")?,

@@ -4,6 +4,7 @@ use std::time::SystemTime;
 
 use clap::Args;
 use quorid_api::{Account, AccountName};
+use quorid_directory::is_true;
 use quorid_formats::entries::normal_name;
 use quorid_plans::names::values;
 
@@ -50,7 +51,7 @@ fn may_log_in(account: &Account, now: &str) -> bool {
     let any = |name, fits: &dyn Fn(&str) -> bool| {
         values(&account.attributes, name).iter().any(|it| fits(it))
     };
-    let disabled = any("disabled", &|value| value == "true");
+    let disabled = any("disabled", &is_true);
     let early = any("valid_from", &|from| now < from);
     let late = any("expires", &|end| end <= now);
     !(disabled || early || late)

@@ -155,7 +155,7 @@ impl StoredLoginRequirement {
         let (holder, is_set) = if let Some(name) = &options.group {
             let name = GroupName::meant_by(name);
             let group = client.get_group(&name, Read::Linearizable).await?;
-            let is_set = names.values(&group.attributes, requirement.attribute()) == ["true"];
+            let is_set = names.is_set(&group.attributes, requirement.attribute());
             (LoginRequirementHolder::Group(group.group_name), is_set)
         } else if let Some(name) = &options.app {
             let app = AccountName::meant_by(name);

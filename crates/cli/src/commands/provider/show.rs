@@ -84,9 +84,8 @@ impl Output {
             .client
             .get_account(&AccountName::meant_by(&provider.id), Read::Linearizable)
             .await?;
-        let has = |permission: Permission| {
-            names.values(&account.attributes, permission.attribute()) == ["true"]
-        };
+        let has =
+            |permission: Permission| names.is_set(&account.attributes, permission.attribute());
         Ok(Self {
             provider,
             quirks: names.values(&account.attributes, PROVIDER_QUIRK).to_vec(),

@@ -27,7 +27,7 @@ impl LoginRequirement {
 
     /// Whether this app or group sets the requirement.
     pub fn is_set_by(self, object: &DirectoryObject) -> bool {
-        object.text(self.attribute()) == "true"
+        object.is_set(self.attribute())
     }
 
     /// Whether the directory, a group or a role sets the requirement. Services have no second factors, so no requirement

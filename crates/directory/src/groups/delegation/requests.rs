@@ -160,7 +160,7 @@ pub fn may_ask<V: StateView>(
 }
 
 fn takes_requests(group: &DirectoryObject) -> bool {
-    group.text(TAKES_REQUESTS) == "true"
+    group.is_set(TAKES_REQUESTS)
 }
 
 impl<V: StateView> OperationExecution<'_, V> {

@@ -15,7 +15,7 @@ use crate::{
         spec::{CheckedSpec, claim_name, distinct, valid},
         stored::values,
     },
-    names::Names,
+    names::{Names, is_set},
 };
 
 /// Adds these parts to a spec. Returns the warnings of what the app will not get.
@@ -39,7 +39,7 @@ pub(super) async fn complete(
     let Some(app) = spec.saml.metadata.take() else {
         return Ok(warnings);
     };
-    if stored.after(spec, SAML_STRICT) == ["true"] {
+    if is_set(&stored.after(spec, SAML_STRICT)) {
         let syntax = AttributeSyntax::Oauth(OauthSyntax::SamlConsumer);
         let indexes = app
             .indexes

@@ -47,8 +47,7 @@ impl Migration<'_> {
                 .map(|alias| (CLIENT_ALIAS, vec![alias.clone()])),
         );
         wanted.close(source, &mut last);
-        let was_disabled =
-            stored.is_some_and(|stored| self.directory.text(stored, DISABLED) == "true");
+        let was_disabled = stored.is_some_and(|stored| self.directory.is_set(stored, DISABLED));
         if !source.restrictions.is_empty() {
             let reasons = source.restrictions.join(", and ");
             warnings.push(if was_disabled || !last.has(usual_name(DISABLED), "true") {

@@ -148,7 +148,7 @@ impl Migration<'_> {
         if kind == Kind::Group {
             values.extend(self.merge(&Values::new(), Some(stored), &next));
             values.remove(&NEEDS_SECOND_FACTOR);
-        } else if self.directory.text(stored, DISABLED) != "true" {
+        } else if !self.directory.is_set(stored, DISABLED) {
             values.insert(DISABLED, vec!["true".to_owned()]);
             next.add(usual_name(DISABLED), "true");
         }

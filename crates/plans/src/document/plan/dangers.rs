@@ -159,7 +159,7 @@ impl Plan<'_> {
             let person = client
                 .get_account(&AccountName::Login(name.clone()), Read::Linearizable)
                 .await?;
-            if self.directory.names.values(&person.attributes, DISABLED) != ["true"] {
+            if !self.directory.names.is_set(&person.attributes, DISABLED) {
                 return Ok(true);
             }
         }

@@ -9,6 +9,7 @@ use quorid_directory::{
     REDIRECT_URI, SAML_ENTITY, SIGNING_ALGORITHM, SearchFilter, Subject, TOKEN_FORMAT,
     WildcardTextPattern,
     access::{self, Admission, OpenTo, Refusal, STRONGEST_LOGIN, Target},
+    app::uses_saml,
     client::{Flow, is_agent, needs_pkce, usual_id},
     is_api, token_lifetime_ms,
 };
@@ -286,7 +287,6 @@ pub(super) fn signing_algorithm(app: &DirectoryObject) -> JwtSigningAlgorithm {
 pub(crate) fn to_sso_app(app: DirectoryObject) -> SsoApp {
     let app = Arc::new(app);
     let all = |attribute| app.texts(attribute).map(str::to_owned).collect();
-    let is_set = |attribute| app.text(attribute) == "true";
     let lifetime_ms = token_lifetime_ms(app.text(ID_TOKEN_LIFETIME));
     SsoApp {
         id: app.id,
@@ -302,13 +302,13 @@ pub(crate) fn to_sso_app(app: DirectoryObject) -> SsoApp {
                 .to_owned(),
             redirect_uris: all(REDIRECT_URI),
             logout_uris: all(LOGOUT_URI),
-            is_public: is_set(PUBLIC_CLIENT),
+            is_public: app.is_set(PUBLIC_CLIENT),
             needs_pkce: needs_pkce(&app),
             may_refresh: Flow::RefreshToken.check(&app).is_ok(),
-            asks_consent: is_set(ASKS_CONSENT),
+            asks_consent: app.is_set(ASKS_CONSENT),
         },
         address: match app.text(APP_ADDRESS) {
-            "" if !app.values(SAML_ENTITY).is_empty() => {
+            "" if uses_saml(&app) => {
                 format!("{}?app={}", quorid_saml::START_PATH, app.id)
             }
             address => address.to_owned(),

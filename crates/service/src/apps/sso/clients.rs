@@ -171,7 +171,7 @@ impl Sso<'_> {
             ),
             (Err(error), None) => return Err(error.into()),
         };
-        let allows_endpoint = app.account.text(ALLOWS_ENDPOINT_AUDIENCE) == "true";
+        let allows_endpoint = app.account.is_set(ALLOWS_ENDPOINT_AUDIENCE);
         let verified = signed.verify(&sso.issuer, allows_endpoint, self.service.clock.now().0)?;
         let assertion = Assertion::new(&app.id, &verified.id, Time(verified.expires_at_ms));
         self.service

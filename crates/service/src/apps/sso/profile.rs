@@ -6,7 +6,7 @@ use quorid_directory::{
     access::Applicant,
     attribute_claims,
     client::{has_keycloak_format, usual_id},
-    filter_groups, is_held_by_stranger,
+    filter_groups, is_held_by_stranger, is_true,
 };
 use quorid_oidc::{OauthScope, OidcUserClaims};
 use quorid_state::ReadView;
@@ -148,7 +148,7 @@ impl Profile {
 fn claim_value(row: &SchemaAttribute, values: &[AttributeValue]) -> Option<Value> {
     let convert = |value: &AttributeValue| match value {
         AttributeValue::Number(number) => json!(number),
-        AttributeValue::Text(text) if row.syntax == AttributeSyntax::Flag => json!(text == "true"),
+        AttributeValue::Text(text) if row.syntax == AttributeSyntax::Flag => json!(is_true(text)),
         AttributeValue::Text(text) => json!(text),
     };
     let first = values.first()?;

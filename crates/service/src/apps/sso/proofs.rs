@@ -68,7 +68,7 @@ impl Sso<'_> {
 impl AuthenticatedClient {
     /// Fails if the client itself, or the API of its token, needs a proof and the request has none.
     pub(super) fn check_proof_for(&self, service: &DirectoryObject) -> Result<(), GrantError> {
-        if self.proof_key.is_none() && service.text(NEEDS_DPOP) == "true" {
+        if self.proof_key.is_none() && service.is_set(NEEDS_DPOP) {
             return Err(GrantError::NoProof);
         }
         Ok(())

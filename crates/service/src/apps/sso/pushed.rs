@@ -98,7 +98,7 @@ impl Sso<'_> {
         sent: &OauthAuthorizationRequest,
         request: &mut AuthorizationRequest,
     ) -> Result<(), GrantError> {
-        if app.account.text(NEEDS_PUSHED_REQUESTS) == "true" {
+        if app.account.is_set(NEEDS_PUSHED_REQUESTS) {
             let text = "This app must push its authorization requests (RFC 9126).";
             return Err(OauthError::new(OauthErrorCode::InvalidRequest, text).into());
         }

@@ -137,7 +137,7 @@ fn switches(
         buttons.push(button(language.text("desk-unlock"), "a-locked_until", ""));
     }
     if may_change("disabled") {
-        buttons.push(if account.text(DISABLED) == "true" {
+        buttons.push(if account.is_set(DISABLED) {
             button(language.text("desk-enable"), "a-disabled", "")
         } else {
             button(language.text("desk-disable"), "a-disabled", "true")

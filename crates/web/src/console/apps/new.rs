@@ -4,7 +4,7 @@ use http::StatusCode;
 use quorid_directory::{
     API_ADDRESS, APP_ADDRESS, APP_NAME, ASKS_CONSENT, AttributeNumber, CALLS_API, CLIENT_FLOW,
     CLIENT_KEY, ObjectId, ObjectKind, ObjectSelector, PUBLIC_CLIENT, REDIRECT_URI, WORKLOAD,
-    app::Kind, client::Flow,
+    app::Kind, client::Flow, is_true,
 };
 use quorid_plans::app::{
     groups::Grant,
@@ -361,7 +361,7 @@ fn spec(
             .map(plan::texts)
     };
     let one = |attribute| list(attribute)?.pop();
-    let flag = |attribute| one(attribute).map(|value| value == "true");
+    let flag = |attribute| one(attribute).map(|value| is_true(&value));
     let preset = preset_for(visit, kind);
     let is_saml = kind == Kind::App && saml::is_chosen(visit);
     let (required, if_missing) = form.required;

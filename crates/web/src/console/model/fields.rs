@@ -9,6 +9,7 @@ use quorid_directory::{
     Role, Schema, SchemaAttribute,
     access::{EVERYBODY, GROUPS},
     client::Flow,
+    is_true,
 };
 use quorid_languages::Language;
 use quorid_service::{Reader, ServiceError};
@@ -317,7 +318,7 @@ pub(crate) fn in_sections(schema: &Schema, fields: Vec<HtmlFormField>) -> Vec<Ht
         Some(row) if row.syntax == AttributeSyntax::Flag && row.usual_name().is_some() => {
             HtmlFormField {
                 input: FormInputType::Checkbox {
-                    is_checked: field.value == "true",
+                    is_checked: is_true(&field.value),
                 },
                 value: "true".to_owned(),
                 ..field

@@ -59,7 +59,7 @@ impl SsoApp {
                 Subject::LoginName => NameFormat::Unspecified,
             },
             has_subject: !app.values(SUBJECT).is_empty(),
-            is_strict: app.text(SAML_STRICT) == "true",
+            is_strict: app.is_set(SAML_STRICT),
             relay_state: app.text(SAML_RELAY_STATE),
             scope: app.text(SAML_SCOPE),
             key: app.text(SAML_KEY),

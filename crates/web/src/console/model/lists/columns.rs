@@ -181,7 +181,7 @@ impl AccountState {
     pub(crate) fn of(reading: &Reader, object: &DirectoryObject) -> Option<Self> {
         let is_visible = object.kind.is_account() && reading.shows(object, DISABLED);
         is_visible.then(|| {
-            if object.text(DISABLED) == "true" {
+            if object.is_set(DISABLED) {
                 Self::Disabled
             } else if !reading.lets_in(object) {
                 Self::OutsideValidity
