@@ -5,6 +5,7 @@
 
 mod add;
 mod apply;
+mod flags;
 mod icon;
 mod preview;
 mod secret;

@@ -1,6 +1,11 @@
 //! The options of apps, APIs and machines: one row for each attribute that admins set on them.
 //!
-//! The rules and the console's forms read this table.
+//! The rules and the console's forms read this table. A row with a [`Flag`] also defines a
+//! command-line option, a key in files and exports, a line of `quorid app show`, and their entries
+//! in the reference.
+//!
+//! To add a boolean option, give it a row in `model/schema/builtin.rs`, a constant in
+//! `model/schema/numbers.rs` and a row here. Then run `make surface reference`.
 
 use super::app::{Kind, Protocol};
 use crate::model::schema::{
@@ -11,7 +16,7 @@ use crate::model::schema::{
     NEEDS_FRESH_LOGIN, NEEDS_PKCE, NEEDS_PUSHED_REQUESTS, NEEDS_SECOND_FACTOR, PUBLIC_CLIENT,
     REDIRECT_URI, REFRESH_TOKEN_LIFETIME, SAML_ATTRIBUTE, SAML_CONSUMER_INDEX, SAML_ENTITY,
     SAML_KEY, SAML_RELAY_STATE, SAML_REQUESTED_ATTRIBUTE, SAML_SCOPE, SAML_STRICT,
-    SIGNING_ALGORITHM, STAFF_CLAIM, SUBJECT, WORKLOAD,
+    SIGNING_ALGORITHM, STAFF_CLAIM, SUBJECT, Schema, WORKLOAD,
 };
 
 /// An attribute that admins set on an app, an API or a machine.
@@ -31,6 +36,50 @@ pub struct AppOption {
     pub hint: &'static str,
     /// Labels for `false` and `true`, if it is boolean.
     pub choices: Option<[&'static str; 2]>,
+    /// Its names on the command line and in files, if it is boolean and has a key of its own.
+    pub flag: Option<Flag>,
+}
+
+impl AppOption {
+    /// The built-in name of its attribute.
+    pub fn name(&self) -> &'static str {
+        let row = Schema::builtin().by_number(self.attribute);
+        &row.expect("the attribute is built in").name
+    }
+}
+
+/// A boolean option on the command line and in files.
+#[derive(Debug, Clone, Copy)]
+pub struct Flag {
+    /// Key in files and in JSON output. With hyphens, it is the command-line option.
+    pub key: &'static str,
+    /// Label in the text output of `quorid app show`.
+    pub title: &'static str,
+    /// Description in `--help` and in the JSON Schema.
+    pub help: &'static str,
+    /// Its [`heading`] in `--help`; `None` for a general option.
+    pub heading: Option<&'static str>,
+    /// Whether the command line accepts `=true` and `=false` after it.
+    pub takes_value: bool,
+}
+
+/// Headings in the help of `quorid app create` and `quorid app modify`.
+pub mod heading {
+    /// Options of APIs and their clients.
+    pub const APIS: &str = "APIs and machines";
+    /// Options for the contents of tokens.
+    pub const CLAIMS: &str = "Claims";
+    /// Options for additional client IDs.
+    pub const CLIENT_IDS: &str = "Client ids";
+    /// Options of SAML apps.
+    pub const SAML: &str = "SAML";
+}
+
+/// The options that have a [`Flag`].
+pub fn flags() -> impl Iterator<Item = (&'static AppOption, &'static Flag)> {
+    OPTIONS
+        .iter()
+        .filter_map(|option| Some((option, option.flag.as_ref()?)))
 }
 
 /// The protocols that an option applies to.
@@ -130,10 +179,25 @@ pub const OPTIONS: &[AppOption] = &[
             "on a server, and keeps a client secret",
             "in browsers, on phones or desktops, without a secret",
         ]),
+        flag: Some(Flag {
+            key: "public",
+            title: "public client",
+            help: "Register a public client, which has no client secret: for mobile, \
+                desktop and browser apps",
+            heading: None,
+            takes_value: false,
+        }),
         ..option(PUBLIC_CLIENT, APPS, Section::Login, "The app runs")
     },
     AppOption {
         choices: Some(["nobody is asked", "each person is asked"]),
+        flag: Some(Flag {
+            key: "consent",
+            title: "asks consent",
+            help: "Ask people for consent before the app gets their data",
+            heading: None,
+            takes_value: false,
+        }),
         ..option(
             ASKS_CONSENT,
             APPS,
@@ -144,6 +208,14 @@ pub const OPTIONS: &[AppOption] = &[
     AppOption {
         protocols: Protocols::IgnoredBySaml,
         choices: Some(["do not get this app", "get this app's client ID"]),
+        flag: Some(Flag {
+            key: "registration",
+            title: "registration",
+            help: "Give this app's client id to programs that register with its redirect \
+                URIs; it is public and asks for consent",
+            heading: Some(heading::CLIENT_IDS),
+            takes_value: false,
+        }),
         ..option(
             ALLOWS_REGISTRATION,
             APPS,
@@ -210,6 +282,14 @@ pub const OPTIONS: &[AppOption] = &[
     AppOption {
         protocols: Protocols::Saml,
         choices: Some(["are ignored", "refuse the login"]),
+        flag: Some(Flag {
+            key: "saml_strict",
+            title: "SAML strict",
+            help: "Refuse requests that cannot be met, and take indexes and attributes from \
+                metadata [default: true for a new app]",
+            heading: Some(heading::SAML),
+            takes_value: true,
+        }),
         ..option(
             SAML_STRICT,
             APPS,
@@ -302,11 +382,25 @@ pub const OPTIONS: &[AppOption] = &[
     AppOption {
         protocols: Protocols::Oauth,
         choices: Some(["required only without a client secret", "required"]),
+        flag: Some(Flag {
+            key: "pkce",
+            title: "needs PKCE",
+            help: "Refuse logins without PKCE, as for a public client",
+            heading: None,
+            takes_value: false,
+        }),
         ..option(NEEDS_PKCE, APPS, Section::Flows, "PKCE")
     },
     AppOption {
         protocols: Protocols::Oauth,
         choices: Some(["possible", "required"]),
+        flag: Some(Flag {
+            key: "dpop",
+            title: "needs DPoP",
+            help: "Give the client, or for the API, only tokens that are bound to a key (DPoP)",
+            heading: None,
+            takes_value: true,
+        }),
         ..option(
             NEEDS_DPOP,
             ALL,
@@ -317,6 +411,13 @@ pub const OPTIONS: &[AppOption] = &[
     AppOption {
         protocols: Protocols::Oauth,
         choices: Some(["possible", "required"]),
+        flag: Some(Flag {
+            key: "pushed_requests",
+            title: "needs PAR",
+            help: "Refuse logins whose request the app has not pushed (PAR)",
+            heading: None,
+            takes_value: true,
+        }),
         ..option(
             NEEDS_PUSHED_REQUESTS,
             APPS,
@@ -344,6 +445,14 @@ pub const OPTIONS: &[AppOption] = &[
             "the issuer",
             "also the token endpoint: another server that it uses could pose as it",
         ]),
+        flag: Some(Flag {
+            key: "endpoint_audience",
+            title: "endpoint audience",
+            help: "Accept the token endpoint as aud of its assertions; another server that \
+                the client uses could then pose as it here",
+            heading: Some(heading::APIS),
+            takes_value: true,
+        }),
         ..option(
             ALLOWS_ENDPOINT_AUDIENCE,
             ALL,
@@ -397,5 +506,6 @@ const fn option(
         label,
         hint: "",
         choices: None,
+        flag: None,
     }
 }

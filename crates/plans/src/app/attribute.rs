@@ -3,13 +3,16 @@
 
 #![allow(missing_docs, reason = "docs/reference/attributes.md describes each")]
 
+use std::sync::LazyLock;
+
+use quorid_directory::app_options::flags;
+
 pub const REDIRECT_URI: &str = "redirect_uri";
 pub const LOGOUT_URI: &str = "logout_uri";
 pub const LOGOUT_NOTICE_ADDRESS: &str = "logout_notice_address";
 pub const APP_ADDRESS: &str = "app_address";
 pub const APP_NAME: &str = "app_name";
 pub const PUBLIC_CLIENT: &str = "public_client";
-pub const ASKS_CONSENT: &str = "asks_consent";
 pub const ID_TOKEN_LIFETIME: &str = "id_token_lifetime";
 pub const ACCESS_TOKEN_LIFETIME: &str = "access_token_lifetime";
 pub const REFRESH_TOKEN_LIFETIME: &str = "refresh_token_lifetime";
@@ -30,7 +33,6 @@ pub const WORKLOAD: &str = "workload";
 pub const ALLOWS_REGISTRATION: &str = "allows_registration";
 pub const OPEN_TO: &str = "open_to";
 pub const CLIENT_FLOW: &str = "client_flow";
-pub(crate) const NEEDS_PKCE: &str = "needs_pkce";
 pub const NEEDS_DPOP: &str = "needs_dpop";
 pub const NEEDS_PUSHED_REQUESTS: &str = "needs_pushed_requests";
 pub const SAML_ENTITY: &str = "saml_entity";
@@ -50,40 +52,37 @@ pub const GRANTS: &str = "grants";
 /// Attributes of which each makes a service account usable: as an app, an API or a machine.
 pub const ENABLING: [&str; 3] = [REDIRECT_URI, API_ADDRESS, CALLS_API];
 
-/// The attributes for which a spec has keys of its own.
-pub const KEYED_ATTRIBUTES: &[&str] = &[
-    ACCESS_TOKEN_LIFETIME,
-    ALLOWS_ENDPOINT_AUDIENCE,
-    ALLOWS_REGISTRATION,
-    API_ADDRESS,
-    API_SCOPE,
-    APP_NAME,
-    ASKS_CONSENT,
-    CALLS_API,
-    CLAIM,
-    CLIENT_ALIAS,
-    CLIENT_FLOW,
-    CLIENT_KEYS_ADDRESS,
-    GROUP_FILTER,
-    ID_TOKEN_LIFETIME,
-    LOGOUT_NOTICE_ADDRESS,
-    LOGOUT_URI,
-    MAPPED_CLAIM,
-    NEEDS_DPOP,
-    NEEDS_PKCE,
-    NEEDS_PUSHED_REQUESTS,
-    OPEN_TO,
-    PUBLIC_CLIENT,
-    REDIRECT_URI,
-    REFRESH_TOKEN_LIFETIME,
-    SAML_ATTRIBUTE,
-    SAML_ENTITY,
-    SAML_KEY,
-    SAML_RELAY_STATE,
-    SAML_SCOPE,
-    SAML_STRICT,
-    SIGNING_ALGORITHM,
-    STAFF_CLAIM,
-    SUBJECT,
-    WORKLOAD,
-];
+/// The attributes for which a spec has keys of its own, in alphabetical order.
+pub static KEYED_ATTRIBUTES: LazyLock<Vec<&'static str>> = LazyLock::new(|| {
+    let mut names = vec![
+        ACCESS_TOKEN_LIFETIME,
+        API_ADDRESS,
+        API_SCOPE,
+        APP_NAME,
+        CALLS_API,
+        CLAIM,
+        CLIENT_ALIAS,
+        CLIENT_FLOW,
+        CLIENT_KEYS_ADDRESS,
+        GROUP_FILTER,
+        ID_TOKEN_LIFETIME,
+        LOGOUT_NOTICE_ADDRESS,
+        LOGOUT_URI,
+        MAPPED_CLAIM,
+        OPEN_TO,
+        REDIRECT_URI,
+        REFRESH_TOKEN_LIFETIME,
+        SAML_ATTRIBUTE,
+        SAML_ENTITY,
+        SAML_KEY,
+        SAML_RELAY_STATE,
+        SAML_SCOPE,
+        SIGNING_ALGORITHM,
+        STAFF_CLAIM,
+        SUBJECT,
+        WORKLOAD,
+    ];
+    names.extend(flags().map(|(option, _)| option.name()));
+    names.sort_unstable();
+    names
+});

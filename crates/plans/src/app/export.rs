@@ -1,27 +1,24 @@
 //! Describes a stored app by the keys of a file.
 
 use quorid_api::{Account, Client, Read};
-use quorid_directory::{access::OpenTo, app::App};
+use quorid_directory::{
+    ALLOWS_REGISTRATION, ASKS_CONSENT, PUBLIC_CLIENT, access::OpenTo, app::App,
+};
 use quorid_presets::SsoAppPreset;
 
 use super::{
     attribute::{
-        ACCESS_TOKEN_LIFETIME, ALLOWS_ENDPOINT_AUDIENCE, ALLOWS_REGISTRATION, API_ADDRESS,
-        APP_ADDRESS, APP_NAME, ASKS_CONSENT, CALLS_API, CLAIM, CLIENT_ALIAS, CLIENT_FLOW,
-        CLIENT_KEYS_ADDRESS, GROUP_FILTER, ID_TOKEN_LIFETIME, LOGOUT_NOTICE_ADDRESS, LOGOUT_URI,
-        MAPPED_CLAIM, NEEDS_DPOP, NEEDS_PKCE, NEEDS_PUSHED_REQUESTS, PUBLIC_CLIENT, REDIRECT_URI,
-        REFRESH_TOKEN_LIFETIME, SAML_ATTRIBUTE, SAML_ENTITY, SAML_KEY, SAML_RELAY_STATE,
-        SAML_SCOPE, SAML_STRICT, SIGNING_ALGORITHM, STAFF_CLAIM, SUBJECT, WORKLOAD,
+        ACCESS_TOKEN_LIFETIME, API_ADDRESS, APP_ADDRESS, APP_NAME, CALLS_API, CLAIM, CLIENT_ALIAS,
+        CLIENT_FLOW, CLIENT_KEYS_ADDRESS, GROUP_FILTER, ID_TOKEN_LIFETIME, LOGOUT_NOTICE_ADDRESS,
+        LOGOUT_URI, MAPPED_CLAIM, REDIRECT_URI, REFRESH_TOKEN_LIFETIME, SAML_ATTRIBUTE,
+        SAML_ENTITY, SAML_KEY, SAML_RELAY_STATE, SAML_SCOPE, SIGNING_ALGORITHM, STAFF_CLAIM,
+        SUBJECT, WORKLOAD,
     },
     groups::{AppGroups, Grants},
-    spec::{AppSpec, address},
+    spec::{AppSpec, Flags, address},
     stored::{is_client, to_service, values},
 };
-use crate::{
-    Result,
-    files::NoFiles,
-    names::{Names, is_set},
-};
+use crate::{Result, files::NoFiles, names::Names};
 
 /// Makes the entries of stored apps.
 pub(crate) struct Exporter(AppGroups);
@@ -43,9 +40,9 @@ impl Exporter {
         let list =
             |attribute| Some(values(&app, attribute).to_vec()).filter(|list| !list.is_empty());
         let one = |attribute| values(&app, attribute).first().cloned();
-        let flag = |attribute| is_set(values(&app, attribute)).then_some(true);
+        let stored = to_service(&app);
         let Grants { api_scopes, roles } = Grants::read(&app, &self.0);
-        let is_opened = App::parse(&to_service(&app)).is_audience();
+        let is_opened = App::parse(&stored).is_audience();
         // A deleted API has only its id, which no file can name.
         let called_name = |id: &String| {
             let service = services.iter().find(|service| service.id == *id);
@@ -62,8 +59,13 @@ impl Exporter {
             .groups_of(&app.id)
             .map(|group| group.group_name.clone())
             .collect();
+        let mut flags = Flags::read(&stored);
+        flags.retain_set();
         // Registration implies `public` and `consent`, unless the entry says otherwise.
-        let not_implied = flag(ALLOWS_REGISTRATION).map(|_| false);
+        if stored.is_set(ALLOWS_REGISTRATION) {
+            flags.set_default(PUBLIC_CLIENT, false);
+            flags.set_default(ASKS_CONSENT, false);
+        }
         let url = one(APP_ADDRESS).and_then(|stored| {
             address(&stored)
                 .ok()
@@ -82,11 +84,7 @@ impl Exporter {
             everybody: (is_opened && open_to.groups().is_empty())
                 .then_some(open_to == OpenTo::Everybody),
             flows: list(CLIENT_FLOW),
-            pkce: flag(NEEDS_PKCE),
-            dpop: flag(NEEDS_DPOP),
-            pushed_requests: flag(NEEDS_PUSHED_REQUESTS),
-            public: flag(PUBLIC_CLIENT).or(not_implied),
-            consent: flag(ASKS_CONSENT).or(not_implied),
+            flags,
             display_name: one(APP_NAME),
             id_token_lifetime: one(ID_TOKEN_LIFETIME),
             access_token_lifetime: one(ACCESS_TOKEN_LIFETIME),
@@ -97,7 +95,6 @@ impl Exporter {
             scopes: Some(api_scopes).filter(|scopes| !scopes.is_empty()),
             calls: Some(calls).filter(|all| !all.is_empty()),
             keys_url: one(CLIENT_KEYS_ADDRESS),
-            endpoint_audience: flag(ALLOWS_ENDPOINT_AUDIENCE),
             workloads: list(WORKLOAD),
             roles: Some(roles).filter(|roles| !roles.is_empty()),
             claims: list(CLAIM),
@@ -105,13 +102,11 @@ impl Exporter {
             group_filter: list(GROUP_FILTER),
             subject: one(SUBJECT),
             client_ids: list(CLIENT_ALIAS),
-            registration: flag(ALLOWS_REGISTRATION),
             saml_entity: one(SAML_ENTITY),
             saml_attributes: list(SAML_ATTRIBUTE),
             saml_key: one(SAML_KEY),
             saml_scope: one(SAML_SCOPE),
             saml_relay_state: one(SAML_RELAY_STATE),
-            saml_strict: flag(SAML_STRICT),
             ..AppSpec::default()
         };
         let has_address = spec.url.is_some();

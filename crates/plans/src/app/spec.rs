@@ -1,5 +1,6 @@
 //! Requested properties of an app, from options, a file or a form, and their checks.
 
+mod flags;
 mod saml;
 mod tokens;
 
@@ -7,37 +8,40 @@ use std::{collections::HashSet, path::PathBuf};
 
 use clap::{ArgAction, Args, builder::PossibleValuesParser};
 use quorid_api::Password;
-use quorid_directory::{AttributeSyntax, access::GROUPS, client::Flow};
+use quorid_directory::{
+    ALLOWS_REGISTRATION, ASKS_CONSENT, AttributeSyntax, PUBLIC_CLIENT,
+    access::GROUPS,
+    app_options::{
+        Protocols,
+        heading::{APIS, CLAIMS, CLIENT_IDS, SAML},
+    },
+    client::Flow,
+};
 use quorid_presets::{PRESETS, SAML_PRESETS, SsoAppPreset, is_plain_name, plain_address};
 use serde::{Deserialize, Serialize};
 
-pub use self::saml::SamlSpec;
 pub(crate) use self::tokens::{claim_name, syntax_of};
+pub use self::{flags::Flags, saml::SamlSpec};
 use super::{
     attribute::{
-        ALLOWS_ENDPOINT_AUDIENCE, ALLOWS_REGISTRATION, API_ADDRESS, APP_ADDRESS, APP_NAME,
-        ASKS_CONSENT, CALLS_API, ID_TOKEN_LIFETIME, LOGOUT_NOTICE_ADDRESS, LOGOUT_URI, NEEDS_DPOP,
-        NEEDS_PKCE, NEEDS_PUSHED_REQUESTS, OPEN_TO, PUBLIC_CLIENT, REDIRECT_URI, SIGNING_ALGORITHM,
-        TOKEN_FORMAT,
+        API_ADDRESS, APP_ADDRESS, APP_NAME, CALLS_API, ID_TOKEN_LIFETIME, LOGOUT_NOTICE_ADDRESS,
+        LOGOUT_URI, OPEN_TO, REDIRECT_URI, SIGNING_ALGORITHM, TOKEN_FORMAT,
     },
     groups::Grant,
     metadata::Source,
 };
 use crate::{Error, Files, Result, entry::Attributes};
 
-const APIS: &str = "APIs and machines";
-const CLAIMS: &str = "Claims";
-const CLIENT_IDS: &str = "Client ids";
-const SAML: &str = "SAML";
-
 /// Requested properties of a single sign-on app, from options or from a file. Omitted properties stay unchanged.
 #[derive(Args, Clone, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
 #[cfg_attr(
     test,
     derive(schemars::JsonSchema),
-    schemars(rename = "App", description = "An app, an API or a machine.")
+    schemars(rename = "App", description = "An app, an API or a machine."),
+    schemars(transform = flags::add_to_schema)
 )]
-#[serde(deny_unknown_fields)]
+// `remote` makes the derived code inherent functions, which `flags.rs` wraps.
+#[serde(remote = "Self", deny_unknown_fields)]
 #[allow(rustdoc::bare_urls, reason = "the comments are also the help")]
 pub struct AppSpec {
     /// Name of the app, which becomes its client id
@@ -69,21 +73,11 @@ pub struct AppSpec {
     /// Allow only these flows; may be given more than once [default: all, but no client_credentials for an agent]
     #[arg(long = "flow", value_name = "FLOW", hide_possible_values = false, value_parser = Flow::ALL.map(Flow::as_str))]
     pub flows: Option<Vec<String>>,
-    /// Refuse logins without PKCE, as for a public client
-    #[arg(long, action = ArgAction::SetTrue)]
-    pub pkce: Option<bool>,
-    /// Give the client, or for the API, only tokens that are bound to a key (DPoP)
-    #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
-    pub dpop: Option<bool>,
-    /// Refuse logins whose request the app has not pushed (PAR)
-    #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
-    pub pushed_requests: Option<bool>,
-    /// Register a public client, which has no client secret: for mobile, desktop and browser apps
-    #[arg(long, action = ArgAction::SetTrue)]
-    pub public: Option<bool>,
-    /// Ask people for consent before the app gets their data
-    #[arg(long, action = ArgAction::SetTrue)]
-    pub consent: Option<bool>,
+    /// The boolean options, each under its own key.
+    #[arg(skip)]
+    #[serde(flatten, skip_deserializing)]
+    #[cfg_attr(test, schemars(skip))]
+    pub flags: Flags,
     /// Name of the app that people see [default: the name of the preset]
     #[arg(long, value_name = "TEXT")]
     pub display_name: Option<String>,
@@ -125,9 +119,6 @@ pub struct AppSpec {
     /// Address at which the client publishes its keys (jwks_uri); the servers fetch them, and follow their rotation
     #[arg(long = "client-keys-url", value_name = "URL", help_heading = APIS)]
     pub keys_url: Option<String>,
-    /// Accept the token endpoint as aud of its assertions; another server that the client uses could then pose as it here
-    #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true", help_heading = APIS)]
-    pub endpoint_audience: Option<bool>,
     /// Provider and exact subject of the tokens that replace the client secret; may be given more than once
     #[arg(long = "workload", value_name = "PROVIDER:SUBJECT", help_heading = APIS)]
     pub workloads: Option<Vec<String>>,
@@ -188,9 +179,6 @@ pub struct AppSpec {
     /// Read the metadata document from this file instead of fetching it
     #[arg(long, value_name = "FILE", help_heading = CLIENT_IDS)]
     pub document_file: Option<PathBuf>,
-    /// Give this app's client id to programs that register with its redirect URIs; it is public and asks for consent
-    #[arg(long, action = ArgAction::SetTrue, help_heading = CLIENT_IDS)]
-    pub registration: Option<bool>,
     /// Register an app that uses SAML, from the file with its metadata
     #[arg(long, value_name = "FILE", help_heading = SAML)]
     pub metadata: Option<PathBuf>,
@@ -209,9 +197,6 @@ pub struct AppSpec {
     /// RelayState for logins that begin on the page Apps
     #[arg(long, value_name = "TEXT", help_heading = SAML)]
     pub saml_relay_state: Option<String>,
-    /// Refuse requests that cannot be met, and take indexes and attributes from metadata [default: true for a new app]
-    #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true", help_heading = SAML)]
-    pub saml_strict: Option<bool>,
     /// Your account at the service of a preset for SAML, such as the number of an AWS account
     #[arg(long, value_name = "NAME", help_heading = SAML)]
     pub tenant: Option<String>,
@@ -378,22 +363,18 @@ impl AppSpec {
                 .map(|format| (TOKEN_FORMAT, format.texts())),
         );
         attributes.append(&mut saml.attributes);
-        let registers = self.registration == Some(true);
-        let is_public = registers || preset.is_some_and(|preset| preset.is_public);
-        let asks_consent = registers || document.is_some();
-        for (attribute, flag) in [
-            (PUBLIC_CLIENT, self.public.or(is_public.then_some(true))),
-            (ASKS_CONSENT, self.consent.or(asks_consent.then_some(true))),
-            (ALLOWS_REGISTRATION, self.registration),
-            (NEEDS_PKCE, self.pkce),
-            (NEEDS_DPOP, self.dpop),
-            (NEEDS_PUSHED_REQUESTS, self.pushed_requests),
-            (ALLOWS_ENDPOINT_AUDIENCE, self.endpoint_audience),
-        ] {
-            if let Some(flag) = flag {
-                attributes.push((attribute, flag_values(flag)));
-            }
+        let disables_consent = self.flags.get(ASKS_CONSENT) == Some(false);
+        let registers = self.flags.get(ALLOWS_REGISTRATION) == Some(true);
+        if registers || preset.is_some_and(|preset| preset.is_public) {
+            self.flags.set_default(PUBLIC_CLIENT, true);
         }
+        if registers || document.is_some() {
+            self.flags.set_default(ASKS_CONSENT, true);
+        }
+        attributes.extend(
+            self.flags
+                .attributes(|protocols| protocols != Protocols::Saml),
+        );
         Ok(CheckedSpec {
             name,
             preset,
@@ -409,7 +390,7 @@ impl AppSpec {
             key_files: self.keys,
             document,
             saml,
-            disables_consent: self.consent == Some(false),
+            disables_consent,
             additional: self.attributes,
             warnings: Vec::new(),
         })
@@ -524,11 +505,6 @@ pub fn display_name(text: &str) -> Result<String> {
     )
 }
 
-/// The values of an attribute that is a flag.
-fn flag_values(is_set: bool) -> Vec<String> {
-    Vec::from_iter(is_set.then(|| "true".to_owned()))
-}
-
 /// Removes repeated values, and keeps the order.
 pub(crate) fn distinct(mut values: Vec<String>) -> Vec<String> {
     let mut seen = HashSet::new();
@@ -602,7 +578,7 @@ mod tests {
     #[test]
     fn a_preset_of_programs_without_secrets_makes_the_app_public() {
         let app = spec("kubelogin").check(&NoFiles).expect("valid");
-        assert_eq!(app.values(PUBLIC_CLIENT), ["true"]);
+        assert_eq!(app.values("public_client"), ["true"]);
     }
 
     #[test]

@@ -9,6 +9,7 @@ use quorid_plans::app::{
     stored::find,
 };
 
+use super::flags::FlagArgs;
 use crate::shared::{
     app::{
         settings::{SsoAppSettingsOutput, show_preview},
@@ -24,6 +25,8 @@ use crate::shared::{
 pub(crate) struct AddAppArgs {
     #[command(flatten)]
     spec: AppSpec,
+    #[command(flatten)]
+    flags: FlagArgs,
     /// Change nothing, and print what would be done
     #[arg(long)]
     dry_run: bool,
@@ -34,13 +37,14 @@ pub(super) async fn run(
     expected: Expectation,
     context: &Context,
 ) -> CommandResult {
-    let AddAppArgs { mut spec, dry_run } = args;
+    let AddAppArgs {
+        mut spec,
+        flags,
+        dry_run,
+    } = args;
+    spec.flags = flags.0;
     // A missing flag parses as false, but it leaves the property unchanged.
-    spec.public.take_if(|flag| !*flag);
-    spec.consent.take_if(|flag| !*flag);
-    spec.registration.take_if(|flag| !*flag);
     spec.everybody.take_if(|flag| !*flag);
-    spec.pkce.take_if(|flag| !*flag);
     let issuer = Issuer::read(context).await?;
     let client = &context.client;
     let spec = spec.check(&LocalFiles)?;

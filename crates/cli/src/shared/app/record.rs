@@ -4,22 +4,23 @@ use std::collections::BTreeMap;
 
 use quorid_api::Account;
 use quorid_directory::{
-    REDIRECT_PATTERN, TOKEN_FORMAT,
+    DISABLED, NEEDS_PKCE, REDIRECT_PATTERN, TOKEN_FORMAT,
     access::OpenTo,
+    app_options::{Section, flags},
     client::{self, AddressKind, Flow, TriedAddress},
-    is_api, is_app, is_true,
+    is_api, is_app,
 };
 use quorid_plans::app::{
     attribute::{
-        ACCESS_TOKEN_LIFETIME, ALLOWS_ENDPOINT_AUDIENCE, ALLOWS_REGISTRATION, API_ADDRESS,
-        APP_ADDRESS, APP_NAME, ASKS_CONSENT, CLAIM, CLIENT_ALIAS, CLIENT_KEY, CLIENT_KEYS_ADDRESS,
-        GROUP_FILTER, ID_TOKEN_LIFETIME, LOGOUT_NOTICE_ADDRESS, LOGOUT_URI, MAPPED_CLAIM,
-        NEEDS_DPOP, NEEDS_PUSHED_REQUESTS, PUBLIC_CLIENT, REDIRECT_URI, REFRESH_TOKEN_LIFETIME,
-        SAML_ATTRIBUTE, SAML_ENTITY, SAML_KEY, SAML_RELAY_STATE, SAML_REQUESTED_ATTRIBUTE,
-        SAML_SCOPE, SAML_STRICT, SIGNING_ALGORITHM, STAFF_CLAIM, SUBJECT, WORKLOAD,
+        ACCESS_TOKEN_LIFETIME, API_ADDRESS, APP_ADDRESS, APP_NAME, CLAIM, CLIENT_ALIAS, CLIENT_KEY,
+        CLIENT_KEYS_ADDRESS, GROUP_FILTER, ID_TOKEN_LIFETIME, LOGOUT_NOTICE_ADDRESS, LOGOUT_URI,
+        MAPPED_CLAIM, REDIRECT_URI, REFRESH_TOKEN_LIFETIME, SAML_ATTRIBUTE, SAML_ENTITY, SAML_KEY,
+        SAML_RELAY_STATE, SAML_REQUESTED_ATTRIBUTE, SAML_SCOPE, SIGNING_ALGORITHM, STAFF_CLAIM,
+        SUBJECT, WORKLOAD,
     },
     groups::{AppGroups, Grant, Grants},
     keys::fingerprint,
+    spec::Flags,
     stored::{call_names, to_service, values},
 };
 use serde::Serialize;
@@ -38,10 +39,9 @@ pub(crate) struct SsoAppCliOutput {
     redirect_uris: Vec<String>,
     logout_uris: Vec<String>,
     logout_notice_address: String,
-    /// Whether the app is a public OAuth client, which cannot store a client secret safely.
-    public: bool,
-    /// Whether users must consent before the app gets their data.
-    consent: bool,
+    /// The boolean options. `pkce` is also true if a public client needs PKCE by default.
+    #[serde(flatten)]
+    flags: Flags,
     /// Time for which the app's ID tokens are valid, such as `8h`. Empty for the default.
     id_token_lifetime: String,
     /// Name of the algorithm that signs the app's tokens. Empty for the default.
@@ -55,8 +55,6 @@ pub(crate) struct SsoAppCliOutput {
     kinds: Vec<&'static str>,
     /// The flows by which it can get tokens.
     flows: Vec<&'static str>,
-    /// Whether its logins need PKCE.
-    pkce: bool,
     /// Further client ids.
     client_ids: Vec<String>,
     /// Audience of the tokens, if the service is an API.
@@ -75,8 +73,6 @@ pub(crate) struct SsoAppCliOutput {
     key_fingerprints: Vec<String>,
     /// Provider and subject of the tokens that replace a client secret.
     workloads: Vec<String>,
-    /// Whether clients that register themselves get this app's client id.
-    registration: bool,
     /// Entity id of an app that uses SAML.
     saml_entity: String,
     saml_attributes: Vec<String>,
@@ -84,18 +80,12 @@ pub(crate) struct SsoAppCliOutput {
     saml_requested_attributes: Vec<String>,
     saml_scope: String,
     saml_relay_state: String,
-    saml_strict: bool,
     /// Empty for the default.
     access_token_lifetime: String,
     refresh_token_lifetime: String,
     mapped_claims: Vec<String>,
     /// Address at which the client publishes its keys.
     keys_url: String,
-    endpoint_audience: bool,
-    /// Whether its tokens must be bound to a key.
-    dpop: bool,
-    /// Whether it must push its authorization requests.
-    pushed_requests: bool,
     /// `keycloak`, or empty.
     token_format: String,
     /// Patterns of an earlier identity server. They accept nothing.
@@ -119,6 +109,8 @@ impl SsoAppCliOutput {
         });
         let open_to = access.open_to(&account);
         let service = to_service(&account);
+        let mut flags = Flags::read(&service);
+        flags.set(NEEDS_PKCE, client::needs_pkce(&service));
         let tried = |kind: AddressKind| kind.waiting(&service).map(str::to_owned).collect();
         let mut attributes = by_name(account.attributes);
         let mut all = |name: &str| attributes.remove(name).unwrap_or_default();
@@ -129,25 +121,19 @@ impl SsoAppCliOutput {
             display_name: first(APP_NAME),
             address: first(APP_ADDRESS),
             logout_notice_address: first(LOGOUT_NOTICE_ADDRESS),
-            public: is_true(&first(PUBLIC_CLIENT)),
-            consent: is_true(&first(ASKS_CONSENT)),
+            flags,
             id_token_lifetime: first(ID_TOKEN_LIFETIME),
             signing_algorithm: first(SIGNING_ALGORITHM),
-            disabled: is_true(&first("disabled")),
+            disabled: service.is_set(DISABLED),
             api: first(API_ADDRESS),
             subject: first(SUBJECT),
-            registration: is_true(&first(ALLOWS_REGISTRATION)),
             access_token_lifetime: first(ACCESS_TOKEN_LIFETIME),
             refresh_token_lifetime: first(REFRESH_TOKEN_LIFETIME),
             keys_url: first(CLIENT_KEYS_ADDRESS),
-            endpoint_audience: is_true(&first(ALLOWS_ENDPOINT_AUDIENCE)),
-            dpop: is_true(&first(NEEDS_DPOP)),
-            pushed_requests: is_true(&first(NEEDS_PUSHED_REQUESTS)),
             saml_entity: first(SAML_ENTITY),
             saml_key: first(SAML_KEY),
             saml_scope: first(SAML_SCOPE),
             saml_relay_state: first(SAML_RELAY_STATE),
-            saml_strict: is_true(&first(SAML_STRICT)),
             saml_attributes: all(SAML_ATTRIBUTE),
             saml_requested_attributes: all(SAML_REQUESTED_ATTRIBUTE),
             mapped_claims: all(MAPPED_CLAIM),
@@ -166,7 +152,6 @@ impl SsoAppCliOutput {
                 && (is_app(&service) || is_api(&service) || client::awaits_address(&service)),
             kinds: client::kinds(&service).collect(),
             flows: client::flows(&service).map(Flow::as_str).collect(),
-            pkce: client::needs_pkce(&service),
             grants,
             calls,
             claims,
@@ -206,7 +191,6 @@ impl SsoAppCliOutput {
     }
 
     pub(crate) fn rows(&self, secrets: &[SecretRecord]) -> Fields {
-        let yes = |flag| if flag { "yes" } else { "" };
         let mut rows = Fields::default();
         rows.push("id", &self.id);
         rows.push("client id", &self.name);
@@ -216,7 +200,7 @@ impl SsoAppCliOutput {
         rows.all("SAML attribute", &self.saml_requested_attributes);
         rows.push("SAML scope", &self.saml_scope);
         rows.push("SAML RelayState", &self.saml_relay_state);
-        rows.push("SAML strict", yes(self.saml_strict));
+        self.add_flags(&mut rows, &[Section::Saml]);
         rows.push("SAML key", &self.saml_key);
         rows.push("display name", &self.display_name);
         rows.push("address", &self.address);
@@ -230,9 +214,7 @@ impl SsoAppCliOutput {
         rows.push("kind", &self.kinds.join(", "));
         rows.push("flows", &self.flows.join(", "));
         rows.push("token format", &self.token_format);
-        rows.push("needs PKCE", yes(self.pkce));
-        rows.push("needs DPoP", yes(self.dpop));
-        rows.push("needs PAR", yes(self.pushed_requests));
+        self.add_flags(&mut rows, &[Section::Flows]);
         rows.push("API audience", &self.api);
         add_grants(&mut rows, &self.grants);
         rows.all("calls API", &self.calls);
@@ -244,24 +226,39 @@ impl SsoAppCliOutput {
         rows.all("mapped claim", &self.mapped_claims);
         rows.all("group filter", &self.group_filter);
         rows.push("subject", &self.subject);
-        rows.push("public client", yes(self.public));
-        rows.push("asks consent", yes(self.consent));
-        rows.push("registration", yes(self.registration));
+        self.add_flags(&mut rows, &[Section::Login]);
         rows.push("ID token lifetime", &self.id_token_lifetime);
         rows.push("access lifetime", &self.access_token_lifetime);
         rows.push("refresh lifetime", &self.refresh_token_lifetime);
         rows.push("signing algorithm", &self.signing_algorithm);
-        rows.push("disabled", yes(self.disabled));
+        self.add_flags(
+            &mut rows,
+            &[
+                Section::Name,
+                Section::Api,
+                Section::Tokens,
+                Section::Access,
+            ],
+        );
+        rows.push("disabled", if self.disabled { "yes" } else { "" });
         for key in &self.key_fingerprints {
             rows.push("client key", &format!("SHA-256 {key}"));
         }
         rows.push("client keys", &self.keys_url);
-        rows.push("endpoint audience", yes(self.endpoint_audience));
+        self.add_flags(&mut rows, &[Section::Credentials]);
         rows.all("workload", &self.workloads);
         for secret in secrets {
             rows.push("client secret", &secret.to_text());
         }
         rows
+    }
+
+    fn add_flags(&self, rows: &mut Fields, sections: &[Section]) {
+        for (option, flag) in flags().filter(|(option, _)| sections.contains(&option.section)) {
+            if self.flags.get(option.attribute) == Some(true) {
+                rows.push(flag.title, "yes");
+            }
+        }
     }
 }
 

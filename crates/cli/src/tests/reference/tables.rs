@@ -4,7 +4,9 @@
 
 use std::fs;
 
-use quorid_directory::{DirectorySetting, ObjectKind, Schema, SettingValueUnit, VisibleAttributes};
+use quorid_directory::{
+    DirectorySetting, ObjectKind, Schema, SettingValueUnit, VisibleAttributes, app_options::flags,
+};
 use quorid_frontend::metrics::Metrics;
 use quorid_plans::settings::span;
 use quorid_test_support::snapshot::recorded;
@@ -101,6 +103,7 @@ fn the_table_of_attributes_is_current() {
             (false, true) => Some("services"),
             (false, false) => None,
         };
+        let flag = flags().find(|(option, _)| option.attribute == row.number);
         let groups = has(ObjectKind::Group).then_some("groups");
         let values = match (row.values_max, row.required) {
             (1, true) => "1, required".to_owned(),
@@ -111,7 +114,7 @@ fn the_table_of_attributes_is_current() {
             Fact(format!("`{}`", row.name)),
             Fact(Vec::from_iter(accounts.into_iter().chain(groups)).join(", ")),
             Fact(values),
-            Prose(String::new()),
+            Prose(flag.map_or_else(String::new, |(_, flag)| inline(flag.help))),
             Fact(if row.unique { "yes" } else { "" }.to_owned()),
             Fact(row.changed_by.as_str().to_owned()),
         ]

@@ -273,7 +273,10 @@ impl Stored<'_> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{app::spec::AppSpec, files::NoFiles};
+    use crate::{
+        app::spec::{AppSpec, Flags},
+        files::NoFiles,
+    };
 
     fn account(attributes: &[(&str, &[&str])]) -> Account {
         let attributes = attributes.iter().map(|(name, values)| Attribute {
@@ -303,8 +306,10 @@ mod tests {
         let spec = AppSpec {
             name: "wiki".to_owned(),
             redirect_uris: vec!["https://a.example/new".to_owned()],
-            public: Some(false),
-            consent: Some(false),
+            flags: Flags::from_iter([
+                (quorid_directory::PUBLIC_CLIENT, false),
+                (quorid_directory::ASKS_CONSENT, false),
+            ]),
             display_name: Some("Our wiki".to_owned()),
             ..AppSpec::default()
         };

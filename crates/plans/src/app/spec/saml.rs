@@ -2,16 +2,14 @@
 
 use std::path::Path;
 
-use quorid_directory::{AttributeSyntax, OauthSyntax};
+use quorid_directory::{AttributeSyntax, OauthSyntax, app_options::Protocols};
 use quorid_presets::SamlPreset;
 use quorid_saml::ServiceProvider;
 
-use super::{AppSpec, distinct, flag_values, valid};
+use super::{AppSpec, distinct, valid};
 use crate::{
     Error, Files, Result,
-    app::attribute::{
-        SAML_ATTRIBUTE, SAML_ENTITY, SAML_KEY, SAML_RELAY_STATE, SAML_SCOPE, SAML_STRICT,
-    },
+    app::attribute::{SAML_ATTRIBUTE, SAML_ENTITY, SAML_KEY, SAML_RELAY_STATE, SAML_SCOPE},
 };
 
 /// Properties that only SAML apps have.
@@ -83,11 +81,6 @@ impl AppSpec {
                 AttributeSyntax::Line { bytes_max: 2048 },
                 self.saml_relay_state.take().map(|state| vec![state]),
             ),
-            (
-                SAML_STRICT,
-                AttributeSyntax::Flag,
-                self.saml_strict.map(flag_values),
-            ),
         ];
         for (attribute, syntax, texts) in wanted {
             if let Some(texts) = texts {
@@ -96,6 +89,10 @@ impl AppSpec {
                     .push((attribute, distinct(values.collect::<Result<_, _>>()?)));
             }
         }
+        spec.attributes.extend(
+            self.flags
+                .attributes(|protocols| protocols == Protocols::Saml),
+        );
         Ok(spec)
     }
 }

@@ -19,6 +19,12 @@ fn unknown_keys_missing_names_and_repeated_apps_are_refused() {
             "[[app]]\nname = \"a\"\nredirect_uri = \"https://a.example\"\n",
             "line 3: invalid TOML: unknown field `redirect_uri`",
         ),
+        ("[[app]]\nname = \"a\"\npkce = 1\n", "line 3"),
+        ("[[app]]\nname = \"a\"\npkc = true\n", "`pkce`"),
+        (
+            r#"{"app": [{"name": "a", "pkce": true, "pkce": false}]}"#,
+            "duplicate field `pkce`",
+        ),
         ("[[app]]\nurl = \"https://a.example\"\n", "name"),
         (
             "[[app]]\nname = \"a\"\n[[app]]\nname = \"A\"\n",

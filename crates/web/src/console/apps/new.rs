@@ -361,7 +361,7 @@ fn spec(
             .map(plan::texts)
     };
     let one = |attribute| list(attribute)?.pop();
-    let flag = |attribute| one(attribute).map(|value| is_true(&value));
+    let flag = |attribute| Some((attribute, is_true(&one(attribute)?)));
     let preset = preset_for(visit, kind);
     let is_saml = kind == Kind::App && saml::is_chosen(visit);
     let (required, if_missing) = form.required;
@@ -376,8 +376,10 @@ fn spec(
         url: one(APP_ADDRESS),
         display_name: one(APP_NAME),
         redirect_uris: list(REDIRECT_URI).unwrap_or_default(),
-        public: flag(PUBLIC_CLIENT),
-        consent: flag(ASKS_CONSENT),
+        flags: [PUBLIC_CLIENT, ASKS_CONSENT]
+            .into_iter()
+            .filter_map(flag)
+            .collect(),
         flows: list(CLIENT_FLOW).or_else(|| visit.form.find(HAS_FLOWS).map(|_| usual_flows())),
         api: one(API_ADDRESS),
         calls: list(CALLS_API),

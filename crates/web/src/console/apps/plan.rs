@@ -83,7 +83,7 @@ pub(crate) async fn of_edits(
     let attributes: Vec<_> = attributes.collect();
     let changes_any = |names: &[&str]| attributes.iter().any(|(name, _)| names.contains(name));
     let is_checked = if is_oauth_client(app) {
-        changes_any(KEYED_ATTRIBUTES)
+        changes_any(&KEYED_ATTRIBUTES)
     } else {
         changes_any(&ENABLING)
     };

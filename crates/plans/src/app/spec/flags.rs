@@ -1,0 +1,206 @@
+//! The boolean options of an app in a spec, in files and in JSON output.
+//!
+//! Their keys come from the table of options, so serde cannot derive them. With `flatten`, an error
+//! would name the line of the entry and not that of the key. So [`AppSpec`] reads its derived
+//! fields through an adapter that takes the flags out.
+
+use std::{collections::BTreeMap, fmt};
+
+use quorid_directory::{
+    AttributeNumber, DirectoryObject,
+    app_options::{Protocols, flags},
+};
+use serde::{
+    Deserialize, Deserializer, Serialize, Serializer,
+    de::{
+        self, DeserializeSeed, Error as _, MapAccess, Visitor,
+        value::{MapAccessDeserializer, StrDeserializer},
+    },
+};
+
+use super::AppSpec;
+
+/// Values of boolean options. In a spec, an option without a value stays unchanged.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Flags(BTreeMap<AttributeNumber, bool>);
+
+impl Flags {
+    /// The value of every flag of a service.
+    pub fn read(service: &DirectoryObject) -> Self {
+        flags()
+            .map(|(option, _)| (option.attribute, service.is_set(option.attribute)))
+            .collect()
+    }
+
+    /// The value of an option, if it has one.
+    pub fn get(&self, attribute: AttributeNumber) -> Option<bool> {
+        self.0.get(&attribute).copied()
+    }
+
+    /// Replaces the value of an option.
+    pub fn set(&mut self, attribute: AttributeNumber, value: bool) {
+        self.0.insert(attribute, value);
+    }
+
+    /// Sets an option unless it has a value.
+    pub(crate) fn set_default(&mut self, attribute: AttributeNumber, value: bool) {
+        self.0.entry(attribute).or_insert(value);
+    }
+
+    /// Drops the options that are `false`.
+    pub(crate) fn retain_set(&mut self) {
+        self.0.retain(|_, value| *value);
+    }
+
+    /// The attribute values for the options whose protocols match. `false` clears the attribute.
+    pub(super) fn attributes(
+        &self,
+        matches: impl Fn(Protocols) -> bool,
+    ) -> Vec<(&'static str, Vec<String>)> {
+        let mut attributes = Vec::new();
+        for (option, _) in flags().filter(|(option, _)| matches(option.protocols)) {
+            match self.get(option.attribute) {
+                Some(true) => attributes.push((option.name(), vec![true.to_string()])),
+                Some(false) => attributes.push((option.name(), Vec::new())),
+                None => {}
+            }
+        }
+        attributes
+    }
+}
+
+impl FromIterator<(AttributeNumber, bool)> for Flags {
+    fn from_iter<I: IntoIterator<Item = (AttributeNumber, bool)>>(values: I) -> Self {
+        Self(values.into_iter().collect())
+    }
+}
+
+impl Serialize for Flags {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let entries =
+            flags().filter_map(|(option, flag)| Some((flag.key, self.get(option.attribute)?)));
+        serializer.collect_map(entries)
+    }
+}
+
+impl Serialize for AppSpec {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        Self::serialize(self, serializer)
+    }
+}
+
+impl<'de> Deserialize<'de> for AppSpec {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        deserializer.deserialize_map(SpecVisitor)
+    }
+}
+
+struct SpecVisitor;
+
+impl<'de> Visitor<'de> for SpecVisitor {
+    type Value = AppSpec;
+
+    fn expecting(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.write_str("an app")
+    }
+
+    fn visit_map<A: MapAccess<'de>>(self, map: A) -> Result<AppSpec, A::Error> {
+        let mut fields = Fields {
+            map,
+            flags: BTreeMap::new(),
+        };
+        let mut spec = AppSpec::deserialize(MapAccessDeserializer::new(&mut fields))?;
+        let values = fields.flags.into_iter();
+        spec.flags = values
+            .filter_map(|(attribute, value)| Some((attribute, value?)))
+            .collect();
+        Ok(spec)
+    }
+}
+
+/// The entries of a map that are not flags.
+struct Fields<A> {
+    map: A,
+    /// The flags that were skipped so far. `None` is `null` in JSON.
+    flags: BTreeMap<AttributeNumber, Option<bool>>,
+}
+
+impl<'de, A: MapAccess<'de>> MapAccess<'de> for Fields<A> {
+    type Error = A::Error;
+
+    fn next_key_seed<K: DeserializeSeed<'de>>(
+        &mut self,
+        mut seed: K,
+    ) -> Result<Option<K::Value>, A::Error> {
+        loop {
+            match self.map.next_key_seed(KeySeed(seed))? {
+                None => return Ok(None),
+                Some(Key::Field(field)) => return Ok(Some(field)),
+                Some(Key::Flag {
+                    attribute,
+                    key,
+                    unused,
+                }) => {
+                    if self
+                        .flags
+                        .insert(attribute, self.map.next_value()?)
+                        .is_some()
+                    {
+                        return Err(A::Error::duplicate_field(key));
+                    }
+                    seed = unused;
+                }
+            }
+        }
+    }
+
+    fn next_value_seed<V: DeserializeSeed<'de>>(&mut self, seed: V) -> Result<V::Value, A::Error> {
+        self.map.next_value_seed(seed)
+    }
+}
+
+/// Reads a key as a flag, or else with the seed of the derived fields.
+struct KeySeed<K>(K);
+
+enum Key<K, F> {
+    Flag {
+        attribute: AttributeNumber,
+        key: &'static str,
+        unused: K,
+    },
+    Field(F),
+}
+
+impl<'de, K: DeserializeSeed<'de>> DeserializeSeed<'de> for KeySeed<K> {
+    type Value = Key<K, K::Value>;
+
+    fn deserialize<D: Deserializer<'de>>(self, deserializer: D) -> Result<Self::Value, D::Error> {
+        let key = String::deserialize(deserializer)?;
+        if let Some((option, flag)) = flags().find(|(_, flag)| flag.key == key) {
+            return Ok(Key::Flag {
+                attribute: option.attribute,
+                key: flag.key,
+                unused: self.0,
+            });
+        }
+        let field = self
+            .0
+            .deserialize(StrDeserializer::<de::value::Error>::new(&key));
+        field.map(Key::Field).map_err(|unknown| {
+            // The message ends with the list of the derived fields.
+            let keys: Vec<_> = flags().map(|(_, flag)| format!("`{}`", flag.key)).collect();
+            D::Error::custom(format!("{unknown}, {}", keys.join(", ")))
+        })
+    }
+}
+
+#[cfg(test)]
+pub(super) fn add_to_schema(schema: &mut schemars::Schema) {
+    let properties = schema
+        .get_mut("properties")
+        .expect("a struct has properties");
+    for (_, flag) in flags() {
+        properties[flag.key] =
+            serde_json::json!({"description": flag.help, "type": ["boolean", "null"]});
+    }
+}
