@@ -1,7 +1,7 @@
 //! The types of accounts that admins manage separately.
 
 use crate::{
-    apps::api::is_oauth_client,
+    apps::app::is_oauth_client,
     model::object::{DirectoryObject, ObjectKind},
     providers::is_provider,
     provisioning::Protocol,

@@ -16,7 +16,7 @@ use crate::model::schema::{
     NEEDS_FRESH_LOGIN, NEEDS_PKCE, NEEDS_PUSHED_REQUESTS, NEEDS_SECOND_FACTOR, PUBLIC_CLIENT,
     REDIRECT_URI, REFRESH_TOKEN_LIFETIME, SAML_ATTRIBUTE, SAML_CONSUMER_INDEX, SAML_ENTITY,
     SAML_KEY, SAML_RELAY_STATE, SAML_REQUESTED_ATTRIBUTE, SAML_SCOPE, SAML_STRICT,
-    SIGNING_ALGORITHM, STAFF_CLAIM, SUBJECT, Schema, WORKLOAD,
+    SIGNING_ALGORITHM, STAFF_CLAIM, SUBJECT, Schema, Section, WORKLOAD,
 };
 
 /// An attribute that admins set on an app, an API or a machine.
@@ -106,43 +106,6 @@ impl Protocols {
     }
 }
 
-/// A group of related options.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Section {
-    /// Display name and client IDs.
-    Name,
-    /// URLs and behaviour of logins.
-    Login,
-    /// Options of SAML apps.
-    Saml,
-    /// Audience and scopes.
-    Api,
-    /// Claims and lifetimes.
-    Tokens,
-    /// Allowed flows and their requirements.
-    Flows,
-    /// Client authentication.
-    Credentials,
-    /// Requirements for users.
-    Access,
-}
-
-impl Section {
-    /// Its heading in a form.
-    pub fn title(self) -> &'static str {
-        match self {
-            Self::Name => "Name",
-            Self::Login => "Login",
-            Self::Saml => "SAML",
-            Self::Api => "API",
-            Self::Tokens => "Tokens",
-            Self::Flows => "Flows",
-            Self::Credentials => "Credentials",
-            Self::Access => "Access",
-        }
-    }
-}
-
 const ALL: &[Kind] = &[Kind::App, Kind::Api, Kind::Machine];
 const APPS: &[Kind] = &[Kind::App];
 const APIS: &[Kind] = &[Kind::Api];
@@ -157,10 +120,12 @@ pub const OPTIONS: &[AppOption] = &[
     },
     AppOption {
         hint: "A short name such as gitea. The program's settings and the grants of \
-                groups refer to it.",
+            groups refer to it.",
         ..option(LOGIN_NAME, ALL, Section::Name, "Client ID")
     },
     AppOption {
+        hint: "For a program with a built-in client ID, or the URL of a metadata document. One \
+            per line.",
         protocols: Protocols::Oauth,
         ..option(CLIENT_ALIAS, ALL, Section::Name, "Further client IDs")
     },
@@ -170,7 +135,7 @@ pub const OPTIONS: &[AppOption] = &[
     },
     AppOption {
         hint: "Where a login returns to the app. Its documentation may call this a \
-                callback URL. One on each line.",
+            callback URL. One on each line.",
         ..option(REDIRECT_URI, APPS, Section::Login, "Redirect URIs")
     },
     AppOption {
@@ -183,7 +148,7 @@ pub const OPTIONS: &[AppOption] = &[
             key: "public",
             title: "public client",
             help: "Register a public client, which has no client secret: for mobile, \
-                desktop and browser apps",
+            desktop and browser apps",
             heading: None,
             takes_value: false,
         }),
@@ -206,13 +171,15 @@ pub const OPTIONS: &[AppOption] = &[
         )
     },
     AppOption {
+        hint: "For an app without a secret, such as an MCP client. The program must use \
+            redirect URIs of this app, and each person is asked.",
         protocols: Protocols::IgnoredBySaml,
         choices: Some(["do not get this app", "get this app's client ID"]),
         flag: Some(Flag {
             key: "registration",
             title: "registration",
             help: "Give this app's client id to programs that register with its redirect \
-                URIs; it is public and asks for consent",
+            URIs; it is public and asks for consent",
             heading: Some(heading::CLIENT_IDS),
             takes_value: false,
         }),
@@ -246,7 +213,7 @@ pub const OPTIONS: &[AppOption] = &[
     AppOption {
         protocols: Protocols::Saml,
         hint: "One on each line, such as mail={email}. Without any, the app gets the \
-                usual claims by their names.",
+            usual claims by their names.",
         ..option(SAML_ATTRIBUTE, APPS, Section::Saml, "Attributes")
     },
     AppOption {
@@ -286,7 +253,7 @@ pub const OPTIONS: &[AppOption] = &[
             key: "saml_strict",
             title: "SAML strict",
             help: "Refuse requests that cannot be met, and take indexes and attributes from \
-                metadata [default: true for a new app]",
+            metadata [default: true for a new app]",
             heading: Some(heading::SAML),
             takes_value: true,
         }),
@@ -303,22 +270,38 @@ pub const OPTIONS: &[AppOption] = &[
         ..option(SAML_KEY, APPS, Section::Saml, "Signing key")
     },
     AppOption {
+        hint: "The audience of the API's tokens, such as https://billing.example.org.",
         protocols: Protocols::Oauth,
         ..option(API_ADDRESS, APIS, Section::Api, "Address")
     },
-    option(API_SCOPE, APIS, Section::Api, "Scopes"),
     AppOption {
+        hint: "As clients request them, such as billing:read. One per line.",
+        ..option(API_SCOPE, APIS, Section::Api, "Scopes")
+    },
+    AppOption {
+        hint: "Client IDs of the APIs for which it may get tokens, one per line.",
         protocols: Protocols::Oauth,
         ..option(CALLS_API, ALL, Section::Tokens, "APIs that it calls")
     },
-    option(SUBJECT, AUDIENCES, Section::Tokens, "The claim sub is"),
-    option(CLAIM, AUDIENCES, Section::Tokens, "Further claims"),
-    option(
-        STAFF_CLAIM,
-        AUDIENCES,
-        Section::Tokens,
-        "Claims with data for staff",
-    ),
+    AppOption {
+        hint: "Only the id never changes. Programs recognize people by this claim, so after a \
+            change they see new people.",
+        ..option(SUBJECT, AUDIENCES, Section::Tokens, "The claim sub is")
+    },
+    AppOption {
+        hint: "CLAIM=ATTRIBUTE, such as dept=department. One per line.",
+        ..option(CLAIM, AUDIENCES, Section::Tokens, "Further claims")
+    },
+    AppOption {
+        hint: "CLAIM=ATTRIBUTE, also for attributes that only staff read, such as \
+            number=employee_number. The program learns these values.",
+        ..option(
+            STAFF_CLAIM,
+            AUDIENCES,
+            Section::Tokens,
+            "Claims with data for staff",
+        )
+    },
     AppOption {
         protocols: Protocols::Oauth,
         hint: "One on each line, such as realm_access.roles={roles} or tenant=acme.",
@@ -329,12 +312,16 @@ pub const OPTIONS: &[AppOption] = &[
             "Claims with other names, and constants",
         )
     },
-    option(
-        GROUP_FILTER,
-        AUDIENCES,
-        Section::Tokens,
-        "Groups that it learns of",
-    ),
+    AppOption {
+        hint: "Patterns such as git-*, one per line. The claim groups has only names that \
+            match. Without a pattern, it has all.",
+        ..option(
+            GROUP_FILTER,
+            AUDIENCES,
+            Section::Tokens,
+            "Groups that it learns of",
+        )
+    },
     AppOption {
         hint: "From 1m to 24h, such as 8h. If this is empty, it is one hour.",
         ..option(
@@ -357,7 +344,7 @@ pub const OPTIONS: &[AppOption] = &[
     AppOption {
         protocols: Protocols::Oauth,
         hint: "Counted from the login, such as 8h or 90d. If this is empty, they last \
-                while they are used.",
+            while they are used.",
         ..option(
             REFRESH_TOKEN_LIFETIME,
             AUDIENCES,
@@ -376,6 +363,7 @@ pub const OPTIONS: &[AppOption] = &[
         )
     },
     AppOption {
+        hint: "Once any is ticked, it gets tokens only in these ways.",
         protocols: Protocols::Oauth,
         ..option(CLIENT_FLOW, ALL, Section::Flows, "Flows")
     },
@@ -426,6 +414,8 @@ pub const OPTIONS: &[AppOption] = &[
         )
     },
     AppOption {
+        hint: "For private_key_jwt instead of a client secret: RSA or P-256. Paste blocks that \
+            begin with -----BEGIN PUBLIC KEY-----.",
         protocols: Protocols::Oauth,
         ..option(CLIENT_KEY, ALL, Section::Credentials, "Public keys")
     },
@@ -449,7 +439,7 @@ pub const OPTIONS: &[AppOption] = &[
             key: "endpoint_audience",
             title: "endpoint audience",
             help: "Accept the token endpoint as aud of its assertions; another server that \
-                the client uses could then pose as it here",
+            the client uses could then pose as it here",
             heading: Some(heading::APIS),
             takes_value: true,
         }),
@@ -461,6 +451,8 @@ pub const OPTIONS: &[AppOption] = &[
         )
     },
     AppOption {
+        hint: "A provider and one exact subject, whose tokens replace the client secret, such \
+            as k8s:system:serviceaccount:shop:billing.",
         protocols: Protocols::Oauth,
         ..option(WORKLOAD, ALL, Section::Credentials, "Workloads")
     },

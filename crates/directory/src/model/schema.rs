@@ -1,6 +1,7 @@
 //! The schema of the directory: one row for each attribute that accounts and groups can have.
 
 mod builtin;
+mod fields;
 mod numbers;
 
 use std::{
@@ -9,6 +10,7 @@ use std::{
     sync::{Arc, LazyLock},
 };
 
+pub use fields::{Field, Section};
 pub use numbers::*;
 use strum::IntoStaticStr;
 

@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 
 use quorid_api::Account;
 use quorid_directory::{
-    DISABLED, NEEDS_PKCE, REDIRECT_PATTERN, TOKEN_FORMAT,
+    DISABLED, NEEDS_PKCE, REDIRECT_PATTERN, Section, TOKEN_FORMAT,
     access::OpenTo,
-    app_options::{Section, flags},
+    app_options::flags,
     client::{self, AddressKind, Flow, TriedAddress},
     is_api, is_app,
 };

@@ -1,4 +1,4 @@
-//! Tests that the console's lists, counts and bulk actions keep the types of accounts apart.
+//! Tests that the console's lists, counts, bulk actions and forms keep the types of accounts apart.
 
 use quorid_api::proto::{Account, Attribute, CreateAccountRequest, ListAccountsRequest};
 
@@ -170,4 +170,36 @@ async fn a_bulk_action_skips_selected_accounts_of_other_types() {
     assert_eq!(console.disabled().await, ["backup-job"]);
     console.post("/accounts/selection", &form).await;
     assert_eq!(console.disabled().await, ["ben-okri", "backup-job"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_edit_form_has_the_fields_of_its_type_and_no_internal_ones() {
+    const FIELDS: [&str; 6] = [
+        "real_name",
+        "api_address",
+        "scim_address",
+        "provider_issuer",
+        "managed_by",
+        "source_id",
+    ];
+    let console = Console::start().await;
+    let accounts = console.accounts().await;
+    for (name, expected) in [
+        ("ben-okri", &["real_name"][..]),
+        ("backup-job", &[]),
+        ("wiki-app", &["api_address", "scim_address"]),
+        ("upstream-idp", &["provider_issuer"]),
+    ] {
+        let account = accounts.iter().find(|account| account.login_name == name);
+        let form = console
+            .get(&format!("/accounts/{}/edit", account.expect(name).id))
+            .await;
+        assert!(form.contains("name=\"a-login_name\""), "{form}");
+        let is_shown = |field: &&str| form.contains(&format!("name=\"a-{field}\""));
+        assert_eq!(
+            Vec::from_iter(FIELDS.into_iter().filter(is_shown)),
+            expected,
+            "{name}"
+        );
+    }
 }

@@ -15,26 +15,8 @@ use crate::{
         model::fields::{self, WebFormWithErrors},
         visit::Visit,
     },
-    html::page::{FormInputType, HtmlFormField, PageForm, PageSection},
+    html::page::{PageForm, PageSection},
 };
-
-/// Gives the input for a built-in attribute the wording that it has on the pages of apps.
-pub(super) fn worded(attribute: AttributeNumber, mut field: HtmlFormField) -> HtmlFormField {
-    let Some(option) = OPTIONS.iter().find(|option| option.attribute == attribute) else {
-        return field;
-    };
-    option.label.clone_into(&mut field.label);
-    if !option.hint.is_empty() {
-        field.help = Some(option.hint.to_owned());
-    }
-    if let Some([unset, set]) = option.choices {
-        // A boolean attribute can be off by being absent or `false`. The "off" choice keeps the
-        // stored variant, so that saving the form changes nothing.
-        let unset_value = if field.value == "false" { "false" } else { "" };
-        field.input = FormInputType::choice(vec![(unset_value, unset), ("true", set)]);
-    }
-    field
-}
 
 /// The form with the options that apply. Other attributes are on the page of the service account.
 pub(super) fn section(
@@ -56,15 +38,14 @@ pub(super) fn section(
     let mut ordered = Vec::new();
     let mut section = None;
     for option in options {
-        let name = reading
-            .schema()
-            .by_number(option.attribute)
-            .map(fields::name);
-        let position = name.and_then(|name| inputs.iter().position(|input| input.name == name));
-        let Some(position) = position else {
+        let Some(row) = reading.schema().by_number(option.attribute) else {
             continue;
         };
-        let mut input = worded(option.attribute, inputs.swap_remove(position));
+        let name = fields::name(row);
+        let Some(position) = inputs.iter().position(|input| input.name == name) else {
+            continue;
+        };
+        let mut input = fields::as_app_option(row, inputs.swap_remove(position));
         input.is_required |= option.attribute == REDIRECT_URI && parsed.kind == Kind::App;
         if section != Some(option.section) {
             section = Some(option.section);

@@ -15,7 +15,7 @@ use quorid_presets::SsoAppPreset;
 use quorid_service::{ChangeRequest, Fault, Reader, ServiceError, SsoAvailability};
 
 use super::{
-    details, find, how_to_set_up, page, path,
+    find, how_to_set_up, page, path,
     plan::{self, Pasted},
     presets, saml, secret_page,
 };
@@ -192,7 +192,7 @@ async fn form_page(
             row.number == APP_ADDRESS && preset.is_some_and(SsoAppPreset::needs_url);
         input.error = wrong.get(&row.number).cloned();
         input.is_required |= row.number == form.required.0;
-        Some(details::worded(row.number, input))
+        Some(fields::as_app_option(row, input))
     };
     let attributes = preset.map_or(form.attributes, |_| PRESET_ATTRIBUTES);
     let mut all: Vec<_> = attributes.iter().filter_map(given).collect();
@@ -252,7 +252,7 @@ fn flows_field(
     let Some(row) = row.filter(|row| row.level <= level && !form.flows.is_empty()) else {
         return Ok(None);
     };
-    let input = details::worded(CLIENT_FLOW, fields::field(row));
+    let input = fields::as_app_option(row, fields::field(row));
     let name = fields::name(row);
     let mut ticked: Vec<_> = visit.form.all(&name).collect();
     if ticked.is_empty() {

@@ -4,9 +4,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use quorid_directory::{
-    AttributeEdit, AttributeNumber, AttributeSyntax, AttributeValue, CLIENT_FLOW, DEPARTMENT,
-    DirectoryObject, EditAction, LoginRequirement, OPENS_APP, OauthSyntax, ObjectId, ObjectKind,
-    Role, Schema, SchemaAttribute,
+    AccountType, AttributeEdit, AttributeNumber, AttributeSyntax, AttributeValue, CLIENT_FLOW,
+    DEPARTMENT, DirectoryObject, EditAction, LoginRequirement, OauthSyntax, ObjectId, ObjectKind,
+    Role, Schema, SchemaAttribute, Section,
     access::{EVERYBODY, GROUPS},
     client::Flow,
     is_true,
@@ -24,148 +24,6 @@ use crate::html::{
 /// Name of the hidden form field with the time zone of the form's pickers.
 pub(crate) const ZONE_FIELD: &str = "zone";
 
-/// The sections of the form of an account or group, each with its attributes. The last one takes all others.
-const SECTIONS: [(&str, &[&str]); 11] = [
-    (
-        "Name",
-        &[
-            "login_name",
-            "real_name",
-            "given_name",
-            "family_name",
-            "group_name",
-            "description",
-        ],
-    ),
-    ("Contact", &["mail", "phone", "locale", "zone"]),
-    (
-        "Organisation",
-        &["title", "department", "manager", "employee_number"],
-    ),
-    (
-        "Access",
-        &[
-            "disabled",
-            "locked_until",
-            "valid_from",
-            "expires",
-            "never_dormant",
-            "role",
-            "open_to",
-            "opens_app",
-            "grants",
-            "needs_second_factor",
-            "needs_fresh_login",
-            "needs_confirmed_name",
-            "may_join",
-            "longest_membership",
-            "owned_by",
-            "owned_by_group",
-            "takes_requests",
-            "review_period",
-            "follows_claim",
-            "member_rule",
-        ],
-    ),
-    (
-        "Unix",
-        &[
-            "posix_number",
-            "gecos",
-            "home",
-            "shell",
-            "ssh_public_key",
-            "confirmed_login_name",
-        ],
-    ),
-    (
-        "OAuth",
-        &[
-            "api_address",
-            "api_scope",
-            "calls_api",
-            "client_flow",
-            "needs_pkce",
-            "needs_dpop",
-            "needs_pushed_requests",
-            "client_alias",
-            "client_key",
-            "client_keys_address",
-            "allows_endpoint_audience",
-            "workload",
-            "allows_registration",
-            "access_token_lifetime",
-            "refresh_token_lifetime",
-        ],
-    ),
-    (
-        "Claims",
-        &[
-            "subject",
-            "claim",
-            "staff_claim",
-            "mapped_claim",
-            "group_filter",
-        ],
-    ),
-    (
-        "Deliveries",
-        &[
-            "scim_address",
-            "scim_adopts",
-            "scim_deletes",
-            "scim_user_name",
-            "scim_lacks",
-            "scim_brakes_creation",
-            "scim_token_address",
-            "scim_client_id",
-            "scim_scope",
-            "webhook_address",
-        ],
-    ),
-    (
-        "Provider",
-        &[
-            "provider_issuer",
-            "provider_preset",
-            "provider_client_id",
-            "provider_scope",
-            "provider_admits",
-            "provider_creates",
-            "provider_links_by",
-            "provider_trusted_amr",
-            "provider_keys",
-            "provider_quirk",
-            "provider_allows_local_logins",
-            "provider_allows_guests",
-            "provider_confirms_names",
-        ],
-    ),
-    (
-        "Migration",
-        &[
-            "token_format",
-            "role_filter",
-            "fixed_role",
-            "default_scope",
-            "optional_scope",
-            "token_audience",
-            "redirect_pattern",
-            "logout_pattern",
-            "tried_redirect_uri",
-            "tried_logout_uri",
-            "pkce_optional",
-            "offline_token_lifetime",
-            "machine_subject",
-            "shared_role",
-            "group_path",
-            "source_id",
-            "migrated_values",
-        ],
-    ),
-    ("Other", &[]),
-];
-
 /// Error messages for invalid attribute values in a web console form.
 pub(crate) type FormFieldErrors = BTreeMap<AttributeNumber, String>;
 
@@ -181,18 +39,15 @@ pub(crate) struct WebFormWithErrors<'a> {
 
 /// Label of an attribute on pages of the web console.
 pub(crate) fn label(row: &SchemaAttribute) -> String {
-    let name = match &*row.name {
-        "zone" => "time zone".to_owned(),
-        "locale" => "language".to_owned(),
-        "calls_api" => "calls API".to_owned(),
-        name => name.replace('_', " "),
-    };
+    // A built-in attribute that has yielded its name to a custom one must not share its label.
+    if let Some(field) = row.field().filter(|field| field.name == row.name) {
+        return field.label.to_owned();
+    }
+    let name = row.name.replace('_', " ");
     let name = sentence(&name);
     let name = name.trim_end_matches('.');
-    name.replace("Ssh ", "SSH ")
-        .replace("Posix ", "POSIX ")
-        .replace("Api ", "API ")
-        .replace("Scim ", "SCIM ")
+    name.replace("Api ", "API ")
+        .replace(" api", " API")
         .replace(" pkce", " PKCE")
         .replace(" dpop", " DPoP")
 }
@@ -251,7 +106,11 @@ pub(crate) fn fields(
     given: Option<&WebFormWithErrors<'_>>,
 ) -> Result<Vec<HtmlFormField>, ServiceError> {
     let rows = reading.schema().rows().iter();
-    let rows = rows.filter(|row| may.contains(&row.number) && row.kinds.contains(&object.kind));
+    let rows = rows.filter(|row| {
+        may.contains(&row.number)
+            && row.kinds.contains(&object.kind)
+            && row.form_position().is_some()
+    });
     let fields = rows.map(|row| {
         let mut field = field(row);
         if let Some(help) = requirement_help(row, object) {
@@ -309,48 +168,80 @@ fn in_form(
     )
 }
 
-/// Sorts the fields of an account or group into [`SECTIONS`], and gives each section its heading. Built-in flags
-/// become boxes.
-pub(crate) fn in_sections(schema: &Schema, fields: Vec<HtmlFormField>) -> Vec<HtmlFormField> {
-    let row_of = |field: &HtmlFormField| schema.rows().iter().find(|row| name(row) == field.name);
-    let with_box = |field: HtmlFormField| match row_of(&field) {
-        // For a flag of the site, `false` may mean something else than no value.
-        Some(row) if row.syntax == AttributeSyntax::Flag && row.usual_name().is_some() => {
-            HtmlFormField {
-                input: FormInputType::Checkbox {
-                    is_checked: is_true(&field.value),
-                },
-                value: "true".to_owned(),
-                ..field
-            }
+/// Arranges the fields of an object's *Edit* form in sections, without those that do not apply to
+/// its type.
+pub(crate) fn in_sections(
+    schema: &Schema,
+    object: &DirectoryObject,
+    fields: Vec<HtmlFormField>,
+) -> Vec<HtmlFormField> {
+    let mut placed = Vec::new();
+    for mut field in fields {
+        let Some(row) = row_of(schema, &field) else {
+            continue;
+        };
+        let Some(position @ (section, _)) = row.form_position() else {
+            continue;
+        };
+        if object.values(row.number).is_empty() && !applies_to(object, row, section) {
+            continue;
         }
-        Some(_) | None => field,
-    };
-    let place = |field: &HtmlFormField| {
-        let builtin = row_of(field).and_then(SchemaAttribute::usual_name);
-        let mut sections = SECTIONS.iter().enumerate();
-        let found = sections.find_map(|(section, (_, names))| {
-            Some((section, names.iter().position(|it| builtin == Some(*it))?))
-        });
-        found.unwrap_or((SECTIONS.len() - 1, 0))
-    };
-    let mut fields: Vec<_> = fields
-        .into_iter()
-        .map(|field| (place(&field), with_box(field)))
-        .collect();
-    fields.sort_by_key(|(place, _)| *place);
-    let mut last = None;
-    let headed = fields.into_iter().map(|((section, _), field)| {
-        if last.replace(section) == Some(section) {
-            field
-        } else {
-            HtmlFormField {
-                legend: Some(SECTIONS[section].0),
-                ..field
-            }
+        if row.field().is_none() {
+            field = as_app_option(row, field);
+        } else if row.syntax == AttributeSyntax::Flag {
+            // A custom flag keeps three choices, because `false` may differ from no value.
+            field.input = FormInputType::Checkbox {
+                is_checked: is_true(&field.value),
+            };
+            "true".clone_into(&mut field.value);
         }
+        placed.push((position, field));
+    }
+    placed.sort_by_key(|(position, _)| *position);
+    let mut previous = None;
+    let headed = placed.into_iter().map(|((section, _), mut field)| {
+        if previous.replace(section) != Some(section) {
+            field.legend = Some(section.title());
+        }
+        field
     });
     headed.collect()
+}
+
+/// Whether the *Edit* form offers an attribute for which the object has no value.
+fn applies_to(object: &DirectoryObject, row: &SchemaAttribute, section: Section) -> bool {
+    let is = |account_type| AccountType::of(object) == Some(account_type);
+    let is_app_option = row.field().is_none() && row.app_option().is_some();
+    if is_app_option || [Section::Login, Section::Provisioning].contains(&section) {
+        is(AccountType::App)
+    } else if section == Section::Provider {
+        is(AccountType::Provider)
+    } else {
+        section != Section::Migration
+    }
+}
+
+/// Gives an input the label, hint and choices that its attribute has as an option of apps.
+pub(crate) fn as_app_option(row: &SchemaAttribute, mut field: HtmlFormField) -> HtmlFormField {
+    let Some(option) = row.app_option() else {
+        return field;
+    };
+    option.label.clone_into(&mut field.label);
+    if !option.hint.is_empty() {
+        field.help = Some(option.hint.to_owned());
+    }
+    if let Some([unset, set]) = option.choices {
+        // A boolean attribute can be off by being absent or `false`. The "off" choice keeps the
+        // stored variant, so that saving the form changes nothing.
+        let unset_value = if field.value == "false" { "false" } else { "" };
+        field.input = FormInputType::choice(vec![(unset_value, unset), ("true", set)]);
+    }
+    field
+}
+
+/// The attribute that an input edits.
+pub(super) fn row_of<'a>(schema: &'a Schema, input: &HtmlFormField) -> Option<&'a SchemaAttribute> {
+    schema.rows().iter().find(|row| name(row) == input.name)
 }
 
 /// Help text for a flag by which a group or an app sets a requirement for logins. `None` for other attributes.
@@ -371,22 +262,16 @@ fn requirement_help(row: &SchemaAttribute, object: &DirectoryObject) -> Option<S
 )]
 pub(crate) fn field(row: &SchemaAttribute) -> HtmlFormField {
     let several = row.values_max > 1;
-    let help = oauth_help(row).unwrap_or(match row.syntax {
-        AttributeSyntax::SshKey => "One key on each line, as in the file id_ed25519.pub.",
-        _ if row.number == OPENS_APP => "Client IDs of apps, one on each line.",
-        AttributeSyntax::Reference if several => "Login names, one on each line.",
-        AttributeSyntax::Reference => "A login name.",
-        AttributeSyntax::GroupReference => {
-            "Groups whose members may join this one for a while, one on each line."
-        }
+    let declared = row.field().map_or("", |field| field.hint);
+    let help = match row.syntax {
+        _ if !declared.is_empty() => declared,
+        AttributeSyntax::SshKey => "One key per line, as in the file id_ed25519.pub.",
+        AttributeSyntax::Reference if several => "Usernames, one per line.",
+        AttributeSyntax::Reference => "A username.",
         AttributeSyntax::Time => "For example 2026-12-31T18:00:00Z.",
-        AttributeSyntax::Role => "Each role includes those before it.",
-        AttributeSyntax::TokenLifetime => "From 1m to 24h, for example 8h.",
-        AttributeSyntax::Zone => "For example Europe/Lisbon.",
-        AttributeSyntax::Language => "For example pt-PT.",
-        _ if several => "One on each line.",
+        _ if several => "One per line.",
         _ => "",
-    });
+    };
     let input = match row.syntax {
         AttributeSyntax::Flag => {
             FormInputType::choice(vec![("", "not set"), ("true", "yes"), ("false", "no")])
@@ -445,49 +330,6 @@ fn boxes(row: &SchemaAttribute) -> Option<Vec<(&'static str, &'static str)>> {
         Flow::TokenExchange => "Token exchange",
     };
     (row.number == CLIENT_FLOW).then(|| Flow::ALL.map(|flow| (flow.as_str(), label(flow))).into())
-}
-
-/// Help text for the attributes of APIs, machines and claims. `None` for other attributes.
-fn oauth_help(row: &SchemaAttribute) -> Option<&'static str> {
-    Some(match row.usual_name()? {
-        "api_address" => "The audience of the API's tokens, such as https://billing.example.org.",
-        "api_scope" => "As clients request them, such as billing:read. One on each line.",
-        "calls_api" => "Client IDs of the APIs for which it may get tokens, one on each line.",
-        "grants" => {
-            "Scopes of APIs and roles in apps that members get, such as billing:read or grafana:admin. One on each line."
-        }
-        "claim" => "CLAIM=ATTRIBUTE, such as dept=department. One on each line.",
-        "staff_claim" => {
-            "CLAIM=ATTRIBUTE, also for attributes that only staff read, such as number=employee_number. The program \
-             learns these values."
-        }
-        "group_filter" => {
-            "Patterns such as git-*, one on each line. The claim groups has only names that match. Without a pattern, it \
-             has all."
-        }
-        "subject" => {
-            "Only the id never changes. Programs recognize people by this claim, so after a change they see new people."
-        }
-        "client_alias" => {
-            "For a program with a built-in client ID, or the URL of a metadata document. One on each line."
-        }
-        "client_flow" => "Once any is ticked, it gets tokens only in these ways.",
-        "client_key" => {
-            "For private_key_jwt instead of a client secret: RSA or P-256. Paste blocks that begin with -----BEGIN PUBLIC \
-             KEY-----."
-        }
-        "workload" => {
-            "A provider and one exact subject, whose tokens replace the client secret, such as k8s:system:serviceaccount:shop:billing."
-        }
-        "follows_claim" => {
-            "PROVIDER:CLAIM=VALUE, such as gitlab:groups=acme/web. People join and leave the group when they log in by that provider."
-        }
-        "allows_registration" => {
-            "For an app without a secret, such as an MCP client. The program must use redirect URIs of this app, and each \
-             person is asked."
-        }
-        _ => return None,
-    })
 }
 
 /// Parses a value of a built-in attribute. The error is a sentence.

@@ -3,7 +3,7 @@
 use quorid_directory::{AccountType, DirectoryObject, LOCALE, Schema, SchemaAttribute};
 use quorid_languages::Language;
 
-use super::fields::{self, WebFormWithErrors};
+use super::fields::{self, WebFormWithErrors, row_of};
 use crate::html::{
     local_time::VisitorTimeZone,
     page::{FormInputType, HtmlFormField},
@@ -71,7 +71,7 @@ pub(crate) fn object_type(language: Language, object: &DirectoryObject) -> &'sta
     })
 }
 
-/// Label of an attribute on the pages of the staff. In English, it is the attribute's name, as on the command line.
+/// Label of an attribute on admin pages.
 pub(crate) fn for_staff(language: Language, row: &SchemaAttribute) -> String {
     match staff_message(row).filter(|_| language != Language::ENGLISH) {
         Some(message) => language.text(message).to_owned(),
@@ -125,13 +125,6 @@ pub(crate) fn translate_for_staff(
             input.help = Some(language.format("desk-zone", &[("zone", zone.name())]));
         }
     }
-}
-
-fn row_of<'a>(schema: &'a Schema, input: &HtmlFormField) -> Option<&'a SchemaAttribute> {
-    schema
-        .rows()
-        .iter()
-        .find(|row| fields::name(row) == input.name)
 }
 
 fn translate(

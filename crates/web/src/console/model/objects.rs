@@ -151,7 +151,7 @@ pub(crate) async fn form_page(
     if fields.is_empty() {
         return Ok(page.lead(visit.language.text("desk-nothing-to-edit")));
     }
-    let mut fields = fields::in_sections(reading.schema(), fields);
+    let mut fields = fields::in_sections(reading.schema(), &object, fields);
     labels::translate_for_staff(
         visit.language,
         reading.schema(),
