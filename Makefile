@@ -4,6 +4,8 @@ CARGO ?= cargo
 TARGET_DIR := $(or $(CARGO_TARGET_DIR),target)
 QUORID := $(TARGET_DIR)/release/quorid
 JOBS ?= $(shell nproc)
+# Python scripts import the package testkit from here.
+export PYTHONPATH := $(CURDIR)/tests
 
 # All unoptimised builds select the whole workspace and a target with dev-dependencies, as `cargo test --workspace` does.
 # So Cargo enables the same features for each of them, and compiles every crate once.
@@ -96,18 +98,18 @@ hosts-test: build ## Test cut networks, the scripts for hosts and the documentat
 	$(TEST) --test failures --no-run
 	QUORID=$(TARGET_DIR)/debug/quorid deploy/hosts/stage.sh -- \
 		$(TEST) --offline --test failures -- --ignored --test-threads 1 --nocapture cuts::
-	QUORID=$(TARGET_DIR)/debug/quorid deploy/hosts/test.sh
+	QUORID=$(TARGET_DIR)/debug/quorid tests/deploy/host_scripts.sh
 	@if [ -x /usr/sbin/sshd ]; then \
-		echo "deploy/hosts/test.sh --ssh"; \
-		QUORID=$(TARGET_DIR)/debug/quorid deploy/hosts/test.sh --ssh; \
+		echo "tests/deploy/host_scripts.sh --ssh"; \
+		QUORID=$(TARGET_DIR)/debug/quorid tests/deploy/host_scripts.sh --ssh; \
 	else \
 		echo "Skipped: the scripts for hosts over ssh (openssh-server is not installed)"; \
 	fi
 	@if python3 --version >/dev/null 2>&1; then \
-		echo "tools/pages/run.py $(PAGES)"; \
-		QUORID=$(TARGET_DIR)/debug/quorid tools/pages/run.py $(PAGES) && \
-		echo "tools/pages/newcomer.py" && \
-		QUORID=$(TARGET_DIR)/debug/quorid tools/pages/newcomer.py; \
+		echo "tests/pages/run.py $(PAGES)"; \
+		QUORID=$(TARGET_DIR)/debug/quorid tests/pages/run.py $(PAGES) && \
+		echo "tests/pages/newcomer.py" && \
+		QUORID=$(TARGET_DIR)/debug/quorid tests/pages/newcomer.py; \
 	else \
 		echo "Skipped: the commands of docs/operations (python3 is not installed)"; \
 	fi
@@ -127,20 +129,20 @@ docker-demo: ## Run the demonstration in three containers (needs Docker and Dock
 	deploy/docker/demo.sh
 
 docker-test: ## Run the commands of the documentation about containers (needs root and Docker)
-	QUORID_PROFILE=dev QUORID=$(TARGET_DIR)/static/dev/quorid tools/pages/run.py $(DOCKER_PAGES)
+	QUORID_PROFILE=dev QUORID=$(TARGET_DIR)/static/dev/quorid tests/pages/run.py $(DOCKER_PAGES)
 
 one-machine-test: ## Run the commands of docs/operations/one-machine.md (needs root and Docker)
-	tools/pages/run.py docs/operations/one-machine.md
+	tests/pages/run.py docs/operations/one-machine.md
 
 monitor-test: build ## Have a real Prometheus watch three servers, with the alert rules and the dashboard
-	python3 deploy/prometheus/try.py $(TARGET_DIR)/debug/quorid
+	python3 tests/deploy/prometheus_alerts.py $(TARGET_DIR)/debug/quorid
 
 ldap-test: build ## Log in by LDAP with sssd, Apache and others, as docs/integrations says (needs root)
 	$(BUILD) --bin with-ldap3
-	QUORID=$(TARGET_DIR)/debug/quorid tools/integrations/try.py
+	QUORID=$(TARGET_DIR)/debug/quorid tests/ldap/ldap_clients.py
 
 python-test: build ## Check and test the Python library against three servers that it kills (needs Python 3.11)
-	QUORID=$(TARGET_DIR)/debug/quorid python3 clients/python/check.py
+	QUORID=$(TARGET_DIR)/debug/quorid python3 tests/python/library.py
 
 golden-test: build ## Open the data of released versions, and compare every answer (needs Python 3.11 and openssl)
 	python3 compatibility/golden/check.py $(TARGET_DIR)/debug/quorid
@@ -154,58 +156,58 @@ released-test: build ## Run the last release's own integration tests against thi
 	python3 compatibility/released_tests.py $(TARGET_DIR)/debug/quorid $(RELEASED_TEST)
 
 scim-test: build ## Have three programs from PyPI test SCIM (needs Python 3)
-	QUORID=$(TARGET_DIR)/debug/quorid python3 tools/integrations/scim.py
+	QUORID=$(TARGET_DIR)/debug/quorid python3 tests/scim/conformance.py
 
 sso-test: build ## Test whom proxies let in, and have Gitea and others log somebody in while leaders are killed (needs Python 3.11)
-	QUORID=$(TARGET_DIR)/debug/quorid python3 tools/integrations/sso/try.py
+	QUORID=$(TARGET_DIR)/debug/quorid python3 tests/sso/app_logins.py
 
 api-test: build ## Protect an API with PyJWT, Apache and the mcp SDK, and get tokens while leaders are killed (needs Python 3.11)
-	QUORID=$(TARGET_DIR)/debug/quorid python3 tools/integrations/api/try.py $(API_TEST)
+	QUORID=$(TARGET_DIR)/debug/quorid python3 tests/api/access_tokens.py $(API_TEST)
 
 saml-test: build ## Log in to python3-saml, pysaml2 and mod_auth_mellon by SAML, while the leader is killed (needs Python 3.11 and xmlsec1)
-	QUORID=$(TARGET_DIR)/debug/quorid python3 tools/integrations/saml/try.py
+	QUORID=$(TARGET_DIR)/debug/quorid python3 tests/saml/service_providers.py
 
 shibboleth-test: build ## Log in to Shibboleth SP as Debian ships it (needs Python 3.11, apache2 and libapache2-mod-shib)
-	QUORID=$(TARGET_DIR)/debug/quorid python3 tools/integrations/saml/try.py shibboleth
+	QUORID=$(TARGET_DIR)/debug/quorid python3 tests/saml/service_providers.py shibboleth
 
 providers-test: build ## Log in by Vault, a second Quorid and Glewlwyd while the leader is killed, and by a token of Kubernetes (needs Python 3.11)
-	QUORID=$(TARGET_DIR)/debug/quorid python3 tools/integrations/providers/try.py
+	QUORID=$(TARGET_DIR)/debug/quorid python3 tests/providers/identity_providers.py
 
 deliveries-test: build ## Deliver to scim2-server, a second Quorid and standardwebhooks, while leaders are killed (needs Python 3.11)
-	QUORID=$(TARGET_DIR)/debug/quorid python3 tools/integrations/deliveries/try.py $(DELIVERIES_TEST)
+	QUORID=$(TARGET_DIR)/debug/quorid python3 tests/deliveries/provisioning.py $(DELIVERIES_TEST)
 
 outgoing-test: build ## Send a webhook through tinyproxy, and invitations through Dovecot by XOAUTH2 (needs root and Python 3.11)
-	QUORID=$(TARGET_DIR)/debug/quorid python3 tools/integrations/outgoing/try.py
+	QUORID=$(TARGET_DIR)/debug/quorid python3 tests/outgoing/proxy_and_email.py
 
 bucket-test: build ## Send backups to SeaweedFS, while leaders are killed (needs micromamba and Python 3.11)
-	QUORID=$(TARGET_DIR)/debug/quorid python3 tools/integrations/bucket/try.py
+	QUORID=$(TARGET_DIR)/debug/quorid python3 tests/bucket/s3_backups.py
 
 console-test: console-pages-test factors-test daily-work-test languages-test ## Use the web console in Chromium, while the leader is killed (needs chromium and zbar-tools)
 
 console-pages-test: build
-	QUORID=$(TARGET_DIR)/debug/quorid python3 crates/web/tests/browser/try.py $(if $(PICTURES),--pictures $(PICTURES))
+	QUORID=$(TARGET_DIR)/debug/quorid python3 tests/browser/console.py $(if $(PICTURES),--pictures $(PICTURES))
 
 factors-test: build
-	QUORID=$(TARGET_DIR)/debug/quorid python3 crates/web/tests/browser/factors.py
+	QUORID=$(TARGET_DIR)/debug/quorid python3 tests/browser/factors.py
 
 daily-work-test: build
-	QUORID=$(TARGET_DIR)/debug/quorid python3 crates/web/tests/browser/daily_work.py
+	QUORID=$(TARGET_DIR)/debug/quorid python3 tests/browser/daily_work.py
 
 first-day-test: build ## Follow docs/operations/one-server.md to a login, and count commands and clicks (needs root, chromium and more)
-	QUORID=$(TARGET_DIR)/debug/quorid python3 crates/web/tests/browser/first_day.py
+	QUORID=$(TARGET_DIR)/debug/quorid python3 tests/browser/first_day.py
 
 second-month-test: build ## Lose the machine, a passkey and the name, and follow the manual (needs what first-day-test needs)
-	QUORID=$(TARGET_DIR)/debug/quorid python3 crates/web/tests/browser/second_month.py
+	QUORID=$(TARGET_DIR)/debug/quorid python3 tests/browser/second_month.py
 
 access-test: build
-	QUORID=$(TARGET_DIR)/debug/quorid python3 crates/web/tests/browser/access.py
+	QUORID=$(TARGET_DIR)/debug/quorid python3 tests/browser/access.py
 
 languages-test: build
-	QUORID=$(TARGET_DIR)/debug/quorid python3 crates/web/tests/browser/languages.py
+	QUORID=$(TARGET_DIR)/debug/quorid python3 tests/browser/languages.py
 
 surface: build ## Record what is new in the public interface: compatibility/surface (needs Python 3.11)
 	UPDATE_SURFACE=1 $(TEST) --lib --test commands surface
-	UPDATE_SURFACE=1 QUORID=$(TARGET_DIR)/debug/quorid python3 clients/python/check.py tests/test_surface.py
+	UPDATE_SURFACE=1 QUORID=$(TARGET_DIR)/debug/quorid python3 tests/python/library.py tests/test_surface.py
 
 reference: ## Write the generated pages and tables of the manual: commands, presets, settings, attributes, metrics
 	UPDATE_REFERENCE=1 $(TEST) --lib tests::reference::
@@ -280,18 +282,18 @@ packages: ## Build the Debian package, the archive and the image as a file: targ
 package-test: ## Test the packages under systemd and Docker, with an upgrade from the released version and back (needs root)
 	rm -rf $(TARGET_DIR)/package-test
 	deploy/packages/build.sh deb tarball image --profile $(PACKAGE_PROFILE) --out $(TARGET_DIR)/package-test
-	released=$$(compatibility/released.sh --deb) && python3 deploy/packages/try.py $$released \
+	released=$$(compatibility/released.sh --deb) && python3 tests/deploy/debian_package.py $$released \
 		$(TARGET_DIR)/package-test/*.deb $(TARGET_DIR)/package-test/*-linux-*.tar.gz
 	deploy/docker/demo.sh --image $(TARGET_DIR)/package-test/*-image-*.tar.gz || [ $$? = 77 ]
 
 install-test: ## Install the program by cargo and the Python library by pip from Git, and use them (needs Python 3.11)
-	python3 deploy/packages/from_git.py
+	python3 tests/deploy/install_from_git.py
 
 reproducible: ## Build the packages twice, in two directories, and compare them
 	deploy/packages/reproducible.sh
 
 kubernetes-test: build ## Start the servers that deploy/kubernetes describes, without Kubernetes (needs root)
-	QUORID=$(TARGET_DIR)/debug/quorid python3 deploy/kubernetes/try.py
+	QUORID=$(TARGET_DIR)/debug/quorid python3 tests/deploy/kubernetes_manifests.py
 
 check: lint ## Check format, lints, documentation, licences and samples; changes no source
 	$(CARGO) fmt --all --check

@@ -102,7 +102,7 @@ openraft_versions() { # args: lock file
 # The exception is openraft: a mixed cluster must run each version's own consensus code. Cargo allows only one 0.10.x in
 # a workspace, so the released version replaces today's.
 make_workspace() {
-    ln -s "$PWD"/{crates,sim,tools,vendor} "$work"
+    ln -s "$PWD"/{crates,sim,tests,tools,vendor} "$work"
     # A lock file cannot have two local packages of one name and version.
     sed -e 's/^members = \[/&"program", /' -e 's/^exclude = \[/&"source", /' -e 's/^version = .*/version = "0.0.0"/' \
         -e "s|^openraft = .*version.*|$(grep '^openraft = .*version' "$work/source/Cargo.toml")|" \

@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env -S PYTHONPATH=tests python3
 """Starts a program on the data of released versions, and compares its answers with those of the released programs.
 
 The exit code is 1 if a value differs or a JSON key is missing. Keys and items that are new are no difference.

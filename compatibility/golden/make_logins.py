@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env -S PYTHONPATH=tests python3
 """Makes data/logins-VERSION.tar.xz with a released program: stopped servers at which people are logged in.
 
 Then run `check.py QUORID --record logins-VERSION`. Needs age-keygen, openssl, tar and xz, and the ports 27964 to 27966

@@ -8,7 +8,7 @@ has() { command -v "$1" >/dev/null; }
 
 scripts=(*.sh ../docker/*.sh ../cloud/aws/*.sh ../packages/*.sh ../../tools/benchmarks/*.sh ../../fuzz/*.sh
     ../../compatibility/*.sh
-    ../../tools/pages/stand-ins/* ../../.ci/run)
+    ../../tests/deploy/*.sh ../../tests/pages/stand-ins/* ../../.ci/run)
 for script in "${scripts[@]}"; do
     bash -n "$script"
 done

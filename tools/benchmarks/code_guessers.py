@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env -S PYTHONPATH=tests python3
 """How many one-time codes attackers can try, and how long honest logins take meanwhile.
 
     code_guessers.py PROGRAM [--clients 1000] [--seconds 60] [--accounts 10]

@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env -S PYTHONPATH=tests python3
 """How fast apps confirm a disabled account, and what deliveries cost the clients.
 
     deliveries.py PROGRAM receipts [--accounts 100000]

@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env -S PYTHONPATH=tests python3
 """Whether a disabled account still gets tokens of an app, if the leader is killed right after it was disabled.
 
     disabled_accounts.py PROGRAM [--kills 100]

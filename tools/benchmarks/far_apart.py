@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env -S PYTHONPATH=tests python3
 """Latencies, needless elections and failover times of three servers that are far apart. It needs root.
 
     far_apart.py PROGRAM [--round-trips 0,2,30,100,2/100/100] [--loss 0,1] [--timing lan,busy,wan] [--json]

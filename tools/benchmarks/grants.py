@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env -S PYTHONPATH=tests python3
 """What a person's grants at other apps cost a login, and how soon an app learns of the loss of a nested group.
 
     grants.py PROGRAM [--accounts 100000] [--logged-in 200] [--rounds 5]

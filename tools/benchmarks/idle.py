@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env -S PYTHONPATH=tests python3
 """How often the servers of an idle cluster wake up, and how much processor time they use.
 
     idle.py PROGRAM... [--seconds 10]

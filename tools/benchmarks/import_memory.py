@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env -S PYTHONPATH=tests python3
 """Peak memory of `quorid import` and `quorid migrate ldap` for directories of several sizes.
 
     import_memory.py PROGRAM [--accounts 10000 100000 500000]

@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env -S PYTHONPATH=tests python3
 """Time, peak memory and elections of `quorid migrate keycloak` for realms of several sizes.
 
     keycloak.py PROGRAM [--people 100000 1000000] [--again] [--cache-bytes BYTES]

@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env -S PYTHONPATH=tests python3
 """How long writes stand still when the leader is killed on an overloaded machine, and how many terms that takes.
 
     kills.py PROGRAM... [--kills 20] [--burners 2] [--accounts 0] [--behind]

@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env -S PYTHONPATH=tests python3
 """How long other clients wait while a group of all accounts is read, emptied, deleted, restored and purged.
 
     large_group.py PROGRAM... [--accounts 100000]

@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env -S PYTHONPATH=tests python3
 """Measures the gain and the price of read leases, and tests their promise.
 
     leases.py PROGRAM speed [--rounds 5]

@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env -S PYTHONPATH=tests python3
 """What a cluster answers when far more clients ask than it can serve, and how long logins and operators wait then.
 
     overload.py PROGRAM [--kind lookup] [--clients 10000] [--accounts 10000] [--seconds 30] [--profile]

@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env -S PYTHONPATH=tests python3
 """Password checks of a server, beside the reference implementation of Argon2id with the same settings and threads.
 
     passwords.py PROGRAM [--rounds 5] [--checks 200] [--library libargon2.so.1]

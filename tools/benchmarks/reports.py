@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env -S PYTHONPATH=tests python3
 """Time and memory of access reports in a large directory, and their effect on logins.
 
     reports.py PROGRAM [--people 100000] [--rounds 3]

@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env -S PYTHONPATH=tests python3
 """Where the processor time of a create or a lookup goes: by thread, and by library.
 
     request_profile.py PROGRAM [--kind create] [--clients 64] [--accounts 100000]

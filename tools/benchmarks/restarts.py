@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env -S PYTHONPATH=tests python3
 """Counts the requests that fail in a rolling restart behind HAProxy, while one follower has a slow disk.
 
     sudo restarts.py PROGRAM [--rounds 3] [--shutdown-delay-ms 5000]

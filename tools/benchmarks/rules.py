@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env -S PYTHONPATH=tests python3
 """Creates a second with 100 groups by rule, divided by those without rules.
 
     rules.py PROGRAM [--accounts 5000] [--rounds 20]

@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env -S PYTHONPATH=tests python3
 """Logins to an app by SAML, beside those by OpenID Connect with RS256.
 
     saml.py PROGRAM [--rounds 5] [--turn 3]

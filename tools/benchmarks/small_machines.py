@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env -S PYTHONPATH=tests python3
 """Whether three servers with little memory survive logins, a backup and work on a large group.
 
     small_machines.py PROGRAM... [--megabytes 64] [--accounts 100000]

@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env -S PYTHONPATH=tests python3
 """How fast people log in to apps by single sign-on, also while leaders are killed, and beside Glewlwyd.
 
     sso.py PROGRAM [--seconds 30] [--rounds 5] [--turn 5] [--json]

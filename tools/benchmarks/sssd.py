@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env -S PYTHONPATH=tests python3
 """How long sssd takes for many accounts, and for somebody who is in thousands of groups: Quorid beside OpenLDAP.
 
     sudo tools/benchmarks/sssd.py [--rounds N] [--accounts N] [--levels N]

@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env -S PYTHONPATH=tests python3
 """Processor time that a server takes to issue or check a token, also in multiples of a request for /healthz.
 
     tokens.py PROGRAM [--kinds refresh,introspection] [--rounds 5] [--turn 2] [--json]

@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env -S PYTHONPATH=tests python3
 """Takes the picture of the web console, docs/figures/console.png, from a run of its own with the accounts of samples/.
 
     console.py [FILE]
@@ -17,7 +17,7 @@ from testkit import TOP, Cluster, Processes, environment, find_program  # noqa: 
 from testkit.chromium import launch_chromium  # noqa: E402
 from testkit.samples import people  # noqa: E402
 
-TESTS = TOP / "crates/web/tests/browser"
+TESTS = TOP / "tests/browser"
 PASSWORD = "four words of ana"
 BYTES_MAX = 150_000
 

@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env -S PYTHONPATH=tests python3
 """Runs the benchmarks for the table in docs/benchmarks.md, one after the other, in about 25 minutes.
 
     measure.py PROGRAM           writes measured.json and trace.json beside this file; draw.py makes the pages of them

@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env -S PYTHONPATH=tests python3
 """Takes the pictures of the console for the manual's task pages, in docs/figures.
 
 The program is $QUORID, or target/debug/quorid. Needs `chromium`, and what the tests of the console need.
@@ -20,7 +20,7 @@ BYTES_MAX = 60_000
 
 
 def main() -> None:
-    environment.enter(environment.target() / "console-venv", TOP / "crates/web/tests/browser/requirements.txt", (3, 10))
+    environment.enter(environment.target() / "console-venv", TOP / "tests/browser/requirements.txt", (3, 10))
     with (
         tempfile.TemporaryDirectory() as folder,
         Processes(Path(folder)) as processes,

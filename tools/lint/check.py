@@ -1,10 +1,10 @@
-#!/usr/bin/env python3
+#!/usr/bin/env -S PYTHONPATH=tests python3
 """Lints the tracked Python and shell files that are not listed in older-files.txt.
 
     check.py shell     with shellcheck
-    check.py python    with ruff, and with mypy unless they are tests
+    check.py python    with ruff, and with mypy unless they are unit or browser tests
 
-Ruff and mypy come from the virtual environment of clients/python, and use tools/pyproject.toml. The exit code is 77
+Ruff and mypy come from the virtual environment of clients/python, and use tests/pyproject.toml. The exit code is 77
 if the checks cannot run here, because a program or a package index is missing.
 """
 
@@ -23,7 +23,7 @@ from testkit import TOP, environment  # noqa: E402
 
 HERE = Path(__file__).resolve().parent
 CLIENT = Path("clients/python")
-SETTINGS = Path("tools/pyproject.toml")
+SETTINGS = Path("tests/pyproject.toml")
 EXTENSIONS = {".py": "python", ".pyi": "python", ".sh": "shell", ".bash": "shell"}
 SHEBANG = re.compile(rb"#! */.*\b(?:(python)[0-9.]*|(?:ba|da|k)?sh)\b")
 
@@ -34,7 +34,7 @@ def main() -> None:
         sys.exit(__doc__)
     language = sys.argv[1]
     if language == "python":
-        environment.enter(environment.target() / "python/venv", TOP / CLIENT / "requirements.txt", (3, 11))
+        environment.enter(environment.target() / "python/venv", TOP / "tests/python/requirements.txt", (3, 11))
     os.chdir(TOP)
     files = newer_files(language)
     if not files:
@@ -81,7 +81,7 @@ def lint_python(files: list[Path]) -> bool:
         run(ruff, "format", "--check", "--no-cache", "--config", SETTINGS, "--", *files),
     ]
     # `make python-test` checks the types of the client, for which it installs what the client imports.
-    typed = [path for path in files if not is_test(path) and not path.is_relative_to(CLIENT)]
+    typed = [path for path in files if not path.is_relative_to(CLIENT) and not is_untyped_test(path)]
     mypy_options = ["--config-file", str(SETTINGS), "--cache-dir", str(venv.parent / "lint")]
     # Scripts in different folders may have the same name, which mypy rejects in one run.
     for folder in sorted({path.parent for path in typed}):
@@ -90,8 +90,8 @@ def lint_python(files: list[Path]) -> bool:
     return all(passed)
 
 
-def is_test(path: Path) -> bool:
-    return "tests" in path.parts or path.stem == "tests" or path.name.startswith("test_")
+def is_untyped_test(path: Path) -> bool:
+    return path.is_relative_to("tests/browser") or path.stem == "tests"
 
 
 def run(*command: str | Path) -> bool:

@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env -S PYTHONPATH=tests python3
 """Makes the documentation as a site of files: target/site/index.html. No server is needed, and no other site.
 
     make.py                 the site

@@ -1,5 +1,5 @@
-#!/usr/bin/env python3
-"""Checks a film against its captions: python3 tools/video/check.py [FILM CAPTIONS].
+#!/usr/bin/env -S PYTHONPATH=tests python3
+"""Checks a film against its captions: PYTHONPATH=tests python3 tools/video/check.py [FILM CAPTIONS].
 
 Without arguments it checks docs/video/quorid.mp4. It prints length, size, streams, loudness, silences,
 how far speech and captions drift apart, and how many words a recogniser of speech hears otherwise

@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env -S PYTHONPATH=tests python3
 """Makes the demonstration video out of runs of this moment: docs/video/quorid.mp4.
 
     make.py                    records all runs, speaks, draws, cuts, and checks what came of it

@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env -S PYTHONPATH=tests python3
 """Makes target/whitepaper.pdf from docs/whitepaper.md and its figures: A4, two pages at most.
 
     make.py                      the paper

@@ -1,7 +1,7 @@
-#!/usr/bin/env python3
+#!/usr/bin/env -S PYTHONPATH=tests python3
 """A disk that gives back other bytes, and an old copy that takes a server's place: damage.py FILE
 
-The servers run on a machine of their own (tools/testkit/ldap): nothing else is changed, and all of it ends with this
+The servers run on a machine of their own (tests/testkit/ldap): nothing else is changed, and all of it ends with this
 program. Figures go to the file, JSON. Needs root; `damage.py --can` says whether it can run here: exit code 77 if not.
 """
 

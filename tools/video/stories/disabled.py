@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env -S PYTHONPATH=tests python3
 """A person uses all her credentials at every server, before and after an operator disables her account.
 
     disabled.py FILE     prints the answers, and writes their counts as JSON

@@ -1,7 +1,7 @@
-#!/usr/bin/env python3
+#!/usr/bin/env -S PYTHONPATH=tests python3
 """People log in on a Linux machine by sssd, while the leader is killed: logins.py FILE
 
-The servers and sssd run on a machine of their own (tools/testkit/ldap): nothing else is changed, and all of it ends
+The servers and sssd run on a machine of their own (tests/testkit/ldap): nothing else is changed, and all of it ends
 with this program. Figures go to the file, JSON. Needs root and sssd; `logins.py --can` says whether it can run here: exit
 code 77 if not.
 """

@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env -S PYTHONPATH=tests python3
 """A person adds a passkey and logs in to Gitea with it, in Chromium. The leader is killed during the login.
 
     passkey.py FILE     records it as JSON (screen.py)

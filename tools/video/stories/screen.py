@@ -14,7 +14,7 @@ from typing import Any
 from testkit import TOP, environment, find_program
 from testkit.chromium import launch_chromium
 
-CONSOLE_TESTS = TOP / "crates/web/tests/browser"
+CONSOLE_TESTS = TOP / "tests/browser"
 # Size of the page in the film, in pixels.
 PICTURE = (1264, 572)
 # Height of the window's parts that are not the page.

@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env -S PYTHONPATH=tests python3
 """An operator disables accounts in the web console while the leader is killed, and undoes one of the changes.
 
     web.py FILE     records it as JSON (screen.py)

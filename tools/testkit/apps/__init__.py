@@ -1,1 +1,0 @@
-"""Programs that log people in through Quorid. Those that only `make sso-test` uses are in tools/integrations/sso."""
