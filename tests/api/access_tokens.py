@@ -6,7 +6,7 @@
     access_tokens.py kills --kills 20     kills so many leaders while machines ask for tokens, instead of 2
     access_tokens.py --can                only installs the libraries; exit code 77 if the trials cannot run here
 
-Quorid is the program $QUORID, or target/debug/quorid. The first run installs libraries from PyPI (requirements.txt) to
+Quorid is the program $QUORID, or target/debug/quorid. The first run installs libraries from PyPI to
 target/. The page needs curl and jq. Without Debian's apache2 and libapache2-mod-oauth2, that trial is skipped.
 """
 
@@ -23,10 +23,8 @@ from pathlib import Path
 from testkit import Cluster, Processes, environment, find_program
 from testkit.checks import expect
 
-HERE = Path(__file__).resolve().parent
-
 # The other modules need its libraries.
-environment.enter(environment.target() / "api/venv", HERE / "requirements.txt", (3, 11))
+environment.enter("api")
 
 import agents  # noqa: E402
 import client_keys  # noqa: E402

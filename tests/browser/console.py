@@ -5,8 +5,8 @@
     console.py --pictures FOLDER     checks each page and saves a screenshot: light and dark, for a desktop and a telephone
     console.py --can                 only checks whether the tests can run: exit code 77 if not
 
-The tests run $QUORID, or target/debug/quorid. They need `chromium`, as in Debian. The first run installs the Python packages of
-requirements.txt into the virtual environment target/console-venv.
+The tests run $QUORID, or target/debug/quorid. They need `chromium`, as in Debian. The first run installs the
+dependency group `browser` of tests/pyproject.toml.
 """
 
 import argparse
@@ -22,8 +22,6 @@ import urllib.parse
 from pathlib import Path
 
 sys.dont_write_bytecode = True
-
-HERE = Path(__file__).resolve().parent
 
 from relying_party import RelyingParty  # noqa: E402
 from testkit import Cluster, Processes, environment  # noqa: E402
@@ -66,7 +64,7 @@ def prepare(description, packages=None):
     for needed, package in {"chromium": "chromium", **(packages or {})}.items():
         if not shutil.which(needed):
             environment.fail(f"{needed} is not installed", f"apt-get install {package}", code=77)
-    environment.enter(environment.target() / "console-venv", HERE / "requirements.txt", (3, 10), arguments.can)
+    environment.enter("browser", arguments.can)
     program = Path(os.environ.get("QUORID", environment.target() / "debug/quorid"))
     if not shutil.which(program):
         sys.exit(f"error: there is no {program}; try: make build")

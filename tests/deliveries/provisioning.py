@@ -9,8 +9,7 @@
     provisioning.py kills --kills 20 --changes 10000 sets the numbers of killed leaders (2) and of changes (300)
     provisioning.py --can                            only installs the libraries; exit code 77 if that fails
 
-Quorid is the program $QUORID, or target/debug/quorid. The first run installs libraries from PyPI (requirements.txt) to
-target/.
+Quorid is the program $QUORID, or target/debug/quorid. The first run installs libraries from PyPI to target/.
 """
 
 from __future__ import annotations
@@ -25,10 +24,8 @@ from pathlib import Path
 
 from testkit import Cluster, Processes, environment, find_program
 
-HERE = Path(__file__).resolve().parent
-
 # The other modules need its libraries.
-environment.enter(environment.target() / "deliveries/venv", HERE / "requirements.txt", (3, 11))
+environment.enter("deliveries")
 
 import chance  # noqa: E402
 import faults  # noqa: E402

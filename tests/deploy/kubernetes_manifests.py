@@ -174,7 +174,7 @@ def main():
     why = machine.objection() or (None if shutil.which("curl") else "missing: curl; try: apt-get install curl")
     if why:
         environment.fail(why, code=77)
-    environment.enter(environment.target() / "kubernetes-venv", HERE / "requirements.txt", (3, 10), "--can" in sys.argv)
+    environment.enter("kubernetes", "--can" in sys.argv)
     program = Path(os.environ.get("QUORID", environment.target() / "debug/quorid"))
     if not program.exists():
         environment.fail(f"there is no {program}", "make build")

@@ -4,8 +4,8 @@
     library.py [OPTIONS OF PYTEST]
     library.py --install              installs the dependencies only, to find out whether the checks can run here
 
-The first run installs the packages of requirements.txt into a virtual environment, target/python/venv. The exit code
-is 77 if the checks cannot run here, because there is no suitable Python or no package index.
+The first run installs the dependency group `library` of tests/pyproject.toml. The exit code is 77 if the checks cannot
+run here, because there is no suitable Python or no package index.
 """
 
 import os
@@ -27,7 +27,7 @@ STEPS = [
     "ruff check --quiet --no-cache",
     "ruff format --check --quiet --no-cache",
     "mypy --no-error-summary src tests hatch_build.py",
-    "pytest -p no:cacheprovider",
+    "pytest -p no:cacheprovider --disable-plugin-autoload -p asyncio",
 ]
 
 
@@ -35,7 +35,7 @@ def main():
     """Runs all checks of the package. Exits with the code of the first check that fails."""
     arguments = sys.argv[1:]
     work = environment.target() / "python"
-    environment.enter(work / "venv", HERE / "requirements.txt", (3, 11), install_only=arguments == ["--install"])
+    environment.enter("library", install_only=arguments == ["--install"])
 
     program = Path(os.environ.get("QUORID", environment.target() / "debug/quorid")).resolve()
     if not program.exists():

@@ -5,7 +5,7 @@
     service_providers.py shibboleth    runs those of Shibboleth SP instead; needs apache2 and libapache2-mod-shib
     service_providers.py ... --can     only installs the libraries; exit code 77 if the trials cannot run here
 
-Quorid is the program $QUORID, or target/debug/quorid. The first run installs libraries from PyPI (requirements.txt) to
+Quorid is the program $QUORID, or target/debug/quorid. The first run installs libraries from PyPI to
 target/. It needs xmlsec1. Without Debian's libapache2-mod-auth-mellon or simplesamlphp, that program is skipped.
 """
 
@@ -20,10 +20,8 @@ from pathlib import Path
 
 from testkit import Cluster, Processes, environment, find_program
 
-HERE = Path(__file__).resolve().parent
-
 # The other modules need its libraries.
-environment.enter(environment.target() / "saml/venv", HERE / "requirements.txt", (3, 11))
+environment.enter("saml")
 
 import demands  # noqa: E402
 import logins  # noqa: E402

@@ -20,7 +20,6 @@ from datetime import datetime, timezone
 from pathlib import Path
 
 sys.dont_write_bytecode = True
-HERE = Path(__file__).resolve().parent
 from testkit import Cluster, Processes, environment, find_program  # noqa: E402
 
 NAME, PASSWORD = "tester", "correct horse battery"
@@ -65,7 +64,8 @@ SAMPLES = {
 
 def main():
     work = environment.target() / "scim"
-    environment.enter(work / "venv", HERE / "requirements.txt", (3, 11), "--can" in sys.argv[1:])
+    environment.enter("scim", "--can" in sys.argv[1:])
+    work.mkdir(exist_ok=True)
     with (
         tempfile.TemporaryDirectory() as folder,
         Processes(Path(folder)) as processes,

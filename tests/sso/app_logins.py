@@ -10,7 +10,7 @@ For proxies, it first tests the table of who gets in (admission.py).
     app_logins.py --can            only installs what can be installed; exit code 77 if no program can be tested here
 
 Quorid is the program $QUORID, or target/debug/quorid. The first run downloads programs from conda-forge by micromamba
-(testkit/programs.txt, 360 MB), and libraries from PyPI (requirements.txt), to target/. Apache, nginx, an older Caddy
+(testkit/programs.txt, 360 MB), and libraries from PyPI, to target/. Apache, nginx, an older Caddy
 and GitLab's library are Debian packages. What is not installed is listed and skipped.
 """
 
@@ -44,8 +44,6 @@ from testkit.checks import BEGAN, report
 APPS: list[type[App]] = [Gitea, Vault, Minio, Apache, Authlib, Gitlab, Kubernetes, *admission.GUARDS]
 # Programs that take long to build, and so are tested only if they are named.
 ON_REQUEST: list[type[App]] = [Openidconnect]
-HERE = Path(__file__).resolve().parent
-WORK = environment.target() / "sso"
 
 
 def main() -> None:
@@ -53,7 +51,7 @@ def main() -> None:
     known = {app.name: app for app in APPS + ON_REQUEST}
     if unknown := [it for it in arguments if it not in known and it not in ("--can", "--list", "--table")]:
         sys.exit(f"error: unknown: {unknown[0]}\n\n{__doc__}")
-    environment.enter(WORK / "venv", HERE / "requirements.txt", (3, 11))
+    environment.enter("sso")
     chosen = [known[it] for it in arguments if it in known] or APPS
     if any(app in APPS for app in chosen):
         programs.install()

@@ -1,81 +1,113 @@
-"""Runs a script in a virtual environment of its own.
+"""Runs a script in a virtual environment with a dependency group of tests/pyproject.toml.
 
-What is installed there is exactly what a requirements.txt with hashes names. A script that cannot run
-here, for want of Python's venv or of a package index, ends with 77.
+Groups are installed on first use, with the versions and hashes of uv.lock. The exit code is 77 if
+Python is too old, has no `venv` module, or cannot reach a package index.
 """
 
+from __future__ import annotations
+
+import fcntl
 import hashlib
 import os
 import subprocess
 import sys
 from pathlib import Path
+from typing import NoReturn
 
-
-# What pip says of an index, or of its files, that cannot be reached.
+PROJECT = Path(__file__).resolve().parents[1]
+LOCK_FILE = PROJECT / "uv.lock"
+PYTHON_MIN = (3, 11)
+# Groups whose pins conflict with those of other groups. All others share one environment.
+SEPARATE_GROUPS = {"video"}
+# Messages of pip about an unreachable index.
 UNREACHABLE = ("Could not find a version", "Max retries exceeded", "timed out")
 
 
-def target():
-    """The directory of everything that is built."""
-    top = Path(__file__).resolve().parents[2]
-    return Path(os.environ.get("CARGO_TARGET_DIR") or top / "target").resolve()
+def target() -> Path:
+    """Returns the build directory."""
+    return Path(os.environ.get("CARGO_TARGET_DIR") or PROJECT.parent / "target").resolve()
 
 
-def enter(venv, requirements, python_min, install_only=False):
-    """Returns inside of the environment; outside of it, runs this very command there and ends.
+def enter(group: str, install_only: bool = False) -> None:
+    """Installs a group, and restarts the script in its environment unless it already runs there.
 
-    With `install_only` the environment is made, and the script ends with 0.
+    With `install_only`, the script exits with 0 after the installation.
     """
-    if sys.version_info < python_min:
-        needed = ".".join(map(str, python_min))
-        fail(f"this is Python {sys.version.split()[0]}", f"Python {needed} or newer", code=77)
-    if Path(sys.prefix).resolve() == venv.resolve():
-        return
-    python = _prepare(venv, requirements)
+    if sys.version_info < PYTHON_MIN:
+        fail(f"this is Python {sys.version.split()[0]}", "Python 3.11 or newer", code=77)
+    venv = target() / "venvs" / (group if group in SEPARATE_GROUPS else "shared")
+    venv.parent.mkdir(parents=True, exist_ok=True)
+    # CI runs the linters and the suites at the same time.
+    with venv.with_suffix(".lock").open("w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        _create(venv)
+        _install_group(venv, group)
     if install_only:
         sys.exit(0)
-    # From here on with what was installed, the script's own folder, testkit, and nothing else.
+    if Path(sys.prefix).resolve() == venv:
+        return
+    # The script sees only the installed packages, its own folder and testkit.
     variables = {name: value for name, value in os.environ.items() if not name.startswith("PYTHON")}
-    variables["PYTHONPATH"] = str(Path(__file__).resolve().parents[1])
-    command = [python, "-s", "-B", Path(sys.argv[0]).resolve(), *sys.argv[1:]]
-    sys.exit(subprocess.run(command, env=variables, check=False).returncode)
-
-
-def _prepare(venv, requirements):
-    """The environment's Python, with everything installed that the requirements name."""
+    variables["PYTHONPATH"] = str(PROJECT)
     python = venv / "bin/python"
-    stamp = venv / "installed"
-    wanted = f"{sys.version}\n{hashlib.sha256(requirements.read_bytes()).hexdigest()}"
-    if python.exists() and stamp.exists() and stamp.read_text() == wanted:
-        return python
+    sys.stdout.flush()
+    os.execve(python, [str(python), "-s", "-B", os.path.realpath(sys.argv[0]), *sys.argv[1:]], variables)
+
+
+def _create(venv: Path) -> None:
+    """Creates an environment with only uv, unless one exists for this Python and lock file."""
+    stamp = venv / "created"
+    wanted = f"{sys.version_info[:2]} {hashlib.sha256(LOCK_FILE.read_bytes()).hexdigest()}"
+    if (venv / "bin/python").exists() and stamp.exists() and stamp.read_text() == wanted:
+        return
+    needed = "apt-get install python3-venv, or your system's equivalent"
     try:
-        import ensurepip  # noqa: F401, PLC0415
-        import venv as maker  # noqa: PLC0415
+        import ensurepip  # noqa: F401
+        from venv import create
     except ImportError as error:
-        fail(f"Python's module {error.name} is missing",
-             "apt-get install python3-venv, or what your system calls it", code=77)
-    print(f"Preparing {os.path.relpath(venv)}, once", file=sys.stderr)
+        fail(f"Python's module {error.name} is missing", needed, code=77)
     try:
-        maker.create(venv, clear=True, with_pip=True)
+        create(venv, clear=True, symlinks=True, with_pip=True)
     except (OSError, subprocess.CalledProcessError) as error:
-        fail(f"no virtual environment could be made in {venv}: {error}",
-             "apt-get install python3-venv, or what your system calls it")
-    install = [
-        python, "-m", "pip", "install", "--quiet", "--disable-pip-version-check",
-        "--require-hashes", "--only-binary=:all:", "--requirement", requirements,
-    ]
-    installed = subprocess.run(install, check=False, stderr=subprocess.PIPE, text=True)
-    if installed.returncode != 0:
-        print(installed.stderr, end="", file=sys.stderr)
-        # Whatever else is wrong with the requirements is our fault.
-        unreachable = any(sign in installed.stderr for sign in UNREACHABLE)
-        fail(f"pip could not install what {os.path.relpath(requirements)} names (see above)",
-             "a package index that pip can reach (PIP_INDEX_URL)", code=77 if unreachable else 1)
+        fail(f"cannot create a virtual environment in {venv}: {error}", needed)
+    _pip_install(venv, "uv", _uv_requirement())
     stamp.write_text(wanted)
-    return python
 
 
-def fail(what, needed=None, code=1):
+def _uv_requirement() -> str:
+    import tomllib  # New in Python 3.11.
+
+    (uv,) = (package for package in tomllib.loads(LOCK_FILE.read_text())["package"] if package["name"] == "uv")
+    hashes = " ".join(f"--hash={wheel['hash']}" for wheel in uv["wheels"])
+    return f"uv=={uv['version']} {hashes}"
+
+
+def _install_group(venv: Path, group: str) -> None:
+    stamp = venv / f"{group}.installed"
+    if stamp.exists():
+        return
+    # uv only reads the lock file. pip installs, so that the user's index and proxy settings apply.
+    export = ["export", "--frozen", "--offline", "--no-cache", "--quiet", "--only-group", group]
+    requirements = subprocess.check_output([venv / "bin/uv", *export], cwd=PROJECT, text=True)
+    _pip_install(venv, group, requirements)
+    stamp.touch()
+
+
+def _pip_install(venv: Path, group: str, requirements: str) -> None:
+    print(f"Installing the dependency group `{group}` into {os.path.relpath(venv)}", file=sys.stderr)
+    file = venv / f"{group}.txt"
+    file.write_text(requirements)
+    options = ["--quiet", "--disable-pip-version-check", "--require-hashes", "--only-binary=:all:"]
+    command: list[str | Path] = [venv / "bin/python", "-I", "-m", "pip", "install", *options, "--requirement", file]
+    result = subprocess.run(command, check=False, stderr=subprocess.PIPE, text=True)
+    if result.returncode:
+        print(result.stderr, end="", file=sys.stderr)
+        # Any other failure is a defect of the lock file.
+        code = 77 if any(message in result.stderr for message in UNREACHABLE) else 1
+        fail(f"pip could not install the group `{group}`", "a package index that pip can reach (PIP_INDEX_URL)", code)
+
+
+def fail(what: str, needed: str | None = None, code: int = 1) -> NoReturn:
     print(f"error: {what}", file=sys.stderr)
     if needed:
         print(f"  needed: {needed}", file=sys.stderr)

@@ -17,13 +17,12 @@ from testkit import TOP, Cluster, Processes, environment, find_program  # noqa: 
 from testkit.chromium import launch_chromium  # noqa: E402
 from testkit.samples import people  # noqa: E402
 
-TESTS = TOP / "tests/browser"
 PASSWORD = "four words of ana"
 BYTES_MAX = 150_000
 
 
 def main():
-    environment.enter(environment.target() / "console-venv", TESTS / "requirements.txt", (3, 10))
+    environment.enter("browser")
     picture = Path(sys.argv[1]) if len(sys.argv) > 1 else TOP / "docs/figures/console.png"
     with (
         tempfile.TemporaryDirectory() as folder,

@@ -20,7 +20,7 @@ BYTES_MAX = 60_000
 
 
 def main() -> None:
-    environment.enter(environment.target() / "console-venv", TOP / "tests/browser/requirements.txt", (3, 10))
+    environment.enter("browser")
     with (
         tempfile.TemporaryDirectory() as folder,
         Processes(Path(folder)) as processes,

@@ -4,7 +4,7 @@
     check.py shell     with shellcheck
     check.py python    with ruff, and with mypy unless they are unit or browser tests
 
-Ruff and mypy come from the virtual environment of clients/python, and use tests/pyproject.toml. The exit code is 77
+Ruff and mypy are the dependency group `lint` of tests/pyproject.toml, and use its settings. The exit code is 77
 if the checks cannot run here, because a program or a package index is missing.
 """
 
@@ -34,7 +34,7 @@ def main() -> None:
         sys.exit(__doc__)
     language = sys.argv[1]
     if language == "python":
-        environment.enter(environment.target() / "python/venv", TOP / "tests/python/requirements.txt", (3, 11))
+        environment.enter("lint")
     os.chdir(TOP)
     files = newer_files(language)
     if not files:
@@ -82,7 +82,7 @@ def lint_python(files: list[Path]) -> bool:
     ]
     # `make python-test` checks the types of the client, for which it installs what the client imports.
     typed = [path for path in files if not path.is_relative_to(CLIENT) and not is_untyped_test(path)]
-    mypy_options = ["--config-file", str(SETTINGS), "--cache-dir", str(venv.parent / "lint")]
+    mypy_options = ["--config-file", str(SETTINGS), "--cache-dir", str(environment.target() / "python/lint")]
     # Scripts in different folders may have the same name, which mypy rejects in one run.
     for folder in sorted({path.parent for path in typed}):
         scripts = [path for path in typed if path.parent == folder]

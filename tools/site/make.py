@@ -5,7 +5,7 @@
     make.py --install       only what it needs, to see whether it can run here
 
 A page of the repository becomes one at the same place, and files that pages link to are copied, so all links hold.
-What it needs is in requirements.txt; the first run installs that into a virtual environment, target/site-venv. It ends
+The first run installs the dependency group `site` of tests/pyproject.toml. It ends
 with 77 if it cannot run here: no Python that fits, or no package index.
 """
 
@@ -14,7 +14,6 @@ from pathlib import Path
 
 sys.dont_write_bytecode = True
 
-HERE = Path(__file__).resolve().parent
 from testkit import environment  # noqa: E402
 
 
@@ -22,7 +21,7 @@ def main():
     if sys.argv[1:] not in ([], ["--install"]):
         sys.exit(__doc__)
     target = environment.target()
-    environment.enter(target / "site-venv", HERE / "requirements.txt", (3, 10), install_only="--install" in sys.argv)
+    environment.enter("site", install_only="--install" in sys.argv)
 
     import site_files  # noqa: PLC0415 (needs what was installed)
 

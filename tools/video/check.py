@@ -44,7 +44,7 @@ EVERY = 10
 
 def main():
     work = environment.target() / "video"
-    environment.enter(work / "venv", HERE / "requirements.txt", (3, 11))
+    environment.enter("video")
     film, captions = [*map(Path, sys.argv[1:]), PUBLISHED / "quorid.mp4", PUBLISHED / "quorid.srt"][:2]
     chapters = len(script.read(HERE / "script.txt"))
     faults = check(film, captions, work / "check", SECONDS, chapters)

@@ -7,8 +7,8 @@
     make.py --can [..]         fetches the packages and models that it needs, says whether this
                                machine can make it, and makes nothing
 
-The Debian packages that it needs are in packages.txt, the Python packages in requirements.txt; the
-first call installs the latter into target/video/venv. It ends with 1 if a run fails, if the script
+The Debian packages that it needs are in packages.txt, the Python packages in tests/pyproject.toml; the
+first call installs the latter into target/venvs/video. It ends with 1 if a run fails, if the script
 says something that the runs don't bear out, or if the check of the film finds a fault; with 77, and
 the reason, if it can't be made on this machine.
 """
@@ -40,7 +40,7 @@ def main():
                          "apt-get install $(cat tools/video/packages.txt)", code=77)
     work = environment.target() / "video"
     work.mkdir(parents=True, exist_ok=True)
-    environment.enter(work / "venv", HERE / "requirements.txt", (3, 11))
+    environment.enter("video")
 
     import recording  # noqa: PLC0415 (these need what was installed)
     import script  # noqa: PLC0415

@@ -6,8 +6,8 @@
     make.py --install            only what it needs, to see whether it can run here
     make.py --png                a picture of each page beside the PDF, too
 
-What it needs is in requirements.txt; the first run installs that into a virtual environment,
-target/whitepaper/venv. It ends with 1 if the paper is longer than --pages, or has a number missing,
+The first run installs the dependency group `whitepaper` of
+tests/pyproject.toml. It ends with 1 if the paper is longer than --pages, or has a number missing,
 and with 77 if it cannot run here: no Python that fits, or no package index.
 """
 
@@ -27,7 +27,7 @@ from testkit import environment  # noqa: E402
 def main():
     arguments = parse()
     work = arguments.out.parent / "whitepaper"
-    environment.enter(work / "venv", HERE / "requirements.txt", (3, 10), arguments.install)
+    environment.enter("whitepaper", arguments.install)
 
     import paper  # noqa: PLC0415 (needs what was installed)
 

@@ -11,10 +11,9 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
-from testkit import TOP, environment, find_program
+from testkit import environment, find_program
 from testkit.chromium import launch_chromium
 
-CONSOLE_TESTS = TOP / "tests/browser"
 # Size of the page in the film, in pixels.
 PICTURE = (1264, 572)
 # Height of the window's parts that are not the page.
@@ -24,11 +23,10 @@ KEY_MS, LOOK_MS, TIMEOUT_MS = 60, 600, 60_000
 
 
 def prepare() -> Path:
-    """Enters the virtual environment of the console's tests, and returns the program. With `--can`, it ends there."""
+    """Enters the virtual environment with Playwright, and returns the program. With `--can`, it ends there."""
     if not shutil.which("chromium"):
         environment.fail("chromium is not installed", "apt-get install chromium", code=77)
-    requirements = CONSOLE_TESTS / "requirements.txt"
-    environment.enter(environment.target() / "console-venv", requirements, (3, 11), "--can" in sys.argv)
+    environment.enter("browser", "--can" in sys.argv)
     return find_program()
 
 
