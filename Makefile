@@ -41,34 +41,11 @@ TIMING ?= --gaps 50 --calm 60
 HOSTS_TIMING ?= --gaps 10
 HOSTS_SETTINGS ?=
 
-# Options for `make api-test`, such as `kills --kills 20`.
-API_TEST ?=
-
-# Options for `make deliveries-test`, such as `kills --kills 20 --changes 10000`.
-DELIVERIES_TEST ?=
-
-# Folder for screenshots. With it, `make console-pages-test` checks each page on four screens instead of one.
-PICTURES ?=
-
-# Released version at which `make upgrade-test` starts, such as 0.1.0. The default is the last one.
-UPGRADE_FROM ?=
-
-# Filters for the test names in `make released-test`, such as `apply:: saml-test`.
-RELEASED_TEST ?=
-
-# Build that `make package-test` packs: dev, or release.
-PACKAGE_PROFILE ?= dev
-
-# Documentation pages whose commands `make hosts-test` runs. They are marked with a comment, and need no containers.
-DOCKER_PAGES := docs/operations/docker.md
-PAGES ?= $(filter-out $(DOCKER_PAGES),$(shell grep -l '^<!-- page: [^h]' docs/operations/*.md docs/integrations/README.md))
-
 .DEFAULT_GOAL := release
-.PHONY: release build demo cluster test hosts-demo hosts-test balancer-test docker-demo docker-test one-machine-test monitor-test ldap-test python-test \
-	scim-test sso-test api-test saml-test shibboleth-test providers-test deliveries-test outgoing-test bucket-test second-month-test console-test console-pages-test factors-test daily-work-test first-day-test languages-test access-test golden-test upgrade-test released-test surface reference sim-build sim sim-runs \
-	planted-bugs torture hosts-torture disk-test flips old-passwords invitations-test restored-test long-tests timing hosts-timing \
-	fuzz proof image check lint fix bench figures \
-	whitepaper video video-short video-check docs deb tarball packages package-test install-test reproducible kubernetes-test clean help
+.PHONY: release build demo cluster test console-test ldap-client hosts-demo docker-demo surface reference sim-build sim \
+	sim-runs planted-bugs torture hosts-torture flips old-passwords long-tests timing hosts-timing fuzz proof image \
+	deb tarball packages reproducible check lint fix bench figures docs whitepaper video video-short video-check \
+	clean help
 
 release: ## Build the release: target/release/quorid (the default)
 	$(CARGO) build --release
@@ -91,119 +68,20 @@ test: ## Run all tests, with cargo-nextest where it is installed
 		$(TEST); \
 	fi
 
+# Runs a suite of tests/suites.toml. docs/testing.md lists the variables that suites read.
+%-test: build
+	QUORID=$(TARGET_DIR)/debug/quorid tests/run --strict $*
+
+console-test: console-pages-test factors-test daily-work-test languages-test ## Run the four suites of the web console
+
+ldap-client:
+	$(BUILD) --bin with-ldap3
+
 hosts-demo: build ## Run the demonstration on three hosts made of namespaces, with cut networks (needs root)
 	QUORID=$(TARGET_DIR)/debug/quorid deploy/hosts/demo.sh
 
-hosts-test: build ## Test cut networks, the scripts for hosts and the documentation on such hosts (needs root)
-	$(TEST) --test failures --no-run
-	QUORID=$(TARGET_DIR)/debug/quorid deploy/hosts/stage.sh -- \
-		$(TEST) --offline --test failures -- --ignored --test-threads 1 --nocapture cuts::
-	QUORID=$(TARGET_DIR)/debug/quorid tests/deploy/host_scripts.sh
-	@if [ -x /usr/sbin/sshd ]; then \
-		echo "tests/deploy/host_scripts.sh --ssh"; \
-		QUORID=$(TARGET_DIR)/debug/quorid tests/deploy/host_scripts.sh --ssh; \
-	else \
-		echo "Skipped: the scripts for hosts over ssh (openssh-server is not installed)"; \
-	fi
-	@if python3 --version >/dev/null 2>&1; then \
-		echo "tests/pages/run.py $(PAGES)"; \
-		QUORID=$(TARGET_DIR)/debug/quorid tests/pages/run.py $(PAGES) && \
-		echo "tests/pages/newcomer.py" && \
-		QUORID=$(TARGET_DIR)/debug/quorid tests/pages/newcomer.py; \
-	else \
-		echo "Skipped: the commands of docs/operations (python3 is not installed)"; \
-	fi
-
-# `make sso-test` installs Caddy and Traefik.
-balancer-test: ## Test servers behind HAProxy, nginx, and Caddy and Traefik if they are installed (needs haproxy, nginx)
-	$(TEST) --test commands -- --ignored --nocapture balancer::
-	@PATH="$(abspath $(TARGET_DIR))/programs/bin:$$PATH"; for proxy in nginx caddy traefik; do \
-		if command -v $$proxy >/dev/null; then \
-			$(TEST) --test client_port -- --ignored --nocapture $$proxy || exit 1; \
-		else \
-			echo "Skipped: $$proxy (it is not installed)"; \
-		fi; \
-	done
-
 docker-demo: ## Run the demonstration in three containers (needs Docker and Docker Compose)
 	deploy/docker/demo.sh
-
-docker-test: ## Run the commands of the documentation about containers (needs root and Docker)
-	QUORID_PROFILE=dev QUORID=$(TARGET_DIR)/static/dev/quorid tests/pages/run.py $(DOCKER_PAGES)
-
-one-machine-test: ## Run the commands of docs/operations/one-machine.md (needs root and Docker)
-	tests/pages/run.py docs/operations/one-machine.md
-
-monitor-test: build ## Have a real Prometheus watch three servers, with the alert rules and the dashboard
-	python3 tests/deploy/prometheus_alerts.py $(TARGET_DIR)/debug/quorid
-
-ldap-test: build ## Log in by LDAP with sssd, Apache and others, as docs/integrations says (needs root)
-	$(BUILD) --bin with-ldap3
-	QUORID=$(TARGET_DIR)/debug/quorid tests/ldap/ldap_clients.py
-
-python-test: build ## Check and test the Python library against three servers that it kills (needs Python 3.11)
-	QUORID=$(TARGET_DIR)/debug/quorid python3 tests/python/library.py
-
-golden-test: build ## Open the data of released versions, and compare every answer (needs Python 3.11 and openssl)
-	python3 compatibility/golden/check.py $(TARGET_DIR)/debug/quorid
-
-upgrade-test: build ## Upgrade servers of the last release, or of UPGRADE_FROM, under load, and take them back (builds that version)
-	$(TEST) --test failures --no-run
-	released=$$(compatibility/released.sh $(UPGRADE_FROM)) && QUORID_RELEASED=$$released \
-		$(TEST) --test failures -- --ignored --nocapture upgrade::
-
-released-test: build ## Run the last release's own integration tests against this build (builds them; needs Python 3.11)
-	python3 compatibility/released_tests.py $(TARGET_DIR)/debug/quorid $(RELEASED_TEST)
-
-scim-test: build ## Have three programs from PyPI test SCIM (needs Python 3)
-	QUORID=$(TARGET_DIR)/debug/quorid python3 tests/scim/conformance.py
-
-sso-test: build ## Test whom proxies let in, and have Gitea and others log somebody in while leaders are killed (needs Python 3.11)
-	QUORID=$(TARGET_DIR)/debug/quorid python3 tests/sso/app_logins.py
-
-api-test: build ## Protect an API with PyJWT, Apache and the mcp SDK, and get tokens while leaders are killed (needs Python 3.11)
-	QUORID=$(TARGET_DIR)/debug/quorid python3 tests/api/access_tokens.py $(API_TEST)
-
-saml-test: build ## Log in to python3-saml, pysaml2 and mod_auth_mellon by SAML, while the leader is killed (needs Python 3.11 and xmlsec1)
-	QUORID=$(TARGET_DIR)/debug/quorid python3 tests/saml/service_providers.py
-
-shibboleth-test: build ## Log in to Shibboleth SP as Debian ships it (needs Python 3.11, apache2 and libapache2-mod-shib)
-	QUORID=$(TARGET_DIR)/debug/quorid python3 tests/saml/service_providers.py shibboleth
-
-providers-test: build ## Log in by Vault, a second Quorid and Glewlwyd while the leader is killed, and by a token of Kubernetes (needs Python 3.11)
-	QUORID=$(TARGET_DIR)/debug/quorid python3 tests/providers/identity_providers.py
-
-deliveries-test: build ## Deliver to scim2-server, a second Quorid and standardwebhooks, while leaders are killed (needs Python 3.11)
-	QUORID=$(TARGET_DIR)/debug/quorid python3 tests/deliveries/provisioning.py $(DELIVERIES_TEST)
-
-outgoing-test: build ## Send a webhook through tinyproxy, and invitations through Dovecot by XOAUTH2 (needs root and Python 3.11)
-	QUORID=$(TARGET_DIR)/debug/quorid python3 tests/outgoing/proxy_and_email.py
-
-bucket-test: build ## Send backups to SeaweedFS, while leaders are killed (needs micromamba and Python 3.11)
-	QUORID=$(TARGET_DIR)/debug/quorid python3 tests/bucket/s3_backups.py
-
-console-test: console-pages-test factors-test daily-work-test languages-test ## Use the web console in Chromium, while the leader is killed (needs chromium and zbar-tools)
-
-console-pages-test: build
-	QUORID=$(TARGET_DIR)/debug/quorid python3 tests/browser/console.py $(if $(PICTURES),--pictures $(PICTURES))
-
-factors-test: build
-	QUORID=$(TARGET_DIR)/debug/quorid python3 tests/browser/factors.py
-
-daily-work-test: build
-	QUORID=$(TARGET_DIR)/debug/quorid python3 tests/browser/daily_work.py
-
-first-day-test: build ## Follow docs/operations/one-server.md to a login, and count commands and clicks (needs root, chromium and more)
-	QUORID=$(TARGET_DIR)/debug/quorid python3 tests/browser/first_day.py
-
-second-month-test: build ## Lose the machine, a passkey and the name, and follow the manual (needs what first-day-test needs)
-	QUORID=$(TARGET_DIR)/debug/quorid python3 tests/browser/second_month.py
-
-access-test: build
-	QUORID=$(TARGET_DIR)/debug/quorid python3 tests/browser/access.py
-
-languages-test: build
-	QUORID=$(TARGET_DIR)/debug/quorid python3 tests/browser/languages.py
 
 surface: build ## Record what is new in the public interface: compatibility/surface (needs Python 3.11)
 	UPDATE_SURFACE=1 $(TEST) --lib --test commands surface
@@ -235,9 +113,6 @@ hosts-torture: build sim-build ## Test real servers with cut networks, on hosts 
 		'log_keep_entries = 1000000000' 'snapshot_after_entries = 1000000000' -- \
 		$(SIM)/quorid-torture $(HOSTS_TORTURE)
 
-disk-test: ## Test log and state on a real file system whose syncs fail (needs root and loop devices)
-	unshare --mount $(TEST) --lib -- --ignored page_cache::
-
 flips: build ## Flip 1,000 bits on the disks of real servers, which then lead
 	QUORID_TEST_SEED=$(SEED) QUORID_TEST_FLIPS=1000 $(TEST) --test failures -- --nocapture a_bit_that_flips
 
@@ -252,12 +127,6 @@ fuzz: ## Fuzz every decoder, FUZZ_SECONDS for each target (needs g++ and zstd)
 
 old-passwords: build ## Change a password 1,000 times while leaders are killed, and try the old one everywhere
 	QUORID_TEST_OLD_PASSWORDS=1000 $(TEST) --test failures -- --nocapture an_old_password
-
-invitations-test: ## Invite 10,000 people while the leader is killed twice
-	$(TEST) --test commands -- --ignored --nocapture account_invitations::
-
-restored-test: ## Run the tests of the command line and of failover on clusters that were rebuilt from one server
-	QUORID_TEST_RESTORED=1 $(TEST) --no-fail-fast --test commands --test failures -- --test-threads 6
 
 long-tests: ## Run the tests of `make test` with new seeds and more repetitions, and the slow ones
 	@echo "SEED=$(SEED)"
@@ -279,21 +148,8 @@ tarball: ## Build an archive of a static release for any Linux: target/packages
 packages: ## Build the Debian package, the archive and the image as a file: target/packages (needs buildah)
 	deploy/packages/build.sh deb tarball image
 
-package-test: ## Test the packages under systemd and Docker, with an upgrade from the released version and back (needs root)
-	rm -rf $(TARGET_DIR)/package-test
-	deploy/packages/build.sh deb tarball image --profile $(PACKAGE_PROFILE) --out $(TARGET_DIR)/package-test
-	released=$$(compatibility/released.sh --deb) && python3 tests/deploy/debian_package.py $$released \
-		$(TARGET_DIR)/package-test/*.deb $(TARGET_DIR)/package-test/*-linux-*.tar.gz
-	deploy/docker/demo.sh --image $(TARGET_DIR)/package-test/*-image-*.tar.gz || [ $$? = 77 ]
-
-install-test: ## Install the program by cargo and the Python library by pip from Git, and use them (needs Python 3.11)
-	python3 tests/deploy/install_from_git.py
-
 reproducible: ## Build the packages twice, in two directories, and compare them
 	deploy/packages/reproducible.sh
-
-kubernetes-test: build ## Start the servers that deploy/kubernetes describes, without Kubernetes (needs root)
-	QUORID=$(TARGET_DIR)/debug/quorid python3 tests/deploy/kubernetes_manifests.py
 
 check: lint ## Check format, lints, documentation, licences and samples; changes no source
 	$(CARGO) fmt --all --check
@@ -368,6 +224,7 @@ help: ## List what make can do
 	@echo 'Every day:'
 	@for target in $(DAILY); do grep "^$$target:" Makefile; done | $(DESCRIBE)
 	@printf '\nTest suites (docs/testing.md says when to run them):\n'
+	@printf '  make %-19s%s\n' NAME-test 'Run a suite of `tests/run --list`'
 	@grep -E '^[a-z-]+-tests?:' Makefile | $(DESCRIBE)
 	@printf '\nOthers:\n'
 	@grep -vE -e '^[a-z-]+-tests?:' $(DAILY:%=-e '^%:') Makefile | $(DESCRIBE)
