@@ -44,8 +44,8 @@ HOSTS_SETTINGS ?=
 .DEFAULT_GOAL := release
 .PHONY: release build demo cluster test console-test ldap-client hosts-demo docker-demo surface reference sim-build sim \
 	sim-runs planted-bugs torture hosts-torture flips old-passwords long-tests timing hosts-timing fuzz proof image \
-	deb tarball packages reproducible check lint fix bench figures docs whitepaper video video-short video-check \
-	clean help
+	deb tarball packages reproducible check rustdoc lint fix bench figures docs whitepaper video video-short \
+	video-check clean help
 
 release: ## Build the release: target/release/quorid (the default)
 	$(CARGO) build --release
@@ -151,11 +151,9 @@ packages: ## Build the Debian package, the archive and the image as a file: targ
 reproducible: ## Build the packages twice, in two directories, and compare them
 	deploy/packages/reproducible.sh
 
-check: lint ## Check format, lints, documentation, licences and samples; changes no source
+check: lint ## Check format, lints, links, licences and samples; changes no source
 	$(CARGO) fmt --all --check
 	$(CARGO) clippy --locked --workspace --all-targets -- -D warnings
-	# Include the examples. Then cargo uses the same dependencies as for clippy, and need not build them again.
-	RUSTDOCFLAGS="-D warnings" $(CARGO) doc --locked --workspace --no-deps --lib --bins --examples
 	cd fuzz && $(CARGO) fmt --all --check
 	# The fuzz targets have a lock file of their own, which must follow the dependencies of the crates.
 	cd fuzz && $(CARGO) tree --locked --depth 0
@@ -174,6 +172,10 @@ check: lint ## Check format, lints, documentation, licences and samples; changes
 	else \
 		echo "Skipped: whether samples/ and figures are up to date, links of the documentation, the tests of tools/benchmarks and tools/video (python3 is not installed)"; \
 	fi
+
+rustdoc: ## Build the Rust API documentation, and fail on warnings
+	# Include the examples. Then cargo uses the same dependencies as for clippy, and need not build them again.
+	RUSTDOCFLAGS="-D warnings" $(CARGO) doc --locked --workspace --no-deps --lib --bins --examples
 
 # Exit code 77 means that a linter cannot run here, and 127 that there is no python3. Both print the reason.
 lint: ## Lint the Python and shell files that are not in tools/lint/older-files.txt (needs Python 3.11 and shellcheck)
