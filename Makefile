@@ -157,10 +157,11 @@ check: lint ## Check format, lints, links, licences and samples; changes no sour
 	cd fuzz && $(CARGO) fmt --all --check
 	# The fuzz targets have a lock file of their own, which must follow the dependencies of the crates.
 	cd fuzz && $(CARGO) tree --locked --depth 0
+	# New advisories appear without a change here, so only `make deny-test` checks them.
 	@if $(CARGO) deny --version >/dev/null 2>&1; then \
-		echo "$(CARGO) deny check"; $(CARGO) deny check; \
+		echo "$(CARGO) deny check bans licenses sources"; $(CARGO) deny check bans licenses sources; \
 	else \
-		echo "Skipped: licences and advisories (cargo-deny is not installed)"; \
+		echo "Skipped: licences (cargo-deny is not installed)"; \
 	fi
 	deploy/hosts/check.sh
 	@if python3 --version >/dev/null 2>&1; then \
