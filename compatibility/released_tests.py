@@ -15,7 +15,7 @@ from pathlib import Path
 
 HERE = Path(__file__).resolve().parent
 TARGET = Path(os.environ.get("CARGO_TARGET_DIR") or HERE.parent / "target").resolve()
-# Each script counts as one test. Paths are relative to the released source.
+# Each script counts as one test. Paths are relative to the released source, whose layout may differ from today's.
 SCRIPTS = {
     "api-test": "tools/integrations/api/try.py",
     "deliveries-test": "tools/integrations/deliveries/try.py page quorid",
@@ -42,7 +42,9 @@ def main() -> None:
     link = source / "target/debug/quorid"
     link.unlink(missing_ok=True)
     link.symlink_to(program)
-    environment = os.environ | {"QUORID": str(program), "CARGO_TARGET_DIR": str(TARGET)}
+    # The released scripts must import their own testkit, not today's.
+    variables = {"QUORID": program, "CARGO_TARGET_DIR": TARGET, "PYTHONPATH": source / "tests"}
+    environment = os.environ | {name: str(path) for name, path in variables.items()}
 
     scripts = {name: [sys.executable, *line.split()] for name, line in SCRIPTS.items()}
     tests = cli_tests(source / "target/debug/commands") | scripts
