@@ -18,7 +18,11 @@ async fn cluster(size: usize) -> TestCluster {
         election_min_ms: 6000,
         election_max_ms: 12_000,
     };
-    TestCluster::started(size, timing).await
+    let cluster = TestCluster::started(size, timing).await;
+    // A heartbeat can name the leader before the first log entry brings its address. Until then, a
+    // follower has no port to probe.
+    cluster.all_at(cluster.write(1000..1001).await).await;
+    cluster
 }
 
 fn term(node: &RaftNode) -> u64 {
@@ -87,7 +91,6 @@ async fn a_living_leader_whose_connections_are_reset_leads_on_in_its_term() {
     let cluster = cluster(3).await;
     let (number, leader) = cluster.leader().await;
     let before = term(&leader);
-    cluster.write(0..1).await;
     for round in 1..=5 {
         for (follower, node) in followers(&cluster, number) {
             let probed = probes(&node);
