@@ -79,7 +79,7 @@ use crate::{
         value::AttributeValue,
     },
     providers::{check_new_credential, is_provider},
-    provisioning::Protocol,
+    provisioning::has_receiver,
     site::settings::DirectorySetting,
 };
 
@@ -606,10 +606,7 @@ impl ClientWithRoles {
 
 /// Whether a service is a provider, or has a receiver.
 fn is_for_operators(object: &DirectoryObject) -> bool {
-    is_provider(object)
-        || Protocol::ALL
-            .iter()
-            .any(|protocol| !object.values(protocol.address()).is_empty())
+    is_provider(object) || has_receiver(object)
 }
 
 /// Whether an object has a role, or can get one by joining groups. Only operators change such an object.

@@ -27,6 +27,7 @@ use crate::{
     model::{
         Revision, Time,
         id::ObjectId,
+        object::DirectoryObject,
         schema::{AttributeNumber, SCIM_ADDRESS, WEBHOOK_ADDRESS},
     },
 };
@@ -71,6 +72,12 @@ impl Protocol {
             Self::Webhook => WEBHOOK_ADDRESS,
         }
     }
+}
+
+/// Whether a service has a SCIM target or a webhook endpoint.
+pub(crate) fn has_receiver(service: &DirectoryObject) -> bool {
+    let has_address = |protocol: &Protocol| !service.values(protocol.address()).is_empty();
+    Protocol::ALL.iter().any(has_address)
 }
 
 impl fmt::Display for Protocol {

@@ -4,7 +4,7 @@ use crate::{
     apps::app::is_oauth_client,
     model::object::{DirectoryObject, ObjectKind},
     providers::is_provider,
-    provisioning::Protocol,
+    provisioning::has_receiver,
 };
 
 /// What an account is used for. All types but `User` are stored as [`ObjectKind::Service`].
@@ -23,13 +23,11 @@ pub enum AccountType {
 impl AccountType {
     /// Returns the type of an account, or `None` for a group.
     pub fn of(object: &DirectoryObject) -> Option<Self> {
-        let receives = |protocol: &Protocol| !object.values(protocol.address()).is_empty();
         Some(match object.kind {
             ObjectKind::Group => return None,
             ObjectKind::Person => Self::User,
             ObjectKind::Service if is_provider(object) => Self::Provider,
-            ObjectKind::Service if is_oauth_client(object) => Self::App,
-            ObjectKind::Service if Protocol::ALL.iter().any(receives) => Self::App,
+            ObjectKind::Service if is_oauth_client(object) || has_receiver(object) => Self::App,
             ObjectKind::Service => Self::ServiceAccount,
         })
     }
