@@ -151,7 +151,9 @@ impl AccountToken {
 
     /// Whether the token is a grant in a final state.
     pub fn is_ended_grant(&self) -> bool {
-        self.grant.as_ref().is_some_and(|it| it.state.is_final())
+        self.grant
+            .as_ref()
+            .is_some_and(|grant| grant.state.is_final())
     }
 
     /// Whether the token is a grant that entered `state` so recently that the app may repeat the request which led there.

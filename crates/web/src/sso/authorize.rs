@@ -280,7 +280,9 @@ pub(super) async fn accepted_visitor(
     };
     let visitor = login::visitor(request).await?.filter(accepts);
     // The login page must then ask the provider for a fresh login.
-    let was_silent = visitor.as_ref().is_some_and(|it| it.user.login.is_silent());
+    let was_silent = visitor
+        .as_ref()
+        .is_some_and(|visitor| visitor.user.login.is_silent());
     let unmet = match &visitor {
         Some(visitor) => unmet_requirement(request, pending, app, visitor)?,
         None => None,
@@ -562,7 +564,7 @@ pub(super) async fn refused_with_advice(
     let language = if is_operator {
         Language::ENGLISH
     } else {
-        request.language(visitor.as_ref().map(|it| &it.user.account))
+        request.language(visitor.as_ref().map(|visitor| &visitor.user.account))
     };
     let mut page = refusal(language, fault);
     if is_operator {
@@ -602,7 +604,7 @@ pub(super) async fn refused_with_advice(
 fn is_own_host(app: &SsoApp, address: &str) -> bool {
     let sent = host(address);
     let mut registered = app.registration.redirect_uris.iter();
-    !sent.is_empty() && registered.any(|it| host(it).eq_ignore_ascii_case(sent))
+    !sent.is_empty() && registered.any(|uri| host(uri).eq_ignore_ascii_case(sent))
 }
 
 /// Host of a web address, without its port. Empty if the address has none.
@@ -611,7 +613,7 @@ pub(super) fn host(address: &str) -> &str {
     let authority = rest.split(['/', '?', '#', '\\']).next().unwrap_or_default();
     match authority.rsplit_once(':') {
         _ if authority.contains('@') => "",
-        Some((host, port)) if port.bytes().all(|it| it.is_ascii_digit()) => host,
+        Some((host, port)) if port.bytes().all(|byte| byte.is_ascii_digit()) => host,
         Some(_) | None => authority,
     }
 }

@@ -65,7 +65,7 @@ fn destination(language: Language, redirect_uri: &str) -> String {
     let (scheme, _) = redirect_uri.split_once(':').unwrap_or_default();
     let is_web = ["http", "https"]
         .iter()
-        .any(|it| it.eq_ignore_ascii_case(scheme));
+        .any(|known| known.eq_ignore_ascii_case(scheme));
     match host(redirect_uri) {
         _ if !is_web => program(&format!("{scheme}:")),
         host @ ("localhost" | "127.0.0.1" | "[::1]") => program(host),

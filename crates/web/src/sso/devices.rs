@@ -99,7 +99,7 @@ pub(super) async fn page(request: &SsoHttpRequest) -> Result<BrowserReply, Servi
     let mut unmet = None;
     for app in [&device.app]
         .into_iter()
-        .chain(api.as_ref().map(|it| &it.api))
+        .chain(api.as_ref().map(|api| &api.api))
     {
         unmet = unmet.or(service
             .factors()
@@ -162,7 +162,7 @@ pub(super) async fn page(request: &SsoHttpRequest) -> Result<BrowserReply, Servi
         );
     for scope in OauthScopeSet::parse(device.token.label.as_str())
         .iter()
-        .filter(|it| *it != OauthScope::Openid)
+        .filter(|scope| *scope != OauthScope::Openid)
     {
         section = section.item(scopes::describe(language, scope));
     }

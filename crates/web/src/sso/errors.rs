@@ -93,7 +93,8 @@ pub(super) fn oauth_error(error: &GrantError) -> Result<OauthError, &ServiceErro
 
 /// Name of an error in metrics.
 pub(super) fn name(error: &GrantError) -> &'static str {
-    let code = oauth_error(error).map_or(OauthErrorCode::TemporarilyUnavailable, |it| it.code());
+    let code =
+        oauth_error(error).map_or(OauthErrorCode::TemporarilyUnavailable, |error| error.code());
     code.as_str()
 }
 
@@ -111,7 +112,7 @@ pub(super) fn for_app(answer: Result<Json, GrantError>) -> Response {
             let status = StatusCode::from_u16(error.status()).unwrap_or(StatusCode::BAD_REQUEST);
             let mut response = document_response(status, &error.to_json());
             let challenge = error.www_authenticate();
-            let challenge = challenge.and_then(|it| HeaderValue::from_str(&it).ok());
+            let challenge = challenge.and_then(|value| HeaderValue::from_str(&value).ok());
             if let Some(challenge) = challenge {
                 response
                     .headers_mut()

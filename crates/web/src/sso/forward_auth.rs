@@ -119,7 +119,10 @@ fn admit_response(active: &ActiveGrant) -> Response {
 /// Joins group names with commas. A comma within a name becomes `%2C`: otherwise the members of `x,admins` would look
 /// like members of `admins` to the application.
 fn groups_header(groups: &[String]) -> String {
-    let escaped: Vec<_> = groups.iter().map(|it| it.replace(',', "%2C")).collect();
+    let escaped: Vec<_> = groups
+        .iter()
+        .map(|group| group.replace(',', "%2C"))
+        .collect();
     escaped.join(",")
 }
 
@@ -226,7 +229,7 @@ async fn finish(
     // Another tab was faster, or the person went back. Redeeming a code again would revoke its grant.
     if logged_in(request, keys, app)
         .await?
-        .is_some_and(|it| it.grant.session.to_string() == code.session_id)
+        .is_some_and(|active| active.grant.session.to_string() == code.session_id)
     {
         return Ok(onward.into_response());
     }
@@ -248,7 +251,7 @@ async fn finish(
 }
 
 fn browser_secret(headers: &HeaderMap) -> Option<&str> {
-    cookies::get(headers, LOGIN_COOKIE).filter(|it| it.len() == 2 * SECRET_BYTES)
+    cookies::get(headers, LOGIN_COOKIE).filter(|value| value.len() == 2 * SECRET_BYTES)
 }
 
 fn refused(text: &str) -> Response {

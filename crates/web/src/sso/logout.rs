@@ -71,7 +71,7 @@ pub(super) async fn answer(request: &SsoHttpRequest) -> Result<BrowserReply, Ser
     }
     // The ID tokens of an app that was disabled or deleted prove nothing.
     let hint = hint.filter(|_| app.is_some());
-    let hinted: Option<TokenId> = hint.and_then(|it| it.session_id?.parse().ok());
+    let hinted: Option<TokenId> = hint.and_then(|hint| hint.session_id?.parse().ok());
     let cookie = session::token(&request.headers);
     if cookie.is_none() && hinted.is_none() {
         let page = Page::translated(request.language(None), "logout-no-session");
@@ -81,7 +81,7 @@ pub(super) async fn answer(request: &SsoHttpRequest) -> Result<BrowserReply, Ser
     request.barrier().await?;
     let user = cookie.map(|(cookie, _)| service.sessions().visitor_by_own_state(&cookie));
     let user = user.transpose()?.flatten();
-    let language = request.language(user.as_ref().map(|it| &it.account));
+    let language = request.language(user.as_ref().map(|user| &user.account));
     if let Some((cookie, text)) = cookie
         && let Some(session) = service.sessions().cookie_session(&cookie)?
     {

@@ -235,7 +235,7 @@ impl RgbColor {
     /// Parses a colour such as `#1f5fa8`.
     fn parse(text: &str) -> Option<Self> {
         let digits = text.strip_prefix('#')?;
-        if digits.len() != 6 || !digits.bytes().all(|it| it.is_ascii_hexdigit()) {
+        if digits.len() != 6 || !digits.bytes().all(|byte| byte.is_ascii_hexdigit()) {
             return None;
         }
         let [_, red, green, blue] = u32::from_str_radix(digits, 16).ok()?.to_be_bytes();
@@ -271,7 +271,7 @@ impl RgbColor {
             }
             Self(parts)
         });
-        let mut readable = mixed.filter(|it| it.contrast(ground) >= Self::CONTRAST_MIN);
+        let mut readable = mixed.filter(|color| color.contrast(ground) >= Self::CONTRAST_MIN);
         readable.next().unwrap_or(with)
     }
 }

@@ -64,7 +64,9 @@ pub(super) async fn metadata(request: &SsoHttpRequest) -> Result<Response, Servi
 pub(super) fn certificate(request: &SsoHttpRequest) -> Response {
     document(
         "text/plain",
-        certificates(request).first().map(|it| it.to_pem()),
+        certificates(request)
+            .first()
+            .map(|certificate| certificate.to_pem()),
     )
 }
 
@@ -73,7 +75,7 @@ fn certificates(request: &SsoHttpRequest) -> Vec<&Certificate> {
     request
         .sso
         .saml_certificates()
-        .filter(|it| id.is_empty() || it.id() == id)
+        .filter(|certificate| id.is_empty() || certificate.id() == id)
         .collect()
 }
 
@@ -177,7 +179,9 @@ pub(super) fn find_app(
         .ok()
         .map(ObjectSelector::AccountId)
         .or_else(by_name);
-    named.map_or(Ok(None), |it| request.service().sso().saml_app_named(&it))
+    named.map_or(Ok(None), |selector| {
+        request.service().sso().saml_app_named(&selector)
+    })
 }
 
 async fn log_in(

@@ -87,8 +87,8 @@ impl<'a, V: StateView> Logins<'a, V> {
     }
 
     fn new(view: &'a V, now: Time, account: ObjectId, tokens: Vec<AccountToken>) -> Self {
-        let tokens = tokens.into_iter().filter(|it| it.purpose.is_login());
-        let tokens: BTreeMap<_, _> = tokens.map(|it| (it.id, it)).collect();
+        let tokens = tokens.into_iter().filter(|token| token.purpose.is_login());
+        let tokens: BTreeMap<_, _> = tokens.map(|token| (token.id, token)).collect();
         Self {
             view,
             now,
@@ -104,12 +104,21 @@ impl<'a, V: StateView> Logins<'a, V> {
     /// forgotten browsers lock the person out.
     pub(crate) fn add(&mut self, new: AccountToken) {
         self.expire(new.epoch);
-        let kind = |it: &AccountToken| it.grant.as_ref().map(|it| (it.app, it.outlives_session()));
-        let is_peer =
-            |it: &&AccountToken| it.id != new.id && kind(it) == kind(&new) && !it.is_ended_grant();
+        let kind = |token: &AccountToken| {
+            token
+                .grant
+                .as_ref()
+                .map(|grant| (grant.app, grant.outlives_session()))
+        };
+        let is_peer = |token: &&AccountToken| {
+            token.id != new.id && kind(token) == kind(&new) && !token.is_ended_grant()
+        };
         let peers: Vec<_> = self.tokens.values().filter(is_peer).collect();
         if peers.len() >= DirectoryLimit::Tokens.max()
-            && let Some(id) = peers.iter().min_by_key(|it| it.last_use()).map(|it| it.id)
+            && let Some(id) = peers
+                .iter()
+                .min_by_key(|token| token.last_use())
+                .map(|token| token.id)
         {
             match new.grant {
                 Some(_) => self.end_grant(&id, GrantState::Evicted),
@@ -124,11 +133,13 @@ impl<'a, V: StateView> Logins<'a, V> {
         if !self.is_partial {
             self.end_finished_sessions(epoch);
         }
-        let is_over = |it: &AccountToken| it.is_expired(self.now) || it.epoch != epoch;
+        let is_over = |token: &AccountToken| token.is_expired(self.now) || token.epoch != epoch;
         let has_no_session = |grant: &OauthAppGrant| {
             !grant.outlives_session() && self.tokens.get(&grant.session).is_none_or(is_over)
         };
-        for id in self.ids(|it| is_over(it) || it.grant.as_ref().is_some_and(has_no_session)) {
+        for id in
+            self.ids(|token| is_over(token) || token.grant.as_ref().is_some_and(has_no_session))
+        {
             self.end_grant(&id, GrantState::Expired);
         }
     }
@@ -138,7 +149,7 @@ impl<'a, V: StateView> Logins<'a, V> {
         let Some(token) = self.tokens.get(id) else {
             return Ok(());
         };
-        match token.grant.as_ref().map(|it| it.app) {
+        match token.grant.as_ref().map(|grant| grant.app) {
             None => self.end_session(id, GrantState::Revoked),
             Some(app) if takes_logout_notices(self.view, &app)? => {
                 self.announced.extend(self.tokens.remove(id));
@@ -150,7 +161,11 @@ impl<'a, V: StateView> Logins<'a, V> {
 
     /// Ends a grant without telling its app. Does nothing for a session.
     pub(super) fn end_grant(&mut self, id: &TokenId, state: GrantState) {
-        if let Some(grant) = self.tokens.get_mut(id).and_then(|it| it.grant.as_mut()) {
+        if let Some(grant) = self
+            .tokens
+            .get_mut(id)
+            .and_then(|token| token.grant.as_mut())
+        {
             grant.enter(state, self.now);
         }
     }
@@ -158,7 +173,11 @@ impl<'a, V: StateView> Logins<'a, V> {
     /// Removes a session and tells its apps. The grants that do not outlive it enter `state`.
     fn end_session(&mut self, id: &TokenId, state: GrantState) {
         self.announced.extend(self.tokens.remove(id));
-        for grant in self.tokens.values_mut().filter_map(|it| it.grant.as_mut()) {
+        for grant in self
+            .tokens
+            .values_mut()
+            .filter_map(|token| token.grant.as_mut())
+        {
             if grant.session == *id && !grant.outlives_session() {
                 grant.enter(state, self.now);
             }
@@ -167,12 +186,12 @@ impl<'a, V: StateView> Logins<'a, V> {
 
     /// Removes the sessions whose lifetime or epoch is over, and the idle ones without apps.
     fn end_finished_sessions(&mut self, epoch: Revision) {
-        let with_apps: BTreeSet<_> = self.grants().map(|(_, it)| it.session).collect();
-        let is_finished = |it: &AccountToken| {
-            it.is_finished(epoch, self.now)
-                || it.is_expired(self.now) && !with_apps.contains(&it.id)
+        let with_apps: BTreeSet<_> = self.grants().map(|(_, grant)| grant.session).collect();
+        let is_finished = |token: &AccountToken| {
+            token.is_finished(epoch, self.now)
+                || token.is_expired(self.now) && !with_apps.contains(&token.id)
         };
-        for id in self.ids(|it| it.purpose == TokenPurpose::Session && is_finished(it)) {
+        for id in self.ids(|token| token.purpose == TokenPurpose::Session && is_finished(token)) {
             self.end_session(&id, GrantState::Expired);
         }
     }
@@ -275,7 +294,13 @@ impl<'a, V: StateView> Logins<'a, V> {
     fn prune(&mut self) {
         let mut grants: Vec<_> = self.grants().collect();
         let has_session = |grant: &OauthAppGrant| self.tokens.contains_key(&grant.session);
-        grants.sort_by_key(|(token, it)| (!it.state.is_final(), has_session(it), token.last_use()));
+        grants.sort_by_key(|(token, grant)| {
+            (
+                !grant.state.is_final(),
+                has_session(grant),
+                token.last_use(),
+            )
+        });
         let (mut apps, mut logins, mut surplus) = (BTreeSet::new(), BTreeSet::new(), Vec::new());
         for (token, grant) in grants.into_iter().rev() {
             let stands_for_app = apps.insert(grant.app) && !token.is_expired(self.now);
@@ -295,7 +320,7 @@ impl<'a, V: StateView> Logins<'a, V> {
     }
 
     fn ids(&self, is_selected: impl Fn(&AccountToken) -> bool) -> Vec<TokenId> {
-        let selected = self.tokens.values().filter(|it| is_selected(it));
-        selected.map(|it| it.id).collect()
+        let selected = self.tokens.values().filter(|token| is_selected(token));
+        selected.map(|token| token.id).collect()
     }
 }

@@ -136,7 +136,8 @@ pub(crate) fn check_new_grant<V: StateView>(
         }
     };
     if let Some(token) = grant.device {
-        let is_pending = |it: AccountToken| it.account == grant.app && it.is_pending_login(now);
+        let is_pending =
+            |token: AccountToken| token.account == grant.app && token.is_pending_login(now);
         if !view.token(&token)?.is_some_and(is_pending) {
             return reject(Rejection::TokenEnded { token });
         }

@@ -109,7 +109,7 @@ impl Access {
 
     /// The service for which the token is meant, and whose options it follows.
     pub(super) fn receiver(&self) -> &DirectoryObject {
-        self.api.as_ref().map_or(&*self.app, |it| &it.api)
+        self.api.as_ref().map_or(&*self.app, |call| &call.api)
     }
 
     /// The earliest known end of all that the access relies on.
@@ -152,7 +152,7 @@ impl Access {
             && self
                 .api
                 .as_ref()
-                .is_some_and(|it| it.api.id == client.app.id)
+                .is_some_and(|call| call.api.id == client.app.id)
     }
 
     fn user(&self) -> OidcUserClaims {
@@ -228,9 +228,9 @@ impl Access {
             scopes: self.scopes,
             session_id: self.session.clone(),
             origin: self.origin.clone(),
-            api: self.api.as_ref().map(|it| ApiClaims {
-                audience: it.api.text(API_ADDRESS).to_owned(),
-                scopes: it.scopes.clone(),
+            api: self.api.as_ref().map(|call| ApiClaims {
+                audience: call.api.text(API_ADDRESS).to_owned(),
+                scopes: call.scopes.clone(),
                 revision: client.revision.0,
                 actor: self.actor.clone(),
             }),
@@ -286,7 +286,7 @@ impl Sso<'_> {
             };
             wanted
                 .scopes
-                .retain(|scope| limit.is_none_or(|it| it.contains(scope)));
+                .retain(|scope| limit.is_none_or(|limit| limit.contains(scope)));
             let Ok(granted) = self.grant_scopes(view, call, wanted)? else {
                 return Ok(None);
             };

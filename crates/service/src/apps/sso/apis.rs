@@ -119,7 +119,10 @@ impl Sso<'_> {
                 Err(GrantError::NoKnownScope)
             };
         };
-        let is_named = request.targets.as_ref().is_ok_and(|it| !it.is_empty());
+        let is_named = request
+            .targets
+            .as_ref()
+            .is_ok_and(|targets| !targets.is_empty());
         Ok(Some(ChosenApi {
             id: chosen.api.id.to_string(),
             is_optional: has_identity && !is_named && chosen.scopes.is_empty(),
@@ -222,7 +225,7 @@ impl Sso<'_> {
     /// Returns the name of an API or an app as people see it; `None` if it was deleted.
     pub fn api_name(self, id: &ObjectId) -> Result<Option<String>, ServiceError> {
         let api = self.service.node.read()?.object(id)?;
-        Ok(api.map(|it| to_sso_app(it).registration.name))
+        Ok(api.map(|api| to_sso_app(api).registration.name))
     }
 }
 
@@ -313,7 +316,7 @@ fn named_apis(
 /// The requested scopes that are not those of OpenID Connect, each once.
 pub(super) fn api_scopes(request: &ApiRequest) -> Vec<String> {
     let mut scopes = request.scopes.clone();
-    scopes.retain(|it| !IDENTITY_SCOPES.contains(&it.as_str()));
+    scopes.retain(|scope| !IDENTITY_SCOPES.contains(&scope.as_str()));
     scopes.sort();
     scopes.dedup();
     scopes

@@ -105,8 +105,8 @@ impl LoginPageAppearanceChange {
         logo: Option<Vec<u8>>,
     ) -> Result<Self, InvalidLoginPageAppearance> {
         let name = name.map(|name| name.trim().to_owned());
-        let is_name = |it: &String| {
-            it.len() <= SsoConfiguration::APPEARANCE_BYTES_MAX && !it.contains(char::is_control)
+        let is_name = |name: &String| {
+            name.len() <= SsoConfiguration::APPEARANCE_BYTES_MAX && !name.contains(char::is_control)
         };
         let color = color.map(|color| color.trim().to_ascii_lowercase());
         if !name.as_ref().is_none_or(is_name) {
@@ -190,7 +190,9 @@ fn check_text(text: SiteText, value: &str) -> Result<(), String> {
 fn is_color(text: &str) -> bool {
     let digits = text.strip_prefix('#');
     text.is_empty()
-        || digits.is_some_and(|it| it.len() == 6 && it.bytes().all(|byte| byte.is_ascii_hexdigit()))
+        || digits.is_some_and(|digits| {
+            digits.len() == 6 && digits.bytes().all(|byte| byte.is_ascii_hexdigit())
+        })
 }
 
 fn check_logo(file: &[u8]) -> Result<(), InvalidLoginPageAppearance> {

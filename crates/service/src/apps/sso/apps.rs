@@ -112,7 +112,7 @@ impl Reader {
                 self.all(filter, limit)
                     .await?
                     .into_iter()
-                    .map(|it| (it.id, it)),
+                    .map(|service| (service.id, service)),
             );
         }
         let listed = found.into_values().take(limit).map(|app| SsoAppListItem {
@@ -120,7 +120,7 @@ impl Reader {
             app: to_sso_app(app),
         });
         let mut apps: Vec<_> = listed.collect();
-        apps.sort_by_key(|it| it.app.registration.name.to_lowercase());
+        apps.sort_by_key(|listed| listed.app.registration.name.to_lowercase());
         Ok(apps)
     }
 

@@ -37,7 +37,7 @@ impl Sso<'_> {
     /// Finds an app that people log in to by its client id.
     pub fn app(self, client_id: &str) -> Result<Option<SsoApp>, ServiceError> {
         let client = self.client(&self.service.node.read()?, client_id)?;
-        Ok(client.filter(|it| is_app(&it.account)))
+        Ok(client.filter(|client| is_app(&client.account)))
     }
 
     /// Finds an enabled client.
@@ -50,7 +50,7 @@ impl Sso<'_> {
                 memo.put(revision, client_id.to_owned(), client.clone());
             }
         }
-        Ok(client.filter(|it| self.service.passwords().may_log_in(&it.account)))
+        Ok(client.filter(|client| self.service.passwords().may_log_in(&client.account)))
     }
 
     /// Checks the secret or the assertion of a client. The issuer shows that this server knows of all revocations.
@@ -117,7 +117,7 @@ impl Sso<'_> {
                 &presented,
                 TokenPurpose::ClientSecret,
             )?;
-            Ok(verified.filter(|it| it.account == app.id))
+            Ok(verified.filter(|token| token.account == app.id))
         };
         let generated = PresentedToken::parse(secret);
         let verified = match find(generated)? {
@@ -205,7 +205,7 @@ impl Sso<'_> {
         let now = self.service.clock.now();
         Ok(view
             .token(&secret)?
-            .is_some_and(|it| it.account == machine.id && !it.is_expired(now)))
+            .is_some_and(|token| token.account == machine.id && !token.is_expired(now)))
     }
 
     /// Answers a request for registration with the oldest app that allows it. The caller must have passed a read barrier.
@@ -223,11 +223,11 @@ impl Sso<'_> {
         for id in view.indexed(&allows)? {
             let account = view
                 .object(&id)?
-                .filter(|it| self.service.passwords().may_log_in(it));
+                .filter(|account| self.service.passwords().may_log_in(account));
             let app = account
                 .map(to_sso_app)
-                .filter(|it| it.saml_entity().is_none());
-            apps.extend(app.map(|it| it.registration));
+                .filter(|app| app.saml_entity().is_none());
+            apps.extend(app.map(|app| app.registration));
         }
         let app = request.choose(apps.iter())?;
         self.service
@@ -243,7 +243,7 @@ fn find_client(view: &ReadView, client_id: &str) -> Result<Option<SsoApp>, Fault
     let named = |account, client_id: &str| {
         let mut app = to_sso_app(Some(account).filter(is_oauth_client)?);
         client_id.clone_into(&mut app.registration.client_id);
-        Some(app).filter(|it| it.saml_entity().is_none())
+        Some(app).filter(|app| app.saml_entity().is_none())
     };
     if let Some(account) = view.holder_of(CLIENT_ALIAS, client_id)? {
         return Ok(named(account, client_id));
@@ -257,7 +257,7 @@ fn find_client(view: &ReadView, client_id: &str) -> Result<Option<SsoApp>, Fault
     let name = account.login_name().to_owned();
     let is_taken = view
         .holder_of(CLIENT_ALIAS, &name)?
-        .is_some_and(|it| it.id != account.id);
+        .is_some_and(|holder| holder.id != account.id);
     Ok(named(account, &name).filter(|_| !is_taken))
 }
 

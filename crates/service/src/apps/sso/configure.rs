@@ -230,12 +230,14 @@ impl Sso<'_> {
             // Without the present secret, the seeds of authenticator apps are lost.
             self.service.node.obtain_secret(stored.secret).await?;
         }
-        let uses_saml = stored.as_ref().is_some_and(|it| !it.saml_keys.is_empty());
+        let uses_saml = stored
+            .as_ref()
+            .is_some_and(|stored| !stored.saml_keys.is_empty());
         let saml_keys_min = change.saml_keys_min.max(uses_saml.into());
         if let Some(mut kept) = stored.filter(|_| !change.renews_keys) {
             if kept.saml_keys.len() > 1 {
                 kept.saml_keys
-                    .retain(|it| Certificate(it.public.clone()).id() != change.removed_saml_key);
+                    .retain(|key| Certificate(key.public.clone()).id() != change.removed_saml_key);
             }
             if kept.saml_keys.len() < saml_keys_min {
                 let secret = self
@@ -314,7 +316,10 @@ impl Sso<'_> {
             return Ok(());
         }
         let view = self.service.node.read()?;
-        if !view.object(&icon.app)?.is_some_and(|it| is_app(&it)) {
+        if !view
+            .object(&icon.app)?
+            .is_some_and(|object| is_app(&object))
+        {
             return Err(SsoUpdateError::NoApp);
         }
         to.app_icons.insert(icon.app, icon.image.clone());
@@ -331,8 +336,9 @@ impl Sso<'_> {
     /// Returns the algorithms for which the feature level of the directory allows keys.
     fn signing_algorithms(self) -> Result<Vec<JwtSigningAlgorithm>, Fault> {
         let level = self.service.node.read()?.level()?;
-        let is_allowed =
-            |it: &JwtSigningAlgorithm| FeatureLevel::of_signing_algorithm(it.as_str()) <= level;
+        let is_allowed = |algorithm: &JwtSigningAlgorithm| {
+            FeatureLevel::of_signing_algorithm(algorithm.as_str()) <= level
+        };
         Ok(JwtSigningAlgorithm::ALL
             .into_iter()
             .filter(is_allowed)
@@ -350,8 +356,9 @@ impl Sso<'_> {
         let all = sso.earlier_secrets.iter().chain([&*sso.secret]);
         let surplus =
             (sso.earlier_secrets.len() + 1).saturating_sub(SsoConfiguration::EARLIER_SECRETS_MAX);
-        let encrypt =
-            |it: &ClusterSecret| new.wrap(EARLIER_SECRET, self.service.random_bytes(), it.expose());
+        let encrypt = |secret: &ClusterSecret| {
+            new.wrap(EARLIER_SECRET, self.service.random_bytes(), secret.expose())
+        };
         Ok(all.skip(surplus).map(encrypt).collect())
     }
 
@@ -407,7 +414,7 @@ impl Sso<'_> {
         let configuration = view.sso_configuration()?;
         let secret = configuration
             .as_ref()
-            .and_then(|it| self.service.node.secret(it.secret));
+            .and_then(|configuration| self.service.node.secret(configuration.secret));
         Ok(AtRevision {
             value: SsoConfigurationOverview {
                 has_secret: secret.is_some(),
@@ -421,7 +428,9 @@ impl Sso<'_> {
     pub fn has_keys_younger_than(self, age_ms: u64) -> bool {
         let replaced = || {
             let view = self.service.node.read().ok()?;
-            view.login_epoch().ok().filter(|it| *it > Revision(0))?;
+            view.login_epoch()
+                .ok()
+                .filter(|epoch| *epoch > Revision(0))?;
             Some(view.sso_configuration().ok()??.keys.first()?.published)
         };
         replaced().is_some_and(|time| self.service.clock.now() < time.after(age_ms))

@@ -77,7 +77,7 @@ impl ForwardAuth<'_> {
     #[must_use]
     pub fn is_legacy(self, state: &str, browser: &str) -> bool {
         Plain::open(self.issuer, state)
-            .is_some_and(|it| it.is_legacy(browser, self.sso.service.clock.now().0))
+            .is_some_and(|state| state.is_legacy(browser, self.sso.service.clock.now().0))
     }
 
     /// Returns the nonce that binds a code to one login of one browser (RFC 9700, section 4.5.3.2). PKCE would do the
@@ -125,7 +125,7 @@ impl ForwardAuth<'_> {
             return Ok(None);
         };
         let active = self.sso.grant(&TokenId::from_bytes(id)).await?.ok();
-        Ok(active.filter(|it| it.grant.app == app.id))
+        Ok(active.filter(|active| active.grant.app == app.id))
     }
 }
 

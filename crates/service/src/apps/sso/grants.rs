@@ -258,11 +258,14 @@ impl Sso<'_> {
         for token in view.tokens_at(person, Some(&app.id))? {
             let grant = token.grant.as_ref();
             let has_scopes =
-                grant.is_some_and(|it| scopes.is_subset(OauthScopeSet::parse(&it.scopes)));
+                grant.is_some_and(|grant| scopes.is_subset(OauthScopeSet::parse(&grant.scopes)));
             let has_api = apis.iter().all(|wanted| {
                 let allowed = token.apis().find(|access| access.api == wanted.api.id);
                 allowed.is_some_and(|allowed| {
-                    wanted.scopes.iter().all(|it| allowed.scopes.contains(it))
+                    wanted
+                        .scopes
+                        .iter()
+                        .all(|scope| allowed.scopes.contains(scope))
                 })
             });
             if has_scopes && has_api && self.active_grant(&view, &token.id)?.is_ok() {

@@ -67,7 +67,7 @@ impl Issuer {
         let chosen = self
             .saml_keys
             .iter()
-            .find(|(it, _)| !id.is_empty() && it.id() == id);
+            .find(|(certificate, _)| !id.is_empty() && certificate.id() == id);
         chosen.or(self.saml_keys.first())
     }
 

@@ -77,7 +77,7 @@ impl Sso<'_> {
             .await?;
         Ok(SignedLogoutNotice {
             address: app
-                .map(|it| it.text(LOGOUT_NOTICE_ADDRESS).to_owned())
+                .map(|app| app.text(LOGOUT_NOTICE_ADDRESS).to_owned())
                 .unwrap_or_default(),
             token,
             client_id,

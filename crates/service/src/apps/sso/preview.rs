@@ -74,7 +74,7 @@ impl Sso<'_> {
         let (app, account) = (find(&request.app)?, find(&request.account)?);
         let issuer = view
             .sso_configuration()?
-            .and_then(|it| OidcIssuerUrl::parse(&it.issuer).ok());
+            .and_then(|configuration| OidcIssuerUrl::parse(&configuration.issuer).ok());
         let value = match issuer
             .map(|issuer| self.simulate_login(&view, &issuer, app, account, &request))
         {
@@ -113,7 +113,7 @@ impl Sso<'_> {
             };
         }
         let flow = Flow::for_login(&app.account);
-        let scope = Some(request.scope.as_str()).filter(|it| !it.is_empty());
+        let scope = Some(request.scope.as_str()).filter(|scope| !scope.is_empty());
         let asked = ApiRequest::new(scope.unwrap_or(USUAL_SCOPES), &request.resource);
         let requested = Requested::new(app, &asked);
         let chosen = match self.choose_login_api(app, flow, &requested.rest) {

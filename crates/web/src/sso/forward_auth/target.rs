@@ -60,9 +60,9 @@ impl Target {
     /// Restores the host that a proxy in front of the issuer has replaced with its own, if the app has only one.
     pub(super) fn restore_host(&mut self, issuer: &str, redirect_uris: &[String]) {
         let mut origins = homes(redirect_uris).map(|(home, _)| home.origin);
-        if Self::parse(issuer).is_some_and(|it| it.origin == self.origin)
+        if Self::parse(issuer).is_some_and(|issuer| issuer.origin == self.origin)
             && let Some(first) = origins.next()
-            && origins.all(|it| it == first)
+            && origins.all(|origin| origin == first)
         {
             self.origin = first;
         }
@@ -84,7 +84,7 @@ impl Target {
     /// Whether the browser returns from a login.
     pub(super) fn is_callback(&self) -> bool {
         let path = self.path.split('?').next();
-        path.is_some_and(|it| it.ends_with(CALLBACK))
+        path.is_some_and(|path| path.ends_with(CALLBACK))
     }
 
     /// Value of a query parameter; empty if it is missing.
@@ -106,6 +106,6 @@ pub(super) fn home(callback: &str) -> String {
 
 /// Start pages of an app, each with its redirect URI.
 fn homes(redirect_uris: &[String]) -> impl Iterator<Item = (Target, &str)> {
-    let callbacks = redirect_uris.iter().filter(|it| it.ends_with(CALLBACK));
+    let callbacks = redirect_uris.iter().filter(|uri| uri.ends_with(CALLBACK));
     callbacks.filter_map(|uri| Some((Target::parse(&home(uri))?, uri.as_str())))
 }

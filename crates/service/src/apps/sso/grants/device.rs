@@ -79,10 +79,10 @@ impl PendingDeviceLogin {
     /// The API that the device wants to call.
     #[must_use]
     pub fn api(&self) -> Option<ChosenApi> {
-        self.token.api.as_ref().map(|it| ChosenApi {
-            id: it.api.to_string(),
-            scopes: it.scopes.clone(),
-            is_optional: it.is_optional,
+        self.token.api.as_ref().map(|api| ChosenApi {
+            id: api.api.to_string(),
+            scopes: api.scopes.clone(),
+            is_optional: api.is_optional,
         })
     }
 }
@@ -167,7 +167,7 @@ impl Sso<'_> {
         let view = self.service.node.read()?;
         let now = self.service.clock.now();
         let token = view.token(&pending_id(sso, code))?;
-        let Some(token) = token.filter(|it| it.is_pending_login(now)) else {
+        let Some(token) = token.filter(|token| token.is_pending_login(now)) else {
             return Ok(None);
         };
         // Servers of version 0.2 do not use up a login that they approve.
@@ -253,7 +253,7 @@ impl Sso<'_> {
         let now = self.service.clock.now();
         // Read before the grant: an approval in between removes the pending login.
         let pending = self.service.node.read()?.token(&pending_id(sso, &code))?;
-        let random = digest.map(|it| derived_grant(sso, it.as_bytes()));
+        let random = digest.map(|digest| derived_grant(sso, digest.as_bytes()));
         for (grant, secret) in random
             .into_iter()
             .chain([derived_grant(sso, code.as_str().as_bytes())])
@@ -262,7 +262,7 @@ impl Sso<'_> {
                 .grant(&grant)
                 .await?
                 .ok()
-                .filter(|it| it.grant.app == app.id)
+                .filter(|active| active.grant.app == app.id)
             else {
                 continue;
             };
@@ -289,7 +289,7 @@ impl Sso<'_> {
                 active,
             });
         }
-        let is_own = |it: &AccountToken| it.account == app.id && !it.is_expired(now);
+        let is_own = |token: &AccountToken| token.account == app.id && !token.is_expired(now);
         let polls = &self.service.sso.device_polls;
         Err(match pending.filter(is_own) {
             None => GrantError::DeviceCode(GrantRefusal::Expired),

@@ -85,9 +85,9 @@ impl Sso<'_> {
 
     fn enabled_saml_app(self, account: Option<DirectoryObject>) -> Option<SsoApp> {
         let app = account
-            .filter(|it| is_app(it) && self.service.passwords().may_log_in(it))
+            .filter(|account| is_app(account) && self.service.passwords().may_log_in(account))
             .map(to_sso_app);
-        app.filter(|it| it.saml_entity().is_some())
+        app.filter(|app| app.saml_entity().is_some())
     }
 
     /// Returns the unsigned response that tells an app why nobody is logged in.
@@ -190,7 +190,7 @@ impl Sso<'_> {
                 .into_iter()
                 .chain([relied_until_ms])
                 .min()
-                .filter(|it| *it < u64::MAX),
+                .filter(|limit| *limit < u64::MAX),
         };
         let response = assertion.response();
         let sign = move || response.sign(&certificate, |message| key.signature(message));

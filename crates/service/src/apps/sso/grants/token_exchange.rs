@@ -48,7 +48,7 @@ impl Sso<'_> {
             exchangeable_identity_scopes(held.scopes),
         );
         let has_scopes = !wanted.api.values(API_SCOPE).is_empty();
-        if wanted.scopes.iter().any(|it| !allowed.contains(it))
+        if wanted.scopes.iter().any(|scope| !allowed.contains(scope))
             || has_scopes && allowed.is_empty()
             || !identity.is_subset(allowed_identity)
         {
@@ -103,6 +103,6 @@ impl Sso<'_> {
 fn exchangeable_identity_scopes(scopes: OauthScopeSet) -> OauthScopeSet {
     scopes
         .iter()
-        .filter(|it| ![OauthScope::Openid, OauthScope::OfflineAccess].contains(it))
+        .filter(|scope| ![OauthScope::Openid, OauthScope::OfflineAccess].contains(scope))
         .collect()
 }
