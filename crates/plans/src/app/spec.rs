@@ -396,6 +396,17 @@ impl AppSpec {
         })
     }
 
+    /// Drops the groups of an app that is open to everybody, and turns consent on for one that
+    /// allows registration. A plan accepts the other state only where it is already stored.
+    pub(crate) fn drop_leftovers(&mut self) {
+        if self.everybody == Some(true) {
+            self.groups = Some(Vec::new());
+        }
+        if self.flags.get(ALLOWS_REGISTRATION) == Some(true) {
+            self.flags.set(ASKS_CONSENT, true);
+        }
+    }
+
     /// An empty list of groups means everybody, unless the file says otherwise.
     fn opens_to_everybody(&self) -> bool {
         let has_no_groups = self.groups.as_ref().map(Vec::is_empty);

@@ -266,6 +266,13 @@ impl Document {
         }
     }
 
+    /// Drops the app options of a foreign export that only its own cluster would accept.
+    pub fn drop_leftovers(&mut self) {
+        for app in &mut self.app {
+            app.value.drop_leftovers();
+        }
+    }
+
     /// Whether the file says `whole`, even if overridden. Such a file may list unknown users, and
     /// needs `--force` for dangerous changes.
     pub fn declares_whole(&self) -> bool {

@@ -261,6 +261,28 @@ async fn an_export_removes_what_it_omits_only_on_its_own_cluster() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_foreign_export_drops_what_only_its_own_cluster_accepts() {
+    let staging = site(&[
+        "group create staff",
+        "app modify wiki --group staff",
+        "modify wiki --set open_to=everybody --set public_client=true --set allows_registration=true",
+    ])
+    .await;
+    let production = site(&["app modify wiki --public"]).await;
+    let export = staging.succeed(&words("export --format toml"));
+    let leftovers = ["groups = [\"staff\"]", "consent = false"];
+    assert!(
+        leftovers.iter().all(|line| export.contains(line)),
+        "{export}"
+    );
+
+    production.apply_text(&export, &["--force"]);
+    let copy = production.succeed(&words("export --format toml"));
+    assert!(leftovers.iter().all(|line| !copy.contains(line)), "{copy}");
+    assert!(copy.contains("registration = true"), "{copy}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_foreign_export_skips_unknown_users_but_does_not_remove_the_last_admin() {
     let admins = "group create admins --set role=operator --member";
     let staging = site(&["create ana Ana", &format!("{admins} ana")]).await;
