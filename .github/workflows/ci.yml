@@ -54,6 +54,6 @@ jobs:
             target/venvs
             target/programs
             target/released/*/quorid
-          key: ${{ matrix.part }}-${{ hashFiles('tests/uv.lock', 'tests/testkit/programs.txt', 'compatibility/released.sh') }}
+          key: ${{ matrix.part }}-${{ hashFiles('tests/locks/*.txt', 'tests/testkit/programs.txt', 'compatibility/released.sh') }}
           restore-keys: ${{ matrix.part }}-
       - run: .ci/run ${{ matrix.part }}

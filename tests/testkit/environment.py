@@ -1,6 +1,6 @@
 """Runs a script in a virtual environment with a dependency group of tests/pyproject.toml.
 
-Groups are installed on first use, with the versions and hashes of uv.lock. The exit code is 77 if
+Groups are installed on first use, with the versions and hashes of tests/locks. The exit code is 77 if
 Python is too old, has no `venv` module, or cannot reach a package index.
 """
 
@@ -9,13 +9,14 @@ from __future__ import annotations
 import fcntl
 import hashlib
 import os
+import re
 import subprocess
 import sys
 from pathlib import Path
 from typing import NoReturn
 
 PROJECT = Path(__file__).resolve().parents[1]
-LOCK_FILE = PROJECT / "uv.lock"
+LOCKS = PROJECT / "locks"
 PYTHON_MIN = (3, 11)
 # Groups whose pins conflict with those of other groups. All others share one environment.
 SEPARATE_GROUPS = {"video"}
@@ -28,6 +29,11 @@ def target() -> Path:
     return Path(os.environ.get("CARGO_TARGET_DIR") or PROJECT.parent / "target").resolve()
 
 
+def name_of(group: str) -> str:
+    """Returns the name of a group's environment, and of its lock file."""
+    return group if group in SEPARATE_GROUPS else "shared"
+
+
 def enter(group: str, install_only: bool = False) -> None:
     """Installs a group, and restarts the script in its environment unless it already runs there.
 
@@ -35,7 +41,7 @@ def enter(group: str, install_only: bool = False) -> None:
     """
     if sys.version_info < PYTHON_MIN:
         fail(f"this is Python {sys.version.split()[0]}", "Python 3.11 or newer", code=77)
-    venv = target() / "venvs" / (group if group in SEPARATE_GROUPS else "shared")
+    venv = target() / "venvs" / name_of(group)
     venv.parent.mkdir(parents=True, exist_ok=True)
     # CI runs the linters and the suites at the same time.
     with venv.with_suffix(".lock").open("w") as lock:
@@ -55,9 +61,9 @@ def enter(group: str, install_only: bool = False) -> None:
 
 
 def _create(venv: Path) -> None:
-    """Creates an environment with only uv, unless one exists for this Python and lock file."""
+    """Creates an empty environment, unless one exists for this Python and lock file."""
     stamp = venv / "created"
-    wanted = f"{sys.version_info[:2]} {hashlib.sha256(LOCK_FILE.read_bytes()).hexdigest()}"
+    wanted = f"{sys.version_info[:2]} {hashlib.sha256(_lock(venv).encode()).hexdigest()}"
     if (venv / "bin/python").exists() and stamp.exists() and stamp.read_text() == wanted:
         return
     needed = "apt-get install python3-venv, or your system's equivalent"
@@ -70,26 +76,29 @@ def _create(venv: Path) -> None:
         create(venv, clear=True, symlinks=True, with_pip=True)
     except (OSError, subprocess.CalledProcessError) as error:
         fail(f"cannot create a virtual environment in {venv}: {error}", needed)
-    _pip_install(venv, "uv", _uv_requirement())
     stamp.write_text(wanted)
 
 
-def _uv_requirement() -> str:
-    import tomllib  # New in Python 3.11.
+def _lock(venv: Path) -> str:
+    return (LOCKS / f"{venv.name}.txt").read_text()
 
-    (uv,) = (package for package in tomllib.loads(LOCK_FILE.read_text())["package"] if package["name"] == "uv")
-    hashes = " ".join(f"--hash={wheel['hash']}" for wheel in uv["wheels"])
-    return f"uv=={uv['version']} {hashes}"
+
+def _requirements(lock: str, group: str) -> str:
+    """Returns the entries of a lock file that a group needs. Each ends with a comment that names its dependents."""
+    entries = re.findall(r"^(([\w.-]+)==.*?# via ([^\n]*))$", lock, re.MULTILINE | re.DOTALL)
+    needed = {f"quorid-tests (pyproject.toml:{group})"}
+    while more := {name for _, name, via in entries if needed.intersection(via.split(", "))} - needed:
+        needed |= more
+    if len(needed) == 1:
+        fail(f"the group `{group}` is in no lock file", "tests/locks/update.py")
+    return "".join(f"{entry}\n" for entry, name, _ in entries if name in needed)
 
 
 def _install_group(venv: Path, group: str) -> None:
     stamp = venv / f"{group}.installed"
     if stamp.exists():
         return
-    # uv only reads the lock file. pip installs, so that the user's index and proxy settings apply.
-    export = ["export", "--frozen", "--offline", "--no-cache", "--quiet", "--only-group", group]
-    requirements = subprocess.check_output([venv / "bin/uv", *export], cwd=PROJECT, text=True)
-    _pip_install(venv, group, requirements)
+    _pip_install(venv, group, _requirements(_lock(venv), group))
     stamp.touch()
 
 
