@@ -35,7 +35,7 @@ impl PkceCodeChallenge {
 
     /// Whether the challenge was made from this verifier.
     pub fn matches(&self, verifier: &str) -> bool {
-        Sha256::digest(verifier).ct_eq(&self.0).into()
+        Sha256::digest(verifier).as_slice().ct_eq(&self.0).into()
     }
 }
 

@@ -17,7 +17,7 @@ use argon2::{
     Algorithm, Params, PasswordHash, Version,
     password_hash::{Output, SaltString},
 };
-use hmac::{Hmac, Mac as _};
+use hmac::{Hmac, KeyInit as _, Mac as _};
 use quorid_directory::{ClearTextPassword, StoredHash, WeakPasswordReason};
 use quorid_runtime::{
     seams::{Executor, RandomByteSource},

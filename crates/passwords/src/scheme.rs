@@ -16,7 +16,7 @@ use base64::{
 };
 use base64ct::{Base64ShaCrypt, Encoding as _};
 use data_encoding::HEXLOWER;
-use hmac::{Hmac, Mac as _};
+use hmac::{Hmac, KeyInit as _, Mac as _};
 use pbkdf2::pbkdf2_hmac;
 use quorid_directory::StoredHash;
 use sha_crypt::{Sha256Params, Sha512Params, sha256_crypt_b64, sha512_crypt_b64};
@@ -667,7 +667,7 @@ fn scrypt(rest: &str) -> Result<ParsedPasswordHash<'_>, UnsupportedHash> {
     let bytes = bytes.saturating_mul(p.into());
     SCRYPT.bounded("number of bytes", bytes, SCRYPT_BYTES_MAX)?;
     let hash = SCRYPT.hash(hash, 64)?;
-    let params = scrypt::Params::new(ln, r, p, hash.len()).map_err(|_| malformed())?;
+    let params = scrypt::Params::new(ln, r, p).map_err(|_| malformed())?;
     Ok(ParsedPasswordHash::Scrypt {
         params,
         salt: SCRYPT.salt(salt)?,

@@ -6,7 +6,7 @@ mod message;
 use std::{convert::Infallible, time::Duration};
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
-use hmac::{Hmac, Mac as _};
+use hmac::{Hmac, KeyInit as _, Mac as _};
 use http::{Request, StatusCode, header};
 use quorid_directory::{PlantedBug, Time, is_planted};
 use quorid_runtime::http_client::{Client, Session};

@@ -15,7 +15,7 @@ use std::{
     time::Duration,
 };
 
-use hmac::{Hmac, Mac as _};
+use hmac::{Hmac, KeyInit as _, Mac as _};
 use parking_lot::Mutex;
 use quorid_directory::{
     ClearTextPassword, ClientAddress, LoginName, ObjectId, ObjectSelector, ObjectView as _,
