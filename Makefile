@@ -24,6 +24,8 @@ SIM_SWEEP ?= --all-kinds
 STORAGE_CUTS ?= 1000
 # Seed of `make long-tests` and `make flips`. It is random, unless it is given to repeat a run.
 SEED := $(shell od -An -N4 -tu4 /dev/urandom | tr -d ' ')
+LONG := PROPTEST_RNG_SEED=$(SEED) QUORID_TEST_SEED=$(SEED) QUORID_TEST_KILLS=20 QUORID_TEST_FLIPS=12 \
+	QUORID_TEST_OLD_PASSWORDS=30 QUORID_TEST_TRIES=100
 # Duration of each fuzz target, in seconds.
 FUZZ_SECONDS ?= 1800
 
@@ -59,7 +61,7 @@ demo: build ## Show how three servers lose the leader and a follower, but no acc
 cluster: build ## Run three servers on this machine until Ctrl-C, with the console, an app and LDAP
 	$(TARGET_DIR)/debug/quorid demo
 
-test: ## Run all tests, with cargo-nextest where it is installed
+test: ## Run the Rust tests, with cargo-nextest where it is installed
 	@if $(CARGO) nextest --version >/dev/null 2>&1; then \
 		echo "Test runner: cargo-nextest (examples in the documentation: cargo test)"; \
 		$(TEST) --doc && $(CARGO) nextest run --locked --workspace; \
@@ -114,7 +116,7 @@ hosts-torture: build sim-build ## Test real servers with cut networks, on hosts 
 		$(SIM)/quorid-torture $(HOSTS_TORTURE)
 
 flips: build ## Flip 1,000 bits on the disks of real servers, which then lead
-	QUORID_TEST_SEED=$(SEED) QUORID_TEST_FLIPS=1000 $(TEST) --test failures -- --nocapture a_bit_that_flips
+	QUORID_TEST_SEED=$(SEED) QUORID_TEST_FLIPS=1000 $(TEST) --test failures -- --ignored --nocapture a_bit_that_flips
 
 timing: release sim-build ## Measure gaps in writes, and count unnecessary elections (needs strace)
 	$(SIM)/quorid-torture --program $(QUORID) $(TIMING)
@@ -130,9 +132,10 @@ old-passwords: build ## Change a password 1,000 times while leaders are killed, 
 
 long-tests: ## Run the tests of `make test` with new seeds and more repetitions, and the slow ones
 	@echo "SEED=$(SEED)"
-	PROPTEST_RNG_SEED=$(SEED) QUORID_TEST_SEED=$(SEED) QUORID_TEST_KILLS=20 QUORID_TEST_FLIPS=12 \
-		QUORID_TEST_OLD_PASSWORDS=30 QUORID_TEST_TRIES=100 $(MAKE) --no-print-directory test
-	$(TEST) --test commands --test client_port -- --ignored drift:: unread:: large_changes:: traces::
+	$(LONG) $(MAKE) --no-print-directory test
+	# The skipped tests have suites of their own.
+	$(LONG) $(TEST) --no-fail-fast --test commands --test client_port --test failures -- --ignored \
+		--skip account_invitations:: --skip balancer:: --skip reverse_proxies:: --skip cuts:: --skip upgrade::
 
 proof: long-tests one-machine-test sim torture hosts-torture flips old-passwords fuzz ## All of the proof, for hours: see docs/testing.md (needs root and Docker)
 

@@ -5,6 +5,7 @@ use serde_json::Value;
 use crate::directory::{CliTestCluster, testbed};
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow: make long-tests"]
 async fn both_compared_kinds_of_requests_are_made() {
     let directory = CliTestCluster::start().await;
     let (code, reason) = directory.refuse(&["bench", "member"]);

@@ -193,6 +193,7 @@ async fn check_answers(client: &Client, names: &BTreeSet<String>, random: &mut S
 /// Test that flips single bits in files. `QUORID_TEST_FLIPS` is the number of flipped bits.
 /// `QUORID_TEST_SEED` repeats the positions of an earlier run.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow: make long-tests"]
 async fn a_bit_that_flips_on_a_disk_is_found_or_of_no_effect() {
     let flips = number("QUORID_TEST_FLIPS", 4);
     let seed = number("QUORID_TEST_SEED", 1);

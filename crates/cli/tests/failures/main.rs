@@ -241,6 +241,7 @@ async fn a_follower_that_was_away_for_longer_than_the_log_is_kept_comes_back_whi
 
 /// Each command is a new client, and names a follower first.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow: make long-tests"]
 async fn first_changes_work_in_a_restored_cluster_also_while_the_leader_is_killed() {
     let mut cluster = testbed().restored(true).start().await.expect("a cluster");
     let leader = cluster.wait_ready(PATIENCE).await.expect("a leader");

@@ -119,6 +119,7 @@ async fn each_attribute_is_compared(removes: bool) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow: make long-tests"]
 async fn a_check_sees_each_attribute_that_is_set() {
     each_attribute_is_compared(false).await;
 }

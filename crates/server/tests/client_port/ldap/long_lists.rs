@@ -31,6 +31,7 @@ pub(super) async fn add_people(server: &TestServer, count: usize) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow: make long-tests"]
 async fn all_members_of_a_large_group_are_found() {
     let server = TestServer::start(AccessMode::Closed).await;
     let mut operator = filled(&server).await;
