@@ -55,6 +55,12 @@ const TABLE: &[(&str, &str, &str, &str)] = &[
         "scope=all&do=enable&list=q%3Dotto&confirmed=yes",
         "oOm",
     ),
+    (
+        "POST",
+        "accounts/new",
+        "kind=service&a-login_name=job{n}",
+        "oOm",
+    ),
     ("GET", "service-accounts", "", READERS),
     (
         "POST",

@@ -27,8 +27,12 @@ use crate::{
 const SIZES: [usize; 2] = [210, 410];
 /// Rows by which a request may differ without growing.
 const TOLERANCE: u64 = 100;
-/// The lists of all groups. They sort the groups, by name or by id, in turns with other searches.
-const SEARCHES: [&str; 2] = ["/console/groups", "/scim/v2/Groups"];
+/// Lists that take turns with other searches: those that sort all groups, and service accounts, which have no index.
+const SEARCHES: [&str; 3] = [
+    "/console/groups",
+    "/scim/v2/Groups",
+    "/console/service-accounts",
+];
 /// Reports about everybody: who has access, and who would lose an app that is open to all.
 const REPORTS: [&str; 2] = ["/console/report", "/console/apps/{id}/delete"];
 

@@ -114,7 +114,8 @@ impl ListQuery {
             last_login: text("login"),
             sort: ListColumn::parse(parameters.get("sort")),
             is_descending: parameters.get("order") == "descending",
-            is_complete: parameters.get("complete") == "yes",
+            // Service accounts are few among many users, so a partial search would find almost none.
+            is_complete: parameters.get("complete") == "yes" || kind == ListKind::ServiceAccounts,
         }
     }
 
