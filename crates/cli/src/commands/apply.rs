@@ -79,8 +79,8 @@ pub(crate) async fn run(args: ApplyArgs, context: &Context) -> CommandResult {
             // A check removes nothing, and must still find drift after a restore changes the ID.
             if !args.check {
                 part.keep_omitted();
-                part.drop_leftovers();
             }
+            part.drop_leftovers();
         }
         document = document.merge(part, &name)?;
     }

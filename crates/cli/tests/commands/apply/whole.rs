@@ -280,6 +280,7 @@ async fn a_foreign_export_drops_what_only_its_own_cluster_accepts() {
     let copy = production.succeed(&words("export --format toml"));
     assert!(leftovers.iter().all(|line| !copy.contains(line)), "{copy}");
     assert!(copy.contains("registration = true"), "{copy}");
+    production.apply_text(&export, &["--check"]);
 }
 
 #[tokio::test(flavor = "multi_thread")]
