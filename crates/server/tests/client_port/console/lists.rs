@@ -173,6 +173,21 @@ async fn a_bulk_action_skips_selected_accounts_of_other_types() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_preview_skips_the_account_of_the_admin() {
+    let console = Console::start().await;
+    for action in ["disable", "delete"] {
+        let form = format!("scope=all&do={action}");
+        let preview = console.post("/accounts/selection", &form).await;
+        assert!(preview.contains("1 account will be"), "{preview}");
+        assert!(preview.contains("Your own account"), "{preview}");
+        assert!(!preview.contains("are not known"), "{preview}");
+        let form = format!("{form}&list=q%3Dana");
+        let rejected = console.post("/accounts/selection", &form).await;
+        assert!(rejected.contains("only your own account"), "{rejected}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn an_edit_form_has_the_fields_of_its_type_and_no_internal_ones() {
     const FIELDS: [&str; 6] = [
         "real_name",

@@ -149,15 +149,26 @@ pub(crate) async fn act(visit: &Visit, kind: ListKind) -> Result<Reply, ServiceE
     }
     drop(reading);
     if (is_all || action == SelectionAction::Delete) && form.find("confirmed").is_none() {
+        let (own, accounts): (Vec<_>, Vec<_>) = accounts
+            .into_iter()
+            .partition(|account| is_skipped(visit, action, account));
+        if accounts.is_empty() {
+            return refuse(
+                page,
+                StatusCode::UNPROCESSABLE_ENTITY,
+                "only your own account is selected; use its page",
+            );
+        }
         let client = visit.client(visit.caller.clone());
         let draft = Draft::default();
         let drafted =
             draft_action(&client.drafting(&draft), action, group.as_ref(), &accounts).await;
         let effects = reports::effects(&client, &draft, drafted).await;
-        return Ok(Reply::Page(
-            page.section(effects)
-                .section(confirmation(form, &query, action, &accounts)),
-        ));
+        let mut confirmation = confirmation(form, &query, action, &accounts);
+        if !own.is_empty() {
+            confirmation = confirmation.fact("Skipped", "Your own account");
+        }
+        return Ok(Reply::Page(page.section(effects).section(confirmation)));
     }
     let failures = match group {
         Some(group) => match add_to_group(visit, &group, &accounts).await {
@@ -176,6 +187,12 @@ pub(crate) async fn act(visit: &Visit, kind: ListKind) -> Result<Reply, ServiceE
         accounts.len(),
         &failures,
     )))
+}
+
+/// Whether an action would lock the visitor out.
+fn is_skipped(visit: &Visit, action: SelectionAction, account: &DirectoryObject) -> bool {
+    account.id == visit.visitor.account.id
+        && matches!(action, SelectionAction::Disable | SelectionAction::Delete)
 }
 
 /// Invites the selected accounts at once, or all that match after a confirmation.
@@ -371,7 +388,7 @@ async fn change(
     action: SelectionAction,
     account: &DirectoryObject,
 ) -> Result<(), String> {
-    if account.id == visit.visitor.account.id && action != SelectionAction::Enable {
+    if is_skipped(visit, action, account) {
         return Err("This is your own account. Use its page for that.".to_owned());
     }
     let (service, target) = (visit.service(), ObjectSelector::AccountId(account.id));
