@@ -122,6 +122,17 @@ impl App<'_> {
         added
     }
 
+    /// Describes the violations that a direct edit has added. Plain service accounts get no warnings.
+    pub fn edit_warnings(&self, before: &App<'_>, name: &str) -> Vec<String> {
+        if !before.is_client && !self.is_client {
+            return Vec::new();
+        }
+        let added = self.added_violations(before).into_iter();
+        added
+            .map(|violation| format!("inconsistent app options: {}", violation.describe(name)))
+            .collect()
+    }
+
     /// The claims that a template in `saml_attribute` or `mapped_claim` can name, apart from those
     /// of [`Source`].
     pub fn template_claims(&self, attribute: AttributeNumber) -> Vec<&str> {
@@ -200,8 +211,9 @@ impl Violation {
             Self::PushedWithoutLogin => {
                 format!("`{name}` has no logins whose requests it could push")
             }
-            Self::AudienceOption(_) => format!(
-                "`{name}` is a machine, which has no claims of its own and no refresh tokens"
+            Self::AudienceOption(attribute) => format!(
+                "`{name}` is a machine, which has no claims of its own and no refresh tokens, so it cannot use {}",
+                option(attribute)
             ),
             Self::PublicWithKey => format!("`{name}` cannot be public and have a client key"),
             Self::PublicWithWorkload => format!("`{name}` cannot be public and have a workload"),

@@ -163,17 +163,7 @@ impl Baseline {
         let service = to_service(&changed);
         let before = App::parse(&self.service);
         let after = App::parse(&service);
-        if !before.is_client && !after.is_client {
-            return Vec::new();
-        }
-        let added = after.added_violations(&before);
-        let warnings = added.iter().map(|violation| {
-            format!(
-                "inconsistent app options: {}",
-                violation.describe(&changed.login_name)
-            )
-        });
-        distinct(warnings.collect())
+        distinct(after.edit_warnings(&before, &changed.login_name))
     }
 }
 

@@ -3,7 +3,8 @@
 use http::StatusCode;
 use quorid_api::Draft;
 use quorid_directory::{
-    LOGIN_NAME, MEMBER_RULE, ObjectKind, ObjectSelector, Revision, Role, delegation::Review,
+    LOGIN_NAME, MEMBER_RULE, ObjectKind, ObjectSelector, Revision, Role, apps::App,
+    delegation::Review,
 };
 use quorid_languages::Language;
 use quorid_service::{ChangeRequest, CreateRequest, DeleteRequest, PasswordChange, ServiceError};
@@ -237,7 +238,12 @@ pub(crate) async fn change(visit: &Visit, named: &ObjectSelector) -> Result<Repl
                 expected_version: expected,
                 ..ChangeRequest::new(named.clone(), edits)
             };
-            match service.objects().modify(&visit.caller, change).await {
+            let changed = service.objects().modify(&visit.caller, change).await;
+            if let Ok(changed) = &changed {
+                let app = &changed.value.object;
+                warnings.extend(App::parse(app).edit_warnings(&App::parse(&object), app.name()));
+            }
+            match changed {
                 Ok(_) if warnings.is_empty() => {
                     return Ok(Reply::To(path_here(visit, named).done("saved")));
                 }
