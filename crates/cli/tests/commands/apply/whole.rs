@@ -280,7 +280,8 @@ async fn a_foreign_export_drops_what_only_its_own_cluster_accepts() {
     let copy = production.succeed(&words("export --format toml"));
     assert!(leftovers.iter().all(|line| !copy.contains(line)), "{copy}");
     assert!(copy.contains("registration = true"), "{copy}");
-    production.apply_text(&export, &["--check"]);
+    let (code, said) = production.try_text(&export, &["--check"]);
+    assert_eq!(code, Some(0), "{said}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

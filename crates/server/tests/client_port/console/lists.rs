@@ -189,8 +189,9 @@ async fn a_preview_skips_the_account_of_the_admin() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_edit_form_has_the_fields_of_its_type_and_no_internal_ones() {
-    const FIELDS: [&str; 6] = [
+    const FIELDS: [&str; 7] = [
         "real_name",
+        "needs_fresh_login",
         "api_address",
         "scim_address",
         "provider_issuer",
@@ -202,7 +203,10 @@ async fn an_edit_form_has_the_fields_of_its_type_and_no_internal_ones() {
     for (name, expected) in [
         ("ben-okri", &["real_name"][..]),
         ("backup-job", &[]),
-        ("wiki-app", &["api_address", "scim_address"]),
+        (
+            "wiki-app",
+            &["needs_fresh_login", "api_address", "scim_address"],
+        ),
         ("upstream-idp", &["provider_issuer"]),
     ] {
         let account = accounts.iter().find(|account| account.login_name == name);
@@ -230,4 +234,20 @@ async fn the_account_form_of_an_app_warns_of_inconsistent_options() {
     let saved = console.post(&format!("/accounts/{}", app.id), &form).await;
     assert!(saved.contains("Saved."), "{saved}");
     assert!(saved.contains("inconsistent app options"), "{saved}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_new_service_account_has_a_form_of_its_own() {
+    let console = Console::start().await;
+    let form = console.get("/accounts/new?kind=service").await;
+    assert!(form.contains("New service account"), "{form}");
+    assert!(!form.contains("a-real_name"), "{form}");
+    let fields = format!(
+        "kind={}&a-login_name=nightly&a-description=Reports",
+        hidden(&form, "kind")
+    );
+    console.post("/accounts/new", &fields).await;
+    assert!(console.get("/service-accounts").await.contains("nightly"));
+    let again = console.post("/accounts/new", &fields).await;
+    assert!(again.contains("New service account"), "{again}");
 }

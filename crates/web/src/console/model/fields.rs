@@ -211,7 +211,12 @@ pub(crate) fn in_sections(
 /// Whether the *Edit* form offers an attribute for which the object has no value.
 fn applies_to(object: &DirectoryObject, row: &SchemaAttribute, section: Section) -> bool {
     let is = |account_type| AccountType::of(object) == Some(account_type);
-    let is_app_option = row.field().is_none() && row.app_option().is_some();
+    // Groups and apps have login requirements.
+    let is_requirement = LoginRequirement::ALL
+        .map(LoginRequirement::attribute)
+        .contains(&row.number);
+    let is_app_option = row.field().is_none() && row.app_option().is_some()
+        || is_requirement && object.kind == ObjectKind::Service;
     if is_app_option || [Section::Login, Section::Provisioning].contains(&section) {
         is(AccountType::App)
     } else if section == Section::Provider {

@@ -3,7 +3,7 @@
 use http::StatusCode;
 use quorid_api::Draft;
 use quorid_directory::{
-    LOGIN_NAME, MEMBER_RULE, ObjectKind, ObjectSelector, Revision, Role, apps::App,
+    LOGIN_NAME, MEMBER_RULE, ObjectKind, ObjectSelector, Revision, Role, app::App,
     delegation::Review,
 };
 use quorid_languages::Language;
@@ -375,10 +375,22 @@ async fn new_page(
     wrong: FormFieldErrors,
 ) -> Result<Page, ServiceError> {
     let reading = visit.reading().await?;
-    let names: &[&str] = if is_group {
-        &["group_name", "description"]
+    let is_service =
+        !is_group && visit.form.find("kind").unwrap_or(visit.query.get("kind")) == "service";
+    let (title, to, names): (_, _, &[&str]) = if is_group {
+        ("New group", Url::NewGroup, &["group_name", "description"])
+    } else if is_service {
+        (
+            "New service account",
+            Url::NewAccount,
+            &["login_name", "description"],
+        )
     } else {
-        &["login_name", "real_name", "mail"]
+        (
+            "New account",
+            Url::NewAccount,
+            &["login_name", "real_name", "mail"],
+        )
     };
     let rows = names
         .iter()
@@ -388,9 +400,6 @@ async fn new_page(
             let mut field = fields::field(row);
             field.value = visit.form.get(&field.name).to_owned();
             field.error = wrong.get(&row.number).cloned();
-            // A real name is required for people, but not for service accounts, which this web console form can also
-            // create.
-            field.is_required &= row.kinds.contains(&ObjectKind::Service) || is_group;
             if row.number == LOGIN_NAME {
                 field.autocomplete = Some("username");
                 field.legend = Some("Name");
@@ -398,11 +407,6 @@ async fn new_page(
             field
         })
         .collect();
-    let (title, to) = if is_group {
-        ("New group", Url::NewGroup)
-    } else {
-        ("New account", Url::NewAccount)
-    };
     if is_group {
         fields.push(HtmlFormField {
             help: Some("Optional. Names of accounts and groups, one on each line.".to_owned()),
@@ -411,21 +415,18 @@ async fn new_page(
             ..HtmlFormField::new("members", "Members", visit.form.get("members"))
         });
     } else {
-        let kinds = vec![("person", "a person"), ("service", "a service")];
-        let kind = visit.form.find("kind").unwrap_or(visit.query.get("kind"));
+        let help = if is_service {
+            "Optional. Only for programs that cannot use a token."
+        } else {
+            "Optional. The user can also choose one by a link."
+        };
         fields.push(HtmlFormField {
             legend: Some("Login"),
-            input: FormInputType::choice(kinds),
-            ..HtmlFormField::new("kind", "For", kind)
-        });
-        fields.push(HtmlFormField {
-            help: Some(
-                "Optional. Without a password, nobody can log in to this account.".to_owned(),
-            ),
+            help: Some(help.to_owned()),
             is_required: false,
             ..new_password::field(visit.service(), Language::ENGLISH, None)?
         });
-        fields.extend(invitations::field(visit));
+        fields.extend(invitations::field(visit).filter(|_| !is_service));
         fields.push(HtmlFormField {
             legend: Some("Memberships"),
             help: Some("Optional. One name on each line.".to_owned()),
@@ -436,6 +437,7 @@ async fn new_page(
     }
     let form = PageForm {
         to: to.into(),
+        hidden: Vec::from_iter(is_service.then(|| ("kind", "service".to_owned()))),
         fields,
         submit: "Create",
         ..PageForm::default()
