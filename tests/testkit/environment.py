@@ -106,7 +106,8 @@ def _pip_install(venv: Path, group: str, requirements: str) -> None:
     print(f"Installing the dependency group `{group}` into {os.path.relpath(venv)}", file=sys.stderr)
     file = venv / f"{group}.txt"
     file.write_text(requirements)
-    options = ["--quiet", "--disable-pip-version-check", "--require-hashes", "--only-binary=:all:"]
+    # The lock file is complete. Older versions of pip would reject a dependency with an extra as not pinned.
+    options = ["--quiet", "--disable-pip-version-check", "--require-hashes", "--only-binary=:all:", "--no-deps"]
     command: list[str | Path] = [venv / "bin/python", "-I", "-m", "pip", "install", *options, "--requirement", file]
     result = subprocess.run(command, check=False, stderr=subprocess.PIPE, text=True)
     if result.returncode:
