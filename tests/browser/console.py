@@ -321,7 +321,7 @@ def check_tokens(chromium, cluster, scripts):
     name = f"gitea-{scripts}".lower()
     cluster.run("service", "create", name)
     ana = Browser(chromium, cluster.followers[0], java_script_enabled=scripts).log_in()
-    ana.open(f"/accounts?q={name}")
+    ana.open(f"/service-accounts?q={name}")
     ana.page.get_by_role("link", name=name, exact=True).click()
     ana.page.get_by_role("link", name="Tokens").click()
     for password, answer in [("wrong", "password is wrong"), (PASSWORD, "shown only once")]:
@@ -699,7 +699,7 @@ def check_receiver_layout(chromium, cluster, issuer, pictures):
 def check_layout(chromium, cluster, pictures):
     from axe_playwright_python.sync_playwright import Axe  # noqa: PLC0415 (as above)
 
-    paths = ["", "/password", "/sessions", "/accounts", "/accounts/new", "/import", "/groups", "/groups/new", "/deleted", "/changes"]
+    paths = ["", "/password", "/sessions", "/accounts", "/accounts/new", "/service-accounts", "/import", "/groups", "/groups/new", "/deleted", "/changes"]
     paths += ["/invitations", "/mail", "/account", "/account/edit", "/roles", "/rules", "/rules?scope=roles"]
     server = f"/servers/{cluster.names[0]}"
     paths += ["/cluster", "/elections", "/invite", server, f"{server}/remove", "/nothing"]
