@@ -233,7 +233,7 @@ async fn the_account_form_of_an_app_warns_of_inconsistent_options() {
     let form = format!("version={}&a-saml_relay_state=x", app.etag);
     let saved = console.post(&format!("/accounts/{}", app.id), &form).await;
     assert!(saved.contains("Saved."), "{saved}");
-    assert!(saved.contains("inconsistent app options"), "{saved}");
+    assert!(saved.contains("Inconsistent app options"), "{saved}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
