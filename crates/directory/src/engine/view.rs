@@ -94,7 +94,7 @@ pub trait ObjectView {
     fn stored_setting(&self, setting: DirectorySetting) -> Result<Option<u64>, Self::Error>;
 }
 
-/// Read access to the directory's state for [`decide`](crate::engine::decide). All earlier commands must have been applied to
+/// Read access to the directory's state for [`decide`](crate::decide()). All earlier commands must have been applied to
 /// the state.
 pub trait StateView: DirectoryHistoryReader {
     /// Ids of the deleted groups whose memberships are suspended, in ascending order. `is_member` and `members` find

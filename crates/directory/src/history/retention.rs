@@ -50,7 +50,7 @@ pub struct Retention {
 }
 
 impl Retention {
-    /// The retention limits that [`decide`](crate::engine::decide) uses. Outcomes are kept for 262,144 revisions. Only the
+    /// The retention limits that [`decide`](crate::decide()) uses. Outcomes are kept for 262,144 revisions. Only the
     /// settings of the directory limit the history.
     pub const STANDARD: Self = Self {
         window: 262_144,
