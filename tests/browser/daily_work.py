@@ -357,6 +357,15 @@ def check_deletion(browser, directory, team):
     same(directory.members(group), ["ana", f"{team}.left-later"], "the remaining members")
     same(directory.names(f"{team}.left"), [f"{team}.left-later"], "the remaining accounts")
 
+    # Disabling selected accounts has no preview, so the result reports the visitor's own account.
+    browser.open(f"/accounts?group={group}")
+    browser.tick("Select ana")
+    browser.choose("Action", "Disable")
+    browser.press("Apply")
+    browser.shows("This is your own account")
+    browser.check_page("failures")
+    same(directory.values("ana", "disabled"), [], "the visitor's attribute `disabled`")
+
 
 def check_new_account(browser, directory, team):
     """a new account gets its groups, and an operator's password is held to the stricter rules"""
