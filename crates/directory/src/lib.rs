@@ -28,7 +28,7 @@ pub use accounts::{
     },
     account_type::AccountType,
     dormancy::Dormancy,
-    holds::Hold,
+    holds::{Hold, KEYCLOAK_SOURCE},
     invitation::{INVITED_LOGIN_NAME_PREFIX, is_unused_invitation},
     last_login::should_store_login,
     name_confirmation::has_unconfirmed_name,

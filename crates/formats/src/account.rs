@@ -32,7 +32,7 @@ pub fn is_automatic_number(attribute: &Attribute) -> bool {
 }
 
 /// Account that was parsed from a line of an import file.
-#[derive(Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ParsedAccount {
     /// Id of an existing account that the import updates.
     pub id: Option<Uuid>,

@@ -35,7 +35,7 @@ pub use self::{
     clients::{Client, Secret},
     credentials::Password,
     groups::{Group, numbered},
-    person::{CLAIMED_VALUES_MAX, Person, PersonRules},
+    person::{CLAIMED_VALUES_MAX, Person, PersonRules, was_disabled},
     providers::Provider,
     realm::{Realm, User},
     record::{Note, Record, digest},

@@ -113,7 +113,7 @@ impl AccountFileFormat {
 }
 
 /// Position in an import file: line number and byte offset.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct FilePosition {
     /// Line number in the import file, from 1.
     pub line: u64,

@@ -154,7 +154,8 @@ pub struct ImportReadError {
     pub line: u64,
     /// Whether the import file is truncated. If not, the operating system could not read it.
     pub is_truncated: bool,
-    message: String,
+    /// The cause.
+    pub message: String,
 }
 
 impl fmt::Display for ImportReadError {

@@ -3,11 +3,11 @@
 //! A limited number of requests is sent at the same time, and results are reported in the order of the lines. An
 //! existing account that has the values of its line counts as unchanged, so an interrupted import can be repeated.
 
-pub mod accounts;
+mod accounts;
 mod derived_names;
 mod difference;
 mod groups;
-pub mod ledger;
+mod ledger;
 mod memberships;
 mod pace;
 mod references;
@@ -15,15 +15,16 @@ pub mod report;
 pub mod sync;
 mod turns;
 
-use std::{collections::HashSet, pin::pin, sync::Arc};
+use std::{collections::HashSet, mem::take, pin::pin, sync::Arc};
 
-use futures_util::{Stream, StreamExt as _};
+use futures_util::{Stream, StreamExt as _, TryStreamExt as _};
 use quorid_api::{Client, Reason};
 use quorid_directory::Schema;
 use quorid_formats::{
     FilePosition,
+    account::ParsedAccount,
     entries::{LdifGroup, LdifRemainder},
-    lines::{ImportReadError, ParsedImportLine},
+    lines::{ImportReadError, InvalidImportLine, ParsedImportLine},
 };
 
 use self::{
@@ -31,7 +32,7 @@ use self::{
     groups::GroupImporter,
     memberships::Memberships,
     references::DeferredReferences,
-    report::{Effect, Recorder, Rejection, Report},
+    report::{Effect, Imported, Recorder, Rejection, Report},
     turns::Turns,
 };
 use crate::{Error, ErrorKind, Result};
@@ -52,6 +53,28 @@ pub struct Import {
     pub rejects_denied: bool,
 }
 
+/// A line to import.
+struct Task {
+    line: ParsedImportLine,
+    /// Its effect, if a plan knows that without a request.
+    known: Option<Effect>,
+}
+
+impl Task {
+    fn new(
+        position: FilePosition,
+        content: Result<ParsedAccount, InvalidImportLine>,
+        known: Option<Effect>,
+    ) -> Self {
+        let line = ParsedImportLine {
+            number: position.line,
+            bytes: position.bytes,
+            content,
+        };
+        Self { line, known }
+    }
+}
+
 impl Import {
     /// Imports the accounts of a source, then their references and groups. `others` is the rest of an LDIF source.
     pub async fn run<R: Report>(
@@ -60,39 +83,43 @@ impl Import {
         others: Option<LdifRemainder>,
         report: &mut Recorder<R>,
     ) -> Result<(), R::Error> {
-        self.run_by(AccountImporter::new(self), lines, others, report)
-            .await
+        let tasks = lines.map_ok(|line| Task { line, known: None });
+        self.run_by(AccountImporter::new(self), tasks, others, report)
+            .await?;
+        Ok(())
     }
 
+    /// Returns the positions of the rejected lines.
     async fn run_by<R: Report>(
         &self,
         importer: AccountImporter,
-        lines: impl Stream<Item = Result<ParsedImportLine, ImportReadError>>,
+        tasks: impl Stream<Item = Result<Task, ImportReadError>>,
         others: Option<LdifRemainder>,
         report: &mut Recorder<R>,
-    ) -> Result<(), R::Error> {
+    ) -> Result<HashSet<FilePosition>, R::Error> {
         let importer = Arc::new(importer);
         let turns = Turns::new();
-        let outcomes = lines
-            .map(|line| process(&turns, Arc::clone(&importer), line))
+        let outcomes = tasks
+            .map(|task| process(&turns, Arc::clone(&importer), task))
             .buffered(self.in_flight);
         let (deferred, mut memberships) = report_lines(outcomes, &self.schema, report).await?;
         references::set_all(&importer, &turns, deferred, self.in_flight, report).await?;
         let mut groups = GroupImporter::new(self);
         groups.origin = importer.writer.as_ref().map_or("", sync::Writer::origin);
-        let Some(mut others) = others else {
-            return memberships.import(&groups, report).await;
-        };
-        memberships
-            .add_primary_groups(&self.client, others.primary_groups, &mut others.passed_over)
-            .await?;
-        importer.leave_out_namesakes(&mut others.groups);
-        report.begin_groups();
-        report.pass_over(others.passed_over);
-        groups.remove = others.deletes_others;
-        groups.import(others.groups, report).await?;
-        groups.remove = false;
-        memberships.import(&groups, report).await
+        if let Some(mut others) = others {
+            memberships
+                .add_primary_groups(&self.client, others.primary_groups, &mut others.passed_over)
+                .await?;
+            importer.leave_out_namesakes(&mut others.groups);
+            report.begin_groups();
+            report.pass_over(others.passed_over);
+            groups.remove = others.deletes_others;
+            groups.import(others.groups, report).await?;
+            groups.remove = false;
+        }
+        let rejected = take(&mut memberships.rejected);
+        memberships.import(&groups, report).await?;
+        Ok(rejected)
     }
 
     /// Imports a source that has only groups.
@@ -120,7 +147,7 @@ async fn report_lines<R: Report>(
         let (mut object, line, mut references) = match outcome {
             LineOutcome::Done(object, line, references) => (object, line, references),
             LineOutcome::Rejected(line) => {
-                memberships.rejected.insert(position.line);
+                memberships.rejected.insert(position);
                 report.rejected(position, line)?;
                 continue;
             }
@@ -174,10 +201,10 @@ async fn report_lines<R: Report>(
 async fn process(
     turns: &Turns,
     importer: Arc<AccountImporter>,
-    item: Result<ParsedImportLine, ImportReadError>,
+    task: Result<Task, ImportReadError>,
 ) -> (FilePosition, LineOutcome) {
-    let line = match item {
-        Ok(line) => line,
+    let Task { line, known } = match task {
+        Ok(task) => task,
         Err(error) => {
             let position = FilePosition {
                 line: error.line,
@@ -206,6 +233,11 @@ async fn process(
             error: Error::new(ErrorKind::Refused(Reason::InvalidValue), why),
         };
         return (position, LineOutcome::Rejected(rejection));
+    }
+    if let Some(effect) = known {
+        let object = Imported::new(effect, line.login_name.clone(), Vec::new());
+        let outcome = LineOutcome::Done(object, Box::new(line), Vec::new());
+        return (position, outcome);
     }
     let _turn = turns.get(&line.login_name).lock().await;
     if line.has_derived_name

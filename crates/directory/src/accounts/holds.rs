@@ -13,6 +13,7 @@ use crate::{
     accounts::dormancy,
     engine::{
         command::Principal,
+        event::ObjectChangeKind,
         execute::{ExecutionError, reject},
         level::FeatureLevel,
         rejection::Rejection,
@@ -33,6 +34,8 @@ use crate::{
 
 /// Maximum number of holds on one account. One place is reserved for the manual hold.
 pub(crate) const HOLDS_MAX: usize = 16;
+/// Start of the name of a Keycloak migration, in `managed_by` and in holds. The realm follows.
+pub const KEYCLOAK_SOURCE: &str = "keycloak:";
 
 /// A reason why an account is disabled.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -69,7 +72,12 @@ impl Hold {
 
     /// Whether its writer adds this hold again at its next run, after an admin has lifted it.
     pub fn comes_back(&self) -> bool {
-        matches!(self, Self::Scim(_) | Self::Source(_))
+        match self {
+            Self::Manual | Self::Inactivity => false,
+            Self::Scim(_) => true,
+            // A Keycloak migration copies only what has changed in the realm.
+            Self::Source(source) => !source.starts_with(KEYCLOAK_SOURCE),
+        }
     }
 
     /// The edit that adds this hold.
@@ -242,7 +250,13 @@ fn writer_of<O: ObjectView>(
     };
     let state = record.attributes.get(&MIGRATED_STATE);
     let source = account.text(MANAGED_BY);
-    if state.is_some_and(|state| is_marked(&state.after)) && source.starts_with("import:") {
+    let is_by_sync =
+        source.starts_with("import:") && state.is_some_and(|state| is_marked(&state.after));
+    // A restore brings the flag back along with everything else, whoever had set it.
+    let is_by_migration = source.starts_with(KEYCLOAK_SOURCE)
+        && state.is_some()
+        && record.done != ObjectChangeKind::Restored;
+    if is_by_sync || is_by_migration {
         return Ok(Some(Hold::Source(source.to_owned())));
     }
     let ChangeAuthor::Account(author) = &record.stamp.actor else {

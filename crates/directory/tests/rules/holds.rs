@@ -252,8 +252,18 @@ fn an_older_flag_gets_the_owner_that_the_history_shows() {
         set("migrated_state", "absent"),
     ];
     let absent = (None, change(by_login("ana"), absent));
+    let migrated = |state| {
+        let edits = vec![
+            set("managed_by", "keycloak:office"),
+            set("disabled", "true"),
+            set("migrated_state", state),
+        ];
+        (None, change(by_login("ana"), edits))
+    };
     let enable = (None, edit_ana(set("disabled", "false")));
     for (past, owner) in [
+        (vec![migrated("- - - -")], "keycloak:office"),
+        (vec![(None, disable()), migrated("- - - -")], "manual"),
         (vec![(None, disable())], "manual"),
         (vec![(Some(OKTA), disable())], "scim:okta"),
         (vec![(Some(ENTRA), disable())], "manual"),

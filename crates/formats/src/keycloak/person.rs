@@ -8,7 +8,7 @@ use quorid_api::{
 };
 use quorid_directory::{
     AttributeNumber, AttributeSyntax, DirectoryLimit, FORMER_SUBJECT, MANAGED_BY, MIGRATED_STATE,
-    RealName,
+    RealName, is_true,
 };
 use serde_json::Value;
 use sha2::{Digest as _, Sha256};
@@ -132,7 +132,7 @@ impl PersonRules {
             needs_factor: wants_factor
                 && credentials.totp_seed.is_empty()
                 && credentials.passkeys.is_empty(),
-            is_enabled: user.enabled && !is_held,
+            is_enabled: user.enabled && !is_held && !is_mapped_to_disabled(&account),
             account,
             groups,
             unread,
@@ -269,6 +269,31 @@ impl PersonRules {
     }
 }
 
+/// Whether an attribute that `--map` assigns to `disabled` has any value but false.
+fn is_mapped_to_disabled(account: &ParsedAccount) -> bool {
+    let flags = account.attributes.iter();
+    let flags = flags.filter(|attribute| attribute.name == "disabled");
+    flags.flat_map(|flag| &flag.values).any(|text| {
+        let flag = AttributeSyntax::Flag.parse(text);
+        flag.map_or(true, |flag| is_true(&flag.to_string()))
+    })
+}
+
+/// Whether the run that stored this `migrated_state` left the user disabled or deleted.
+pub fn was_disabled(stored: &str) -> bool {
+    let part = stored.split(' ').nth(1);
+    part.is_some_and(|part| part != digest(serde_json::to_vec(&true)))
+}
+
+/// One part of a `migrated_state`.
+fn digest(json: serde_json::Result<Vec<u8>>) -> String {
+    let digest = Sha256::digest(json.expect("texts and lists are JSON"));
+    format!(
+        "{:08x}",
+        u32::from_be_bytes([digest[0], digest[1], digest[2], digest[3]])
+    )
+}
+
 /// Adds an attribute that was added for a claim.
 fn put_claimed(name: &str, texts: Vec<String>, account: &mut ParsedAccount) {
     let mut values = Vec::new();
@@ -314,12 +339,6 @@ fn real_name(account: &mut ParsedAccount) -> String {
 }
 
 impl Person {
-    /// Whether Keycloak has disabled the person since the run that has stored this `migrated_state`.
-    #[must_use]
-    pub fn was_disabled_since(&self, stored: &str) -> bool {
-        !self.is_enabled && stored.split(' ').nth(1) != self.state().split(' ').nth(1)
-    }
-
     /// Keeps the login name that the account has here, because another account has the new one.
     pub fn keep_name(&mut self, login_name: &str) {
         let new = std::mem::replace(&mut self.account.login_name, login_name.to_owned());
@@ -369,13 +388,6 @@ impl Person {
             serde_json::to_vec(&(&account.password_hash, account.password.is_some())),
             serde_json::to_vec(&(&credentials.totp_seed, passkeys, links)),
         ];
-        let digest = |part: serde_json::Result<Vec<u8>>| {
-            let digest = Sha256::digest(part.expect("texts and lists are JSON"));
-            format!(
-                "{:08x}",
-                u32::from_be_bytes([digest[0], digest[1], digest[2], digest[3]])
-            )
-        };
         let lacking = MIRRORED.iter().filter(|name| {
             account
                 .attributes
@@ -420,11 +432,14 @@ impl Person {
                 .map(str::to_owned)
                 .collect();
         }
-        if enabled && !self.is_enabled {
-            line.limit_logins("disabled", "true".to_owned());
-        } else if enabled && was_migrated {
-            line.cleared.push("disabled".to_owned());
+        // An enabled user is always stated, because that lifts only the migration's own hold.
+        line.attributes
+            .retain(|attribute| attribute.name != "disabled");
+        if enabled || self.is_enabled {
+            line.limit_logins("disabled", (!self.is_enabled).to_string());
         }
+        line.is_foreign = true;
+        line.has_lost_factor = self.needs_factor;
         line.replaces_password = password && was_migrated;
         if !password {
             (line.password, line.password_hash) = (None, None);

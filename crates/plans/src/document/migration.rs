@@ -22,7 +22,6 @@ use quorid_directory::{
 };
 use quorid_formats::keycloak::{self, Record, Site};
 
-pub use self::matching::MIGRATED;
 use self::{
     matching::{Match, Matcher, State},
     values::Values,

@@ -1,5 +1,7 @@
 //! Imports single lines: creates the account of a line, updates it, or finds it unchanged.
 
+mod mfa;
+
 use std::{
     collections::HashSet,
     pin::pin,
@@ -9,10 +11,9 @@ use std::{
 use futures_util::TryStreamExt as _;
 use parking_lot::Mutex;
 use quorid_api::{
-    Account, AccountName, Attribute, Client, Error as ApiError, GroupName, MemberChanges,
-    MemberName, NewAccount, NewGroup, Password, Read, Reason,
+    Account, AccountName, Attribute, Client, Error as ApiError, NewAccount, Password, Read, Reason,
 };
-use quorid_directory::{AttributeSyntax, FORMER_SUBJECT, NEEDS_SECOND_FACTOR, Schema};
+use quorid_directory::{AttributeSyntax, FORMER_SUBJECT, Schema};
 use quorid_formats::{
     SERVICE,
     account::{POSIX_NUMBER_NAME, ParsedAccount},
@@ -20,6 +21,7 @@ use quorid_formats::{
 };
 use uuid::Uuid;
 
+pub(super) use self::mfa::MfaGroup;
 use super::{
     Import,
     difference::{AccountDiff, has_factor, is_as_new, is_missing_reference, is_reference},
@@ -28,15 +30,13 @@ use super::{
     report::{Effect, Imported, Rejection},
     sync::{PrivilegedRules, Writer},
 };
-use crate::{Error, ErrorKind, Result, members::change_members, names::values};
+use crate::{Error, ErrorKind, Result, names::values};
 
 /// Maximum number of attempts to import a line whose account is changed by other clients at the same time.
 pub(super) const TRIES: usize = 8;
-/// Name of the group of those whose second factors have not come along.
-const FACTOR_GROUP: &str = "imported: needs a second factor";
 
 /// Result of importing one line.
-pub enum LineOutcome {
+pub(super) enum LineOutcome {
     /// The account was imported: the result, the line, and its references that are not set yet.
     Done(Imported, Box<ParsedAccount>, Vec<Attribute>),
     /// A line cannot be imported.
@@ -49,7 +49,7 @@ pub enum LineOutcome {
 type AccountImportResult = (Effect, Vec<String>, Account);
 
 /// Creates and updates the accounts of an import.
-pub struct AccountImporter {
+pub(super) struct AccountImporter {
     pub(super) client: Client,
     pub(super) schema: Schema,
     /// Whether the import changes accounts that exist already.
@@ -59,8 +59,8 @@ pub struct AccountImporter {
     pub(super) closed_rules: PrivilegedRules,
     /// The rules of a sync, whose lines have an id exactly if their account exists.
     pub(super) writer: Option<Writer>,
-    /// Accounts that a sync has found up to date. Their lines need no request.
-    pub(super) unchanged: HashSet<Uuid>,
+    /// The group for users whose MFA methods could not be imported.
+    pub(super) mfa_group: MfaGroup,
     /// Values of references whose accounts are known to exist.
     existing: Mutex<HashSet<String>>,
     /// Login names of lines that were rejected because another account has them, in any spelling.
@@ -69,14 +69,11 @@ pub struct AccountImporter {
     /// Whether the account of the last imported line existed already. Then the next account probably exists too, so it
     /// is looked up first. This saves the server from hashing a password that is not needed.
     last_existed: AtomicBool,
-    /// Whether the [`FACTOR_GROUP`] is known to exist.
-    has_factor_group: tokio::sync::Mutex<bool>,
 }
 
 impl AccountImporter {
     /// Creates an importer.
-    #[must_use]
-    pub fn new(import: &Import) -> Self {
+    pub(super) fn new(import: &Import) -> Self {
         Self {
             client: import.client.clone(),
             schema: import.schema.clone(),
@@ -84,12 +81,11 @@ impl AccountImporter {
             rejects_denied: import.rejects_denied,
             closed_rules: PrivilegedRules::default(),
             writer: None,
-            unchanged: HashSet::new(),
+            mfa_group: MfaGroup::Shared(tokio::sync::Mutex::default()),
             existing: Mutex::default(),
             namesakes: Mutex::default(),
             passwords: PasswordRequestLimit::up_to(import.in_flight),
             last_existed: AtomicBool::new(false),
-            has_factor_group: tokio::sync::Mutex::default(),
         }
     }
 
@@ -100,11 +96,7 @@ impl AccountImporter {
     }
 
     /// Imports the account of one line, without its references to accounts that do not exist yet.
-    pub async fn import(&self, mut line: ParsedAccount) -> LineOutcome {
-        if line.id.is_some_and(|id| self.unchanged.contains(&id)) {
-            let object = Imported::new(Effect::Unchanged, line.login_name.clone(), Vec::new());
-            return LineOutcome::Done(object, Box::new(line), Vec::new());
-        }
+    pub(super) async fn import(&self, mut line: ParsedAccount) -> LineOutcome {
         match self.import_account(&mut line).await {
             Ok((object, references)) => LineOutcome::Done(object, Box::new(line), references),
             Err(failure) => {
@@ -122,23 +114,6 @@ impl AccountImporter {
         matches!(found, Ok(Some(account)) if account.login_name == normal_name(&line.login_name))
     }
 
-    /// Like [`import`](Self::import) with `update`, for a line that has an id exactly if its account exists. So a new one
-    /// needs no lookup, and never changes an account that has its name.
-    pub async fn import_known(&self, line: ParsedAccount) -> LineOutcome {
-        if line.id.is_some() {
-            return self.import(line).await;
-        }
-        match self.send_new(&line).await {
-            Ok(account) => {
-                let fields = fields_of_new(&line);
-                let mut object = Imported::new(Effect::Created, account.login_name, fields);
-                object.warnings = account.warnings;
-                LineOutcome::Done(object, Box::new(line), Vec::new())
-            }
-            Err(error) => self.failed(line.login_name, error.into()),
-        }
-    }
-
     async fn import_account(&self, line: &mut ParsedAccount) -> Result<(Imported, Vec<Attribute>)> {
         let content = content_hash((
             line.new_real_name(),
@@ -146,14 +121,7 @@ impl AccountImporter {
             &line.attributes,
         ));
         let mut references = self.take_unknown_references(line).await?;
-        let (effect, fields, account) = if self.update {
-            self.update(line).await?
-        } else {
-            self.create(line).await?
-        };
-        if line.has_lost_factor && !self.client.is_dry_run() {
-            self.require_factor(&account).await?;
-        }
+        let (effect, fields, account) = self.write_with_mfa(line).await?;
         if effect == Effect::Unchanged {
             // An import that was interrupted has created the account, but not set its references.
             let missing = line
@@ -184,43 +152,12 @@ impl AccountImporter {
         Ok((object, references))
     }
 
-    /// Adds an account to the group that needs a second factor. Its password may come with another file.
-    async fn require_factor(&self, account: &Account) -> Result {
-        let flag = Attribute {
-            name: self.schema.name(NEEDS_SECOND_FACTOR).name.into_owned(),
-            values: vec!["true".to_owned()],
-        };
-        let group = NewGroup {
-            group_name: FACTOR_GROUP.to_owned(),
-            attributes: vec![flag.clone()],
-            ..NewGroup::default()
-        };
-        let name = GroupName::Name(FACTOR_GROUP.to_owned());
-        let mut is_checked = self.has_factor_group.lock().await;
-        if !*is_checked {
-            let group = match self.client.get_group(&name, Read::Linearizable).await {
-                Err(ApiError::Rejected(why)) if why.reason == Reason::GroupNotFound => {
-                    self.client.create_group(group).await?
-                }
-                found => found?,
-            };
-            if !group.attributes.contains(&flag) {
-                return Err(Error::input(format!(
-                    "the group `{FACTOR_GROUP}` does not need a second factor"
-                ))
-                .hint(format!(
-                    "quorid group modify '{FACTOR_GROUP}' --set {}=true",
-                    flag.name
-                )));
-            }
-            *is_checked = true;
+    async fn write(&self, line: &ParsedAccount) -> Result<AccountImportResult> {
+        if self.update {
+            self.update(line).await
+        } else {
+            self.create(line).await
         }
-        drop(is_checked);
-        let joining = MemberChanges {
-            add: vec![MemberName::Account(AccountName::meant_by(&account.id))],
-            remove: Vec::new(),
-        };
-        Ok(change_members(&self.client, FACTOR_GROUP, joining).await?)
     }
 
     /// Removes the attributes from a line that refer to an account which does not exist, and returns them.

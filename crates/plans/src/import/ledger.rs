@@ -135,7 +135,7 @@ impl Ledger {
 }
 
 /// Hash that identifies repeated lines of an import file.
-pub fn content_hash(content: impl Hash) -> u64 {
+pub(super) fn content_hash(content: impl Hash) -> u64 {
     let mut hasher = DefaultHasher::new();
     content.hash(&mut hasher);
     hasher.finish()

@@ -25,8 +25,8 @@ use crate::Result;
 pub(super) struct Memberships {
     /// Groups with their new members, by the group's name in lower case.
     groups: BTreeMap<String, LdifGroup>,
-    /// Numbers of the rejected lines. Their login names may belong to other people.
-    pub(super) rejected: HashSet<u64>,
+    /// Positions of the rejected lines. Their login names may belong to other people.
+    pub(super) rejected: HashSet<FilePosition>,
 }
 
 impl Memberships {
@@ -55,7 +55,8 @@ impl Memberships {
         mut memberships: Vec<PrimaryGroupMembership>,
         passed_over: &mut IgnoredLdifItemCounts,
     ) -> Result {
-        memberships.retain(|membership| !self.rejected.contains(&membership.position.line));
+        let rejected: HashSet<_> = self.rejected.iter().map(|position| position.line).collect();
+        memberships.retain(|membership| !rejected.contains(&membership.position.line));
         if memberships.is_empty() {
             return Ok(());
         }

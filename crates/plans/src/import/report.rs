@@ -18,6 +18,9 @@ use crate::{
 /// Prefix of group names in reports, which distinguishes them from login names.
 pub const GROUP: &str = "group:";
 
+/// Position of a result that belongs to no line.
+pub const NO_LINE: FilePosition = FilePosition { line: 0, bytes: 0 };
+
 /// Receives the results of an import, in the order of the lines. An error stops the import.
 pub trait Report {
     /// Error of the interface.
@@ -87,8 +90,8 @@ pub struct Gain {
 pub struct Recorder<R> {
     report: R,
     ledger: Option<Ledger>,
-    /// Gains to report if their lines are imported, by line number.
-    gains: HashMap<u64, Gain>,
+    /// Gains to report if their lines are imported.
+    gains: HashMap<FilePosition, Gain>,
 }
 
 impl<R: Report> Recorder<R> {
@@ -110,7 +113,7 @@ impl<R: Report> Recorder<R> {
         };
         match entered {
             Ok(object) => {
-                if let Some(gain) = self.gains.remove(&position.line) {
+                if let Some(gain) = self.gains.remove(&position) {
                     self.record_gain(position, &object, gain)?;
                 }
                 self.report.done(position, object)
@@ -139,7 +142,7 @@ impl<R: Report> Recorder<R> {
 
     /// Reports a gain together with the result of its line, unless that is rejected.
     pub(super) fn expect(&mut self, position: FilePosition, gain: Gain) {
-        self.gains.insert(position.line, gain);
+        self.gains.insert(position, gain);
     }
 
     /// Whether a dry run would have created the account with this login name.

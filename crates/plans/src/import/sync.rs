@@ -1,4 +1,5 @@
-//! Makes the directory follow a source of users, such as an HR export or an LDAP server.
+//! Makes the directory follow a source of users, such as an HR export, an LDAP server or a
+//! Keycloak realm.
 //!
 //! A [`Planner`] reads the directory once and takes the source's records from any reader. The
 //! resulting [`Plan`] disables first, then adds, and removes last, so that a mover keeps an app
@@ -20,6 +21,7 @@ mod members;
 mod plan;
 mod planner;
 mod privileges;
+mod realm;
 mod run;
 mod snapshot;
 mod status;
@@ -30,7 +32,12 @@ use quorid_directory::{
     AttributeNumber, AttributeSyntax, EXTERNAL_ID, MANAGED_BY, PASSWORD_SOURCE, Schema,
 };
 
-pub use self::{plan::Plan, planner::Planner, run::Outcome};
+pub use self::{
+    plan::Plan,
+    planner::Planner,
+    realm::{RealmPlan, RealmPlanner, Standing},
+    run::Outcome,
+};
 pub(super) use self::{privileges::PrivilegedRules, writer::Writer};
 use crate::names::values;
 
@@ -66,6 +73,17 @@ pub enum Mode {
     /// key in `source_id`, and accounts keep it in `password_source`, which only admins write. So
     /// the source may give roles.
     Live,
+    /// A Keycloak realm that is being replaced. It owns its users through `managed_by`, finds them
+    /// only by `former_subject`, and leaves missing users enabled.
+    Realm,
+}
+
+impl Mode {
+    /// Whether an admin runs the source until it is replaced. It then has no deletion threshold,
+    /// and the planner leaves its groups to the reader.
+    fn is_migration(self) -> bool {
+        matches!(self, Self::Migration | Self::Realm)
+    }
 }
 
 impl Source {
@@ -95,6 +113,7 @@ impl Source {
             Mode::Live => values(attributes, &schema.name(PASSWORD_SOURCE).name)
                 .iter()
                 .find(|value| self.is_own_id(value)),
+            Mode::Realm => None,
         };
         Some(key?.trim().to_ascii_lowercase())
     }
@@ -102,19 +121,20 @@ impl Source {
     fn key_name(&self) -> &'static str {
         match self.mode {
             Mode::Sync => "employee number",
-            Mode::Migration | Mode::Live => "id at the source",
+            Mode::Migration | Mode::Live | Mode::Realm => "id at the source",
         }
     }
 
     fn is_own_id(&self, key: &str) -> bool {
         let rest = key.strip_prefix(self.key_prefix());
-        self.mode != Mode::Sync && rest.is_some_and(|rest| rest.starts_with(':'))
+        matches!(self.mode, Mode::Migration | Mode::Live)
+            && rest.is_some_and(|rest| rest.starts_with(':'))
     }
 
     /// Whether an earlier run has claimed the account with these attributes.
     fn has_claimed(&self, schema: &Schema, attributes: &[Attribute]) -> bool {
         match self.mode {
-            Mode::Sync => text(schema, attributes, MANAGED_BY) == self.id,
+            Mode::Sync | Mode::Realm => text(schema, attributes, MANAGED_BY) == self.id,
             Mode::Migration | Mode::Live => self.key(schema, attributes).is_some(),
         }
     }

@@ -4,37 +4,37 @@
 //! directory, and to import them. What restricts comes first: people are disabled and leave groups, then groups
 //! and clients change, and only then do people arrive and join.
 
-mod census;
 mod files;
-mod leavers;
 mod memberships;
-mod persons;
-mod sender;
 
-use std::{collections::BTreeMap, path::PathBuf, sync::Arc, time::SystemTime};
+use std::{
+    collections::BTreeMap, panic::resume_unwind, path::PathBuf, sync::Arc, time::SystemTime,
+};
 
 use clap::Args;
 use quorid_api::{Attribute, AttributeDefinition, NewAccount, NewAttribute, Reason};
-use quorid_directory::{DirectorySetting, Schema, TOKEN_FORMAT, client::KEYCLOAK};
+use quorid_directory::{DirectorySetting, KEYCLOAK_SOURCE, Schema, TOKEN_FORMAT, client::KEYCLOAK};
 use quorid_formats::{
-    FilePosition,
+    entries::IgnoredLdifItemCounts,
     keycloak::{CLAIMED_VALUES_MAX, PersonRules, Site, Survey},
 };
 use quorid_lab::interrupted;
 use quorid_plans::{
     document::{
         difference::Difference,
-        migration::{MIGRATED, Migration, Options},
+        migration::{Migration, Options},
         plan::Progress,
     },
     import::{
         Import,
-        report::{Recorder, Report as _},
+        report::{NO_LINE, Recorder, Report as _},
+        sync::{RealmPlan, RealmPlanner},
     },
 };
+use tokio::sync::mpsc;
+use tokio_stream::wrappers::ReceiverStream;
 
 use self::{
-    census::Census,
     files::{Export, WHOLE_EXPORT},
     memberships::Memberships,
 };
@@ -51,9 +51,6 @@ use crate::{
         errors::{CommandFailure, CommandResult},
     },
 };
-
-/// Position of a result that belongs to no line.
-const NO_LINE: FilePosition = FilePosition { line: 0, bytes: 0 };
 
 type Report = Recorder<ImportProgressReporter>;
 
@@ -115,11 +112,24 @@ pub(crate) async fn run(args: KeycloakArgs, context: &Context) -> CommandResult 
             .contains(&provider.record.source_name)
     });
     let other_passkey_hosts = other_passkey_hosts(&args, &export, survey.passkey_kinds, &issuer)?;
-    let owner = format!("{MIGRATED}{}", export.realm.name);
-    let census = Census::of_directory(&owner, schema, context).await?;
-    check_persons(&args, &survey, &census, context)?;
+    let owner = format!("{KEYCLOAK_SOURCE}{}", export.realm.name);
+    let mut import = Import {
+        // No draft: without the realm's groups and clients, its effects on access would be wrong.
+        client: if args.how.dry_run {
+            context.client.dry_run()
+        } else {
+            context.client.clone()
+        },
+        schema: schema.clone(),
+        in_flight: usize::from(args.how.in_flight),
+        update: true,
+        creates_groups: true,
+        rejects_denied: false,
+    };
+    let planner = RealmPlanner::new(&import, &owner).await?;
+    check_persons(&args, &survey, &planner, context)?;
     drop(survey);
-    if let Some(other) = census.other_realm().filter(|_| !args.merge_realms) {
+    if let Some(other) = planner.other_realm().filter(|_| !args.merge_realms) {
         let why = format!(
             "another realm is here already, `{other}`; the people of each would open the apps of both"
         );
@@ -139,6 +149,7 @@ pub(crate) async fn run(args: KeycloakArgs, context: &Context) -> CommandResult 
         providers: BTreeMap::new(),
         site: Arc::new(site),
     };
+    import.schema = rules.columns.schema.clone();
 
     let origin = SourceInfo {
         name: format!("`{}`", args.path.display()),
@@ -149,23 +160,12 @@ pub(crate) async fn run(args: KeycloakArgs, context: &Context) -> CommandResult 
         Some(path) => Some(CliOutputDestination::open(Some(path), true).await?),
         None => None,
     };
-    let import = Import {
-        // No draft: without the realm's groups and clients, its effects on access would be wrong.
-        client: if args.how.dry_run {
-            context.client.dry_run()
-        } else {
-            context.client.clone()
-        },
-        schema: rules.columns.schema.clone(),
-        in_flight: usize::from(args.how.in_flight),
-        update: true,
-        creates_groups: true,
-        rejects_denied: false,
-    };
-    let report = ImportProgressReporter::new(context.out, &origin, rejected, args.how.dry_run)?;
+    let mut report = ImportProgressReporter::new(context.out, &origin, rejected, args.how.dry_run)?;
+    report.hides_unchanged = true;
+    report.begin_sync();
     let mut report = Recorder::new(report, &import);
     let ended = tokio::select! {
-        ended = Box::pin(migrate(export, rules, census, (&args, &import, context), &mut report)) => ended,
+        ended = Box::pin(migrate(export, rules, planner, (&args, &import, context), &mut report)) => ended,
         () = interrupted() => Err(CommandFailure::interrupted()),
     };
     report.into_report().finish(&origin.name, ended.err())
@@ -174,7 +174,7 @@ pub(crate) async fn run(args: KeycloakArgs, context: &Context) -> CommandResult 
 async fn migrate(
     export: Export,
     mut rules: PersonRules,
-    mut census: Census,
+    mut planner: RealmPlanner,
     (args, import, context): (&KeycloakArgs, &Import, &Context),
     report: &mut Report,
 ) -> CommandResult {
@@ -188,10 +188,10 @@ async fn migrate(
     let site = Arc::clone(&rules.site);
     let owner = rules.owner.clone();
     let mut migration = Migration::new(&site, &owner, options, client).await?;
-    census.compare(&export, &rules, args.delete)?;
-    leavers::disable(&census, client).await?;
-    leavers::remove(&census, args.delete, import, report).await?;
-    leavers::restore(&census, client).await?;
+    let mut memberships = Memberships::default();
+    let needs_mfa_group = add_users(&export, &rules, &mut planner, &mut memberships, report)?;
+    let mut plan = planner.finish(import, args.delete).await?;
+    plan.restrict(import, report).await?;
     migration
         .restore(
             client,
@@ -202,11 +202,12 @@ async fn migrate(
             },
         )
         .await?;
-    let mut memberships =
-        Memberships::leave(&migration, &mut census, site.factor_group(), client).await?;
+    memberships
+        .leave(&migration, &plan, site.factor_group(), client)
+        .await?;
     migration
         .execute(
-            census.lacks_factors,
+            needs_mfa_group,
             client,
             &mut Results {
                 context,
@@ -225,19 +226,67 @@ async fn migrate(
         .zip(targets.providers)
         .filter_map(|(alias, name)| Some((alias, name?)))
         .collect();
-    let factor_group = targets.groups[site.factor_group()].clone();
-    persons::import(
-        export,
-        rules,
-        census,
-        factor_group,
-        import,
-        &mut memberships,
-        report,
-    )
-    .await?;
+    let mfa_group = targets.groups[site.factor_group()].clone();
+    write_users(export, rules, &mut plan, mfa_group, import, report).await?;
     report.begin_groups();
-    memberships.join(&migration, client, report).await
+    memberships.join(&migration, &plan, client, report).await
+}
+
+/// Passes the users to the planner, and notes their groups. Returns whether any must set up MFA.
+fn add_users(
+    export: &Export,
+    rules: &PersonRules,
+    planner: &mut RealmPlanner,
+    memberships: &mut Memberships,
+    report: &mut Report,
+) -> CommandResult<bool> {
+    let mut needs_mfa_group = false;
+    export.persons(|file, position, user| {
+        match report.files.last_mut() {
+            Some((name, end)) if name == file => *end = position.bytes,
+            Some(_) | None => report.files.push((file.to_owned(), position.bytes)),
+        }
+        let user = rules.person(&user);
+        let mfa_group = user.needs_factor.then_some(rules.site.factor_group());
+        let groups = Vec::from_iter(user.groups.iter().copied().chain(mfa_group));
+        if let Some(row) = planner.add(position, user, rules) {
+            needs_mfa_group |= mfa_group.is_some();
+            memberships.add(row, &groups);
+        }
+        Ok(())
+    })?;
+    Ok(needs_mfa_group)
+}
+
+/// Reads the users again, in a thread of its own, and writes them.
+async fn write_users(
+    export: Export,
+    rules: PersonRules,
+    plan: &mut RealmPlan,
+    mfa_group: Option<String>,
+    import: &Import,
+    report: &mut Report,
+) -> CommandResult {
+    let rules = Arc::new(rules);
+    let (sender, receiver) = mpsc::channel(import.in_flight);
+    let reader = std::thread::spawn({
+        let rules = Arc::clone(&rules);
+        move || {
+            let mut unread = IgnoredLdifItemCounts::default();
+            let read = export.persons(|_, position, user| {
+                let mut user = rules.person(&user);
+                user.unread.drain(..).for_each(|what| unread.value(what));
+                let sent = sender.blocking_send((position, user));
+                sent.map_err(|_| CommandFailure::interrupted())
+            });
+            read.map(|()| unread)
+        }
+    });
+    let users = ReceiverStream::new(receiver);
+    plan.write(import, users, &rules, mfa_group, report).await?;
+    let unread = reader.join().unwrap_or_else(|panic| resume_unwind(panic))?;
+    report.pass_over(unread);
+    Ok(())
 }
 
 /// Prints the results of groups, clients and providers. Those that fail are in the report.
@@ -302,7 +351,7 @@ async fn has_level(schema: &Schema, context: &Context) -> CommandResult<bool> {
 fn check_persons(
     args: &KeycloakArgs,
     survey: &Survey,
-    census: &Census,
+    planner: &RealmPlanner,
     context: &Context,
 ) -> CommandResult {
     let why = format!(
@@ -311,7 +360,7 @@ fn check_persons(
     );
     if survey.has_persons() {
         Ok(())
-    } else if census.has_owned() {
+    } else if planner.has_users() {
         Err(CommandFailure::input(why).hint(WHOLE_EXPORT))
     } else {
         context.out.warn(&why);

@@ -6,7 +6,7 @@ use indicatif::{ProgressBar, ProgressStyle};
 use quorid_api::AccountName;
 use quorid_formats::{entries::IgnoredLdifItemCounts, without_hashes};
 use quorid_plans::import::{
-    report::{Effect, GROUP, Gain, Imported, Loss, Rejection, Report},
+    report::{Effect, GROUP, Gain, Imported, Loss, NO_LINE, Rejection, Report},
     sync::Outcome,
 };
 use serde::Serialize;
@@ -102,8 +102,10 @@ pub(super) struct ImportProgressReporter {
     pub(super) only_groups: bool,
     is_dry_run: bool,
     last_line: u64,
-    /// End of each message about a line, which names its file if the source has several.
-    pub(super) place: String,
+    /// The files of a source that has several, each with the byte position of its last record.
+    pub(super) files: Vec<(String, u64)>,
+    /// Whether a dry run leaves out the unchanged accounts.
+    pub(super) hides_unchanged: bool,
     /// Output for the rejected lines of the import. None for standard error.
     file: Option<CliOutputDestination>,
 }
@@ -135,18 +137,14 @@ impl ImportProgressReporter {
             only_groups: false,
             is_dry_run,
             last_line: 0,
-            place: String::new(),
+            files: Vec::new(),
+            hides_unchanged: false,
             file,
         })
     }
 
     fn counted(&mut self) -> &mut ImportOutcomeCounts {
         self.groups.as_mut().unwrap_or(&mut self.accounts)
-    }
-
-    /// Counts a line that needs no request.
-    pub(super) fn unchanged(&mut self, position: FilePosition) {
-        self.count(position, Effect::Unchanged);
     }
 
     fn count(&mut self, position: FilePosition, effect: Effect) {
@@ -188,11 +186,15 @@ impl ImportProgressReporter {
 
     /// Writes a rejection to the file of `--rejected`, or to standard error.
     fn list(&mut self, position: FilePosition, line: &Listed) -> Result<(), CommandFailure> {
+        let file = self.files.iter().find(|(_, end)| position.bytes <= *end);
+        let place = file
+            .filter(|_| position != NO_LINE)
+            .map(|(name, _)| format!(" (in {name})"));
         // With shifted columns, any value may be a hash.
         let line = &Listed {
             login_name: without_hashes(&line.login_name),
             cause: line.cause.clone(),
-            message: without_hashes(&line.message) + &self.place,
+            message: without_hashes(&line.message) + &place.unwrap_or_default(),
         };
         if let Some(file) = &mut self.file {
             return file.add(&csv_line(&[
@@ -408,7 +410,7 @@ impl Report for ImportProgressReporter {
     /// A dry run also prints what importing the line would do.
     fn done(&mut self, position: FilePosition, object: Imported) -> Result<(), CommandFailure> {
         self.count(position, object.effect);
-        if !self.is_dry_run {
+        if !self.is_dry_run || self.hides_unchanged && object.effect == Effect::Unchanged {
             return Ok(());
         }
         let text = if self.out.is_json() {

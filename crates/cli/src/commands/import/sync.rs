@@ -109,7 +109,7 @@ async fn follow(
         let _running = running;
         let read = match mode {
             Mode::Sync => planner.read_file(&mut lines),
-            Mode::Migration | Mode::Live => lines.try_for_each(|line| {
+            Mode::Migration | Mode::Live | Mode::Realm => lines.try_for_each(|line| {
                 planner.add(line.map_err(|error| Error::input(error.to_string()))?);
                 Ok(())
             }),

@@ -46,6 +46,70 @@ async fn single_records_are_rejected_and_leavers_are_disabled_all_the_same() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_run_lifts_only_its_own_hold_and_lists_whom_it_enables() {
+    let directory = CliTestCluster::with_sso().await;
+    let mut users = [user("ben", 2), user("cleo", 3), user("dora", 4)];
+    directory.migrate_realm(&realm(), &users, &[]);
+    directory.succeed(&["disable", "ben"]);
+    for user in &mut users {
+        user["enabled"] = json!(false);
+    }
+    directory.migrate_realm(&realm(), &users, &[]);
+    assert_eq!(
+        directory.lookup("cleo")["attributes"]["holds"],
+        json!(["keycloak:office"])
+    );
+    // An admin overrules the realm, which does not change its mind.
+    directory.succeed(&["enable", "dora"]);
+
+    users[0]["enabled"] = json!(true);
+    users[1]["enabled"] = json!(true);
+    for (options, cleo_gets_in) in [(&["--dry-run"][..], false), (&[], true)] {
+        let ended = directory.migrate_realm(&realm(), &users, options);
+        assert_eq!(ended.summary["enabled"], json!(["cleo"]), "{}", ended.text);
+        assert!(
+            ended
+                .text
+                .contains("(ben): the user stays disabled (manual)")
+        );
+        for (name, gets_in) in [("ben", false), ("cleo", cleo_gets_in), ("dora", true)] {
+            assert_eq!(directory.password_suffices(name).await, gets_in, "{name}");
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_admins_hold_outlasts_deletion_and_restore_by_the_migration() {
+    let directory = CliTestCluster::with_sso().await;
+    let users = [user("ana", 1), user("ben", 2), user("cleo", 3)];
+    directory.migrate_realm(&realm(), &users, &[]);
+    directory.succeed(&["disable", "ben"]);
+    let ended = directory.migrate_realm(&realm(), &users[..1], &["--delete"]);
+    assert_eq!(ended.summary["deleted"], 2, "{}", ended.text);
+
+    let ended = directory.migrate_realm(&realm(), &users, &[]);
+    assert_eq!(ended.summary["enabled"], json!(["cleo"]), "{}", ended.text);
+    assert!(directory.password_suffices("cleo").await);
+    assert!(!directory.password_suffices("ben").await);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_local_account_is_adopted_only_after_an_admin_gives_it_the_id() {
+    let directory = CliTestCluster::with_sso().await;
+    directory.succeed(&["create", "ana", "Ana Local"]);
+    let users = [user("ana", 1), user("ben", 2)];
+    let ended = directory.migrate_realm(&realm(), &users, &[]);
+    assert_eq!(ended.summary["adopted"], json!([]), "{}", ended.text);
+    assert!(ended.text.contains("office-users-0.json"), "{}", ended.text);
+    assert!(!directory.password_suffices("ana").await);
+
+    directory.succeed(&["modify", "ana", "--set", &format!("former_subject={ANA}")]);
+    let ended = directory.migrate_realm(&realm(), &users, &[]);
+    assert_eq!(ended.summary["adopted"], json!(["ana"]), "{}", ended.text);
+    assert!(directory.password_suffices("ana").await);
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_user_who_was_made_again_gets_the_name_and_nothing_else_of_the_old_account() {
     let directory = CliTestCluster::with_sso().await;
     directory.migrate_realm(&realm(), &[user("ben", 2)], &[]);

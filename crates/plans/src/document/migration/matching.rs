@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeSet, HashMap};
 
-use quorid_directory::{GROUP_PATH, MIGRATED_VALUES, PROVIDER_ISSUER, SOURCE_ID};
+use quorid_directory::{GROUP_PATH, KEYCLOAK_SOURCE, MIGRATED_VALUES, PROVIDER_ISSUER, SOURCE_ID};
 use quorid_formats::keycloak::{Group, Record, numbered};
 
 use super::{GONE, NAME, baseline::Baseline};
@@ -13,9 +13,6 @@ use crate::{
         object::Object,
     },
 };
-
-/// Prefix of the `managed_by` of a migration.
-pub const MIGRATED: &str = "keycloak:";
 
 /// The place of a record in the directory.
 pub(super) struct Match {
@@ -69,7 +66,7 @@ impl<'a> Matcher<'a> {
         // A file may have taken an object over. Another realm may have the same ids.
         let own = all.clone().filter(|(_, stored, _)| {
             let other = directory.owner(stored);
-            other == owner || !other.starts_with(MIGRATED)
+            other == owner || !other.starts_with(KEYCLOAK_SOURCE)
         });
         Self {
             owner,

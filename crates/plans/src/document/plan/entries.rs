@@ -3,7 +3,9 @@
 use std::collections::BTreeSet;
 
 use quorid_api::Client;
-use quorid_directory::{MANAGED_BY, PresentedToken, SAML_STRICT, Schema, SchemaAttribute};
+use quorid_directory::{
+    KEYCLOAK_SOURCE, MANAGED_BY, PresentedToken, SAML_STRICT, Schema, SchemaAttribute,
+};
 
 use super::Options;
 use crate::{
@@ -13,7 +15,6 @@ use crate::{
         directory::{Directory, Kind, is_listed, key, usual_name},
         file::Document,
         members::Members,
-        migration::MIGRATED,
         object::Object,
         providers::{Saving, set_permissions},
     },
@@ -210,7 +211,7 @@ impl Reader<'_> {
         let other = object
             .stored(self.directory)
             .map_or("", |stored| self.directory.owner(stored));
-        if !other.is_empty() && other != owner && !other.starts_with(MIGRATED) {
+        if !other.is_empty() && other != owner && !other.starts_with(KEYCLOAK_SOURCE) {
             return Err(object.taken(other, owner));
         }
         object.set(

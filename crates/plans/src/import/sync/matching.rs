@@ -54,6 +54,8 @@ pub(super) fn find(
             .by_name
             .get(normal_name(&record.login_name).as_str())
     };
+    // Anybody may have registered at Keycloak with the username of a local user.
+    let named = || named().filter(|_| source.mode != Mode::Realm);
     let Some(&index) = identified.or_else(named) else {
         return Ok(None);
     };
@@ -74,7 +76,7 @@ pub(super) fn find(
     if source.mode != Mode::Migration && account.kind == SERVICE {
         return Err(SERVICE_ROW.to_owned());
     }
-    if source.mode == Mode::Sync {
+    if matches!(source.mode, Mode::Sync | Mode::Realm) {
         let owner = text(schema, &account.attributes, MANAGED_BY);
         if !["", &source.id].contains(&owner) {
             return Err(format!("`{name}` is managed by {owner}"));

@@ -13,7 +13,7 @@ use quorid_api::{
 use quorid_directory::{MANAGED_BY, MEMBER_RULE, Schema};
 use uuid::Uuid;
 
-use super::{Mode, Planner, Writer, group_key, set, text};
+use super::{Planner, Writer, group_key, set, text};
 use crate::{Error, Result, import::report::Loss, members::change_members_as};
 
 #[derive(Default)]
@@ -41,7 +41,7 @@ impl Members {
     ) -> Result<Self> {
         let Writer { schema, source, .. } = &planner.writer;
         let mut members = Self::default();
-        if source.mode == Mode::Migration || !planner.has_groups {
+        if source.mode.is_migration() || !planner.has_groups {
             return Ok(members);
         }
         let mut joining = BTreeMap::<_, BTreeSet<_>>::new();

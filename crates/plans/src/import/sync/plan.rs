@@ -12,6 +12,7 @@ use super::{
     members::Members,
     planner::{Action, Row},
     privileges::PrivilegedRules,
+    snapshot::Snapshot,
     status::{self, Status},
 };
 use crate::{
@@ -28,8 +29,6 @@ use crate::{
 pub struct Plan {
     pub(super) writer: Writer,
     pub(super) rows: Vec<Row>,
-    /// The ids of the accounts that the rows refer to by index.
-    pub(super) ids: Vec<Uuid>,
     /// The users who lose something, by their current usernames.
     pub(super) losses: BTreeMap<String, Loss>,
     pub(super) exits: Vec<Exit>,
@@ -66,7 +65,16 @@ pub(super) struct Exit {
 impl Planner {
     /// Completes the plan after the last record. Up to `approved` users may lose access regardless
     /// of the deletion threshold.
-    pub async fn finish(mut self, import: &Import, approved: usize) -> Result<Plan> {
+    pub async fn finish(self, import: &Import, approved: usize) -> Result<Plan> {
+        Ok(self.conclude(import, approved).await?.0)
+    }
+
+    /// Like [`finish`](Self::finish), and also returns the accounts that the rows refer to.
+    pub(super) async fn conclude(
+        mut self,
+        import: &Import,
+        approved: usize,
+    ) -> Result<(Plan, Snapshot)> {
         self.check_replaced_keys()?;
         let mut rules = Vec::new();
         for group in &self.groups {
@@ -87,9 +95,8 @@ impl Planner {
         let excess = self.check_threshold(&losses, &mut exits, approved).err();
         self.gains.retain(|row, _| self.rows[*row].is_accepted());
         self.warnings.retain(|row, _| self.rows[*row].is_accepted());
-        Ok(Plan {
+        let plan = Plan {
             listed: self.listed(),
-            ids: self.snapshot.entries.iter().map(|entry| entry.id).collect(),
             closed_rules: self.privileges.rules(&rules),
             writer: self.writer,
             rows: self.rows,
@@ -99,7 +106,8 @@ impl Planner {
             exits,
             members,
             excess,
-        })
+        };
+        Ok((plan, self.snapshot))
     }
 
     /// Fails if many records of a migration have the username of an account with another key. Their
@@ -183,7 +191,7 @@ impl Planner {
     pub(super) fn is_complete(&self) -> bool {
         match self.writer.source.mode {
             Mode::Sync => self.rows.iter().all(|row| row.problem().is_none()),
-            Mode::Migration => false,
+            Mode::Migration | Mode::Realm => false,
             // A large directory always has bad entries, and they must not keep leavers in. The user
             // of an unreadable one counts as missing, because its status is unknown.
             Mode::Live => true,
@@ -243,7 +251,7 @@ impl Planner {
         approved: usize,
     ) -> Result {
         let count = losses.len();
-        if self.writer.source.mode == Mode::Migration || count <= approved {
+        if self.writer.source.mode.is_migration() || count <= approved {
             return Ok(());
         }
         let entries = self.snapshot.entries.iter().zip(&self.row_of);
@@ -298,7 +306,7 @@ impl Planner {
                 let index = self.snapshot.by_name.get(row.name.as_str());
                 index.is_some_and(|index| !self.snapshot.entries[*index].is_claimed)
             }
-            Action::Keep(_) | Action::Write(_) | Action::Skip => false,
+            Action::Keep(_) | Action::Write(_) | Action::Reread | Action::Skip => false,
         });
         matched
             .map(|(name, _)| name.to_string())

@@ -63,6 +63,8 @@ pub(super) enum Action {
     /// The account is up to date. The messages name the record's invalid values.
     Keep(Vec<String>),
     Write(Box<ParsedAccount>),
+    /// The record is accepted, and its reader provides it again during the run.
+    Reread,
     /// The record is of a leaver without an account.
     Skip,
     Reject(String),
@@ -72,13 +74,16 @@ pub(super) enum Action {
 
 impl Row {
     pub(super) fn is_accepted(&self) -> bool {
-        matches!(self.action, Action::Keep(_) | Action::Write(_))
+        matches!(
+            self.action,
+            Action::Keep(_) | Action::Write(_) | Action::Reread
+        )
     }
 
     pub(super) fn problem(&self) -> Option<&str> {
         match &self.action {
             Action::Reject(why) | Action::Unreadable(why) => Some(why),
-            Action::Keep(_) | Action::Write(_) | Action::Skip => None,
+            Action::Keep(_) | Action::Write(_) | Action::Reread | Action::Skip => None,
         }
     }
 }
@@ -91,7 +96,7 @@ impl Planner {
         let snapshot = Snapshot::read(client, &writer).await?;
         let mut planner = Self::with(writer, snapshot);
         let mode = planner.writer.source.mode;
-        if mode == Mode::Migration {
+        if mode.is_migration() {
             return Ok(planner);
         }
         planner.groups = client.groups(Read::Linearizable).try_collect().await?;
@@ -293,6 +298,10 @@ impl Planner {
         key: Option<String>,
         record: &ParsedAccount,
     ) -> Result<(), String> {
+        // A realm resolves its conflicts itself, because it keeps one of the two users.
+        if self.writer.source.mode == Mode::Realm {
+            return Ok(());
+        }
         // The server rejects a migration's invalid names, with a reason that scripts match on.
         if self.writer.source.mode == Mode::Sync {
             LoginName::parse(&record.login_name).map_err(|why| why.to_string())?;

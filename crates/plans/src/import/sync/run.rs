@@ -6,12 +6,8 @@ use futures_util::{StreamExt as _, stream};
 use quorid_api::{AccountName, Error as ApiError, Read, Reason, UpdateAccount};
 use quorid_directory::MANAGED_BY;
 use quorid_formats::{
-    account::ParsedAccount,
-    entries::LdifRemainder,
-    lines::{InvalidImportLine, ParsedImportLine},
-    without_hashes,
+    account::ParsedAccount, entries::LdifRemainder, lines::InvalidImportLine, without_hashes,
 };
-use uuid::Uuid;
 
 use super::{
     Mode, Plan, Writer,
@@ -24,9 +20,9 @@ use super::{
 use crate::{
     Error, ErrorKind, Result,
     import::{
-        Import,
+        Import, Task,
         accounts::{AccountImporter, TRIES},
-        report::{Loss, Recorder, Rejection, Report},
+        report::{Effect, Loss, Recorder, Rejection, Report},
     },
 };
 
@@ -82,20 +78,14 @@ impl Plan {
         // The others report a bad record, and a migration also a refusal, as a rejected record.
         let failure = match mode {
             Mode::Sync => refusal.or_else(|| self.bad_row(client.is_dry_run())),
-            Mode::Migration => None,
+            Mode::Migration | Mode::Realm => None,
             Mode::Live => refusal,
         };
-        for (row, text) in &self.warnings {
-            report.warn(self.rows[*row].position, &self.rows[*row].name, text);
-        }
-        for (row, gain) in &self.gains {
-            report.expect(self.rows[*row].position, *gain);
-        }
+        self.announce(report);
         let importer = self.importer(import);
-        let lines = take(&mut self.rows).into_iter();
-        let lines = lines.filter_map(|row| line(row, &self.ids)).map(Ok);
+        let tasks = take(&mut self.rows).into_iter().filter_map(task).map(Ok);
         import
-            .run_by(importer, stream::iter(lines), others, report)
+            .run_by(importer, stream::iter(tasks), others, report)
             .await?;
         self.members.remove(client, self.writer.origin()).await?;
         self.members.adopt_groups(client, &self.writer).await?;
@@ -144,6 +134,16 @@ impl Plan {
         })
     }
 
+    /// Reports the warnings, and the gains that follow if their rows are accepted.
+    pub(super) fn announce<R: Report>(&self, report: &mut Recorder<R>) {
+        for (row, text) in &self.warnings {
+            report.warn(self.rows[*row].position, &self.rows[*row].name, text);
+        }
+        for (row, gain) in &self.gains {
+            report.expect(self.rows[*row].position, *gain);
+        }
+    }
+
     /// The error for the first bad row.
     fn bad_row(&self, is_dry_run: bool) -> Option<Error> {
         let mut rows = self.rows.iter();
@@ -158,25 +158,21 @@ impl Plan {
         Some(Error::input(message))
     }
 
-    fn importer(&mut self, import: &Import) -> AccountImporter {
+    pub(super) fn importer(&mut self, import: &Import) -> AccountImporter {
         let mut importer = AccountImporter::new(import);
         importer.closed_rules = take(&mut self.closed_rules);
         importer.writer = Some(self.writer.clone());
         for row in &self.rows {
-            match (&row.action, row.account) {
-                (Action::Keep(_), Some(index)) => {
-                    importer.unchanged.insert(self.ids[index]);
-                }
-                // Its name may belong to somebody else, who must not get its groups.
-                (Action::Reject(_) | Action::Skip, _) => importer.add_namesake(&row.name),
-                (Action::Keep(_) | Action::Write(_) | Action::Unreadable(_), _) => {}
+            // Its name may belong to somebody else, who must not get its groups.
+            if matches!(row.action, Action::Reject(_) | Action::Skip) {
+                importer.add_namesake(&row.name);
             }
         }
         importer
     }
 
     /// Locks out all leavers. Returns the server's first refusal, such as for the last admin.
-    async fn disable(&self, import: &Import) -> Result<Option<Error>> {
+    pub(super) async fn disable(&self, import: &Import) -> Result<Option<Error>> {
         // With a closure that takes a reference, the compiler cannot prove that the run is `Send`.
         let results = stream::iter(0..self.exits.len())
             .map(|index| self.lock_out(import, &self.exits[index]));
@@ -241,10 +237,10 @@ fn is_stale(error: &Error) -> bool {
 }
 
 /// A row as the importer takes it. That of an unchanged user has only what the report needs.
-fn line(row: Row, ids: &[Uuid]) -> Option<ParsedImportLine> {
+fn task(row: Row) -> Option<Task> {
+    let known = matches!(row.action, Action::Keep(_)).then_some(Effect::Unchanged);
     let content = match row.action {
         Action::Keep(left_out) => Ok(ParsedAccount {
-            id: row.account.map(|index| ids[index]),
             login_name: row.name,
             groups: row.groups.into_vec(),
             left_out,
@@ -254,11 +250,7 @@ fn line(row: Row, ids: &[Uuid]) -> Option<ParsedImportLine> {
         Action::Reject(why) | Action::Unreadable(why) => {
             Err(InvalidImportLine::invalid(&row.name, why))
         }
-        Action::Skip => return None,
+        Action::Reread | Action::Skip => return None,
     };
-    Some(ParsedImportLine {
-        number: row.position.line,
-        bytes: row.position.bytes,
-        content,
-    })
+    Some(Task::new(row.position, content, known))
 }

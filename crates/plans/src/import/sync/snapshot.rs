@@ -10,12 +10,17 @@ use quorid_api::{
     Account, Attribute, Client, Read,
     proto::{ReferencedAccount, deleted_object::Object},
 };
-use quorid_directory::FORMER_SUBJECT;
+use quorid_directory::{
+    AttributeNumber, DISABLED, FORMER_SUBJECT, HOLDS, MAIL, MANAGED_BY, MIGRATED_STATE,
+};
 use quorid_formats::SERVICE;
 use uuid::Uuid;
 
-use super::{Writer, status, text};
+use super::{Mode, Writer, realm::DELETED_STATE, status, text};
 use crate::{Result, confirmation};
+
+/// The attributes that the plan of a realm reads.
+const REALM_ATTRIBUTES: [AttributeNumber; 5] = [DISABLED, HOLDS, MAIL, MANAGED_BY, MIGRATED_STATE];
 
 /// Accounts, and maps to their indexes in `entries`.
 #[derive(Default)]
@@ -29,6 +34,8 @@ pub(super) struct Snapshot {
     pub(super) deleted_keys: HashSet<String>,
     /// Usernames of these accounts.
     pub(super) deleted_names: HashSet<String>,
+    /// Indexes of the accounts that a Keycloak migration has deleted.
+    pub(super) restorable: HashSet<usize>,
     /// Ids of the identity providers. `None` if the feature level cannot confirm usernames.
     pub(super) providers: Option<Vec<String>>,
     /// Whether the source has claimed an account before.
@@ -68,16 +75,22 @@ impl Snapshot {
         }
         let mut deleted = pin!(client.deleted(Read::Linearizable));
         while let Some(deleted) = deleted.try_next().await? {
-            if let Some(Object::Account(account)) = deleted.object {
+            let Some(Object::Account(account)) = deleted.object else {
+                continue;
+            };
+            if source.mode != Mode::Realm {
                 let key = source.key(schema, &account.attributes);
                 snapshot.deleted_keys.extend(key);
                 snapshot.deleted_names.insert(account.login_name);
+            } else if text(schema, &account.attributes, MIGRATED_STATE) == DELETED_STATE {
+                snapshot.restorable.insert(snapshot.entries.len());
+                snapshot.insert(writer, account);
             }
         }
         Ok(snapshot)
     }
 
-    pub(super) fn insert(&mut self, writer: &Writer, account: Account) {
+    pub(super) fn insert(&mut self, writer: &Writer, mut account: Account) {
         let Writer { schema, source, .. } = writer;
         let index = self.entries.len();
         let id = Uuid::try_parse(&account.id).expect("the id of an account is a UUID");
@@ -98,6 +111,14 @@ impl Snapshot {
         }
         let is_claimed = account.kind != SERVICE && source.has_claimed(schema, &account.attributes);
         self.has_run |= is_claimed;
+        // A realm can have millions of users, and compares their other values by digest.
+        if source.mode == Mode::Realm {
+            let names = REALM_ATTRIBUTES.map(|number| schema.name(number).name);
+            let attributes = &mut account.attributes;
+            attributes.retain(|attribute| names.iter().any(|name| *name == attribute.name));
+            account.real_name.clear();
+            account.create_actor.clear();
+        }
         self.entries.push(Entry {
             id,
             is_claimed,

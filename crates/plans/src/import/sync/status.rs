@@ -65,7 +65,7 @@ impl Status {
     }
 
     /// Reads a record. `implied` applies if it has no status. Invalid values say nothing.
-    pub(super) fn of(record: &ParsedAccount, implied: Presence) -> Self {
+    pub(super) fn of(record: &ParsedAccount, implied: Option<Presence>) -> Self {
         let value = |name| values(&record.attributes, name).first();
         let time = |name| normal(AttributeSyntax::Time, value(name)?);
         let presence = match value("disabled") {
@@ -76,7 +76,7 @@ impl Status {
                     Presence::Active
                 }
             }),
-            None => Some(implied),
+            None => implied,
         };
         let is_open = value(EXPIRES).is_none() && record.cleared.iter().any(|name| name == EXPIRES);
         Self {
@@ -104,6 +104,14 @@ impl Status {
     pub(super) fn disabled(&self) -> Self {
         Self {
             presence: self.presence.or(Some(Presence::Missing)),
+            ..Self::default()
+        }
+    }
+
+    /// This status without its dates.
+    pub(super) fn without_dates(self) -> Self {
+        Self {
+            presence: self.presence,
             ..Self::default()
         }
     }
@@ -255,6 +263,14 @@ impl Memory {
             }
         }
         memory
+    }
+
+    /// The memory of a source that knows only whether it has disabled the user.
+    pub(super) fn from_flag(has_disabled: bool) -> Self {
+        Self {
+            cause: has_disabled.then_some(Presence::Inactive),
+            ..Self::default()
+        }
     }
 
     /// Notes that any end which the source has not written is an admin's from now on.

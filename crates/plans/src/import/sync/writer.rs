@@ -7,7 +7,7 @@ use quorid_api::{Account, Attribute, AttributeEdit};
 use quorid_directory::{
     EXTERNAL_ID, HOLDS, MANAGED_BY, MIGRATED_STATE, PASSWORD_SOURCE, SOURCE_ID, Schema,
 };
-use quorid_formats::{SERVICE, account::ParsedAccount};
+use quorid_formats::{SERVICE, account::ParsedAccount, keycloak};
 
 use super::{
     Mode, Source,
@@ -36,7 +36,7 @@ impl Writer {
     pub(super) async fn new(import: &Import, source: Source) -> Result<Self> {
         let Import { client, schema, .. } = import;
         let mark = match source.mode {
-            Mode::Sync | Mode::Live => source.id.clone(),
+            Mode::Sync | Mode::Live | Mode::Realm => source.id.clone(),
             Mode::Migration => format!("migrate:{}", source.id),
         };
         Ok(Self {
@@ -52,7 +52,7 @@ impl Writer {
     /// The origin of the memberships that the source adds; empty for none.
     pub(in crate::import) fn origin(&self) -> &str {
         let mark = self.mark.as_deref();
-        mark.filter(|_| self.source.mode != Mode::Migration)
+        mark.filter(|_| !self.source.mode.is_migration())
             .unwrap_or_default()
     }
 
@@ -64,8 +64,12 @@ impl Writer {
             Vec::from_iter(taken.flat_map(|attribute| attribute.values))
         };
         take(HOLDS);
-        take(MIGRATED_STATE);
+        if self.source.mode != Mode::Realm {
+            take(MIGRATED_STATE);
+        }
         let (number, values) = match self.source.mode {
+            // Its reader writes the claim, and what the next run is to compare.
+            Mode::Realm => return,
             Mode::Sync => {
                 take(MANAGED_BY);
                 (MANAGED_BY, vec![self.source.id.clone()])
@@ -96,11 +100,17 @@ impl Writer {
     }
 
     pub(super) fn status(&self, record: &ParsedAccount) -> Status {
-        let implied = match self.source.mode {
-            Mode::Sync => Presence::Listed,
-            Mode::Migration | Mode::Live => Presence::Active,
-        };
-        Status::of(record, implied)
+        match self.source.mode {
+            Mode::Sync => Status::of(record, Some(Presence::Listed)),
+            Mode::Migration | Mode::Live => Status::of(record, Some(Presence::Active)),
+            // A realm has no room to remember dates, so they are ordinary attributes.
+            Mode::Realm => Status::of(record, None).without_dates(),
+        }
+    }
+
+    /// Whether these values of a record are written through its status.
+    fn is_status(&self, name: &str, values: &[String]) -> bool {
+        status::decides(name, values) && (self.source.mode != Mode::Realm || name == "disabled")
     }
 
     /// Turns a prepared record into a new account.
@@ -113,7 +123,7 @@ impl Writer {
         record.id = None;
         record
             .attributes
-            .retain(|attribute| !status::decides(&attribute.name, &attribute.values));
+            .retain(|attribute| !self.is_status(&attribute.name, &attribute.values));
         record.attributes.extend(status::edited(&[], &edits));
     }
 
@@ -130,7 +140,7 @@ impl Writer {
                 *edit = AttributeEdit::add(&external_id, [key.clone()]);
                 return self.source.key(&self.schema, &account.attributes).is_none();
             }
-            !status::decides(&edit.attribute, &edit.values)
+            !self.is_status(&edit.attribute, &edit.values)
         });
         diff.edits
             .extend(self.status_edits(account, &self.status(record)));
@@ -142,17 +152,21 @@ impl Writer {
         let Self { schema, source, .. } = self;
         let attributes = &account.attributes;
         let is_claimed = source.has_claimed(schema, attributes);
+        let stored = text(schema, attributes, MIGRATED_STATE);
+        let hold = self.mark.as_deref().filter(|_| account.kind != SERVICE);
         // `migrated_state` belongs to whoever manages the account.
         let (reads, writes) = match source.mode {
+            Mode::Realm => {
+                let mut memory = Memory::from_flag(keycloak::was_disabled(stored));
+                return status.edits(schema, hold, attributes, &mut memory);
+            }
             Mode::Sync => (is_claimed, true),
             Mode::Migration | Mode::Live => {
                 let is_free = values(attributes, &schema.name(MANAGED_BY).name).is_empty();
                 (is_free, is_free)
             }
         };
-        let stored = text(schema, attributes, MIGRATED_STATE);
         let mut memory = Memory::parse(if reads { stored } else { "" });
-        let hold = self.mark.as_deref().filter(|_| account.kind != SERVICE);
         let mut edits = status.edits(schema, hold, attributes, &mut memory);
         if !is_claimed && status.end.is_some() {
             memory.watch_end();

@@ -100,7 +100,10 @@ impl Export {
         let mut before = 0;
         for (file, wanted, bytes) in &self.parts {
             let (name, mut result) = (shown(file), Ok(()));
+            // Decoded text can be longer than its file.
+            let mut length = *bytes;
             let read = read(file, &mut |index, position, user| {
+                length = length.max(position.bytes);
                 if index == *wanted && user.is_person() {
                     result = take(
                         &name,
@@ -118,7 +121,7 @@ impl Export {
                 }
             });
             result.and(read)?;
-            before += bytes;
+            before += length;
         }
         Ok(())
     }

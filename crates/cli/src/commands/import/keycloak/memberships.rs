@@ -1,7 +1,7 @@
 //! Gives each group of a realm exactly its persons of the export. Other members stay.
 
 use std::{
-    collections::{BTreeMap, HashMap},
+    collections::{BTreeMap, BTreeSet},
     pin::pin,
 };
 
@@ -9,12 +9,15 @@ use futures_util::TryStreamExt as _;
 use quorid_api::{AccountName, Client, GroupName, MemberChanges, MemberName, Read};
 use quorid_plans::{
     document::migration::Migration,
-    import::report::{Effect, GROUP, Imported, Report as _},
+    import::{
+        report::{Effect, GROUP, Imported, NO_LINE, Report as _},
+        sync::{RealmPlan, Standing},
+    },
     members::change_members,
 };
 use uuid::Uuid;
 
-use super::{NO_LINE, Report, census::Census};
+use super::Report;
 use crate::shared::errors::CommandResult;
 
 /// Number of persons who get all their groups before the next ones. Their rows fit into a server's cache, whereas each
@@ -24,9 +27,7 @@ const WINDOW_PERSONS: usize = 20_000;
 /// The changes of members, by the index of the group.
 #[derive(Default)]
 pub(super) struct Memberships {
-    /// Each joining person's id, or the login name of a new one.
-    persons: Vec<Box<str>>,
-    /// Indexes into `persons`.
+    /// The plan's rows of the users who join, in ascending order.
     joining: BTreeMap<usize, Vec<usize>>,
     /// Numbers of those who have left.
     left: BTreeMap<usize, usize>,
@@ -35,84 +36,74 @@ pub(super) struct Memberships {
 }
 
 impl Memberships {
-    /// Removes the known persons from the groups that they no longer have. The census keeps only the groups that they lack.
+    /// Notes the groups of the user in the plan's next row.
+    pub(super) fn add(&mut self, row: usize, groups: &[usize]) {
+        for group in groups {
+            self.joining.entry(*group).or_default().push(row);
+        }
+    }
+
+    /// Removes the users from the groups that they no longer have. Only the missing memberships
+    /// then remain to be added.
     pub(super) async fn leave(
+        &mut self,
         migration: &Migration<'_>,
-        census: &mut Census,
+        plan: &RealmPlan,
         factor_group: usize,
         client: &Client,
-    ) -> CommandResult<Self> {
-        let mut memberships = Self::default();
-        let mut by_id: HashMap<_, _> = census
-            .known
-            .values_mut()
-            .map(|known| (known.id, known))
-            .collect();
+    ) -> CommandResult {
         for (id, index) in migration.stored_groups() {
+            let wanted = index.and_then(|index| self.joining.remove(&index));
+            let mut wanted = BTreeSet::from_iter(wanted.unwrap_or_default());
             let mut leaving = Vec::new();
             let mut members = pin!(client.members(GroupName::meant_by(id), Read::Linearizable));
             while let Some(member) = members.try_next().await? {
-                let Some(known) = member.id.parse().ok().and_then(|id| by_id.get_mut(&id)) else {
+                let Ok(member) = member.id.parse() else {
                     continue;
                 };
-                match known.groups.iter().position(|group| Some(*group) == index) {
-                    Some(at) => drop(known.groups.swap_remove(at)),
-                    None if known.is_exported || known.is_owned && index.is_none() => {
-                        leaving.push(known.id)
-                    }
-                    None => {}
-                }
+                let leaves = match plan.standing(member) {
+                    Standing::Exported(row) => !wanted.remove(&row),
+                    Standing::Missing => index.is_none(),
+                    Standing::Unrelated => false,
+                };
+                leaving.extend(leaves.then_some(member));
             }
-            memberships
-                .left
-                .extend(index.zip(Some(leaving.len()).filter(|count| *count > 0)));
+            if let Some(index) = index {
+                self.joining.insert(index, Vec::from_iter(wanted));
+                self.left.insert(index, leaving.len());
+            }
             if index == Some(factor_group) {
-                memberships.relieved = Some((id.to_owned(), leaving));
+                self.relieved = Some((id.to_owned(), leaving));
             } else {
                 remove(id, leaving, client).await?;
             }
         }
-        Ok(memberships)
-    }
-
-    /// Notes the groups that a person is to join.
-    pub(super) fn add(&mut self, person: String, groups: &[usize]) {
-        for group in groups {
-            self.joining
-                .entry(*group)
-                .or_default()
-                .push(self.persons.len());
-        }
-        self.persons
-            .extend((!groups.is_empty()).then(|| person.into()));
-    }
-
-    /// Keeps a person whose update has failed in the group for second factors.
-    pub(super) fn hold(&mut self, person: Uuid) {
-        if let Some((_, persons)) = &mut self.relieved {
-            persons.retain(|id| *id != person);
-        }
+        Ok(())
     }
 
     /// Adds the members, and reports all changes.
     pub(super) async fn join(
         mut self,
         migration: &Migration<'_>,
+        plan: &RealmPlan,
         client: &Client,
         report: &mut Report,
     ) -> CommandResult {
         let targets = migration.targets().groups;
-        self.joining.retain(|index, _| targets[*index].is_some());
-        let starts = (0..self.persons.len()).step_by(WINDOW_PERSONS);
-        for start in starts.filter(|_| !client.is_dry_run()) {
-            for (index, persons) in &self.joining {
-                let [from, to] = [start, start + WINDOW_PERSONS]
-                    .map(|bound| persons.partition_point(|person| *person < bound));
-                let member = |person: &usize| {
-                    MemberName::Account(AccountName::meant_by(&self.persons[*person]))
-                };
+        self.joining.retain(|index, rows| {
+            rows.retain(|row| plan.account(*row).is_some());
+            targets[*index].is_some() && !rows.is_empty()
+        });
+        let windows = self.joining.values().flatten();
+        let windows = BTreeSet::from_iter(windows.map(|row| row / WINDOW_PERSONS));
+        for window in windows.into_iter().filter(|_| !client.is_dry_run()) {
+            for (index, rows) in &self.joining {
+                let [from, to] = [window, window + 1]
+                    .map(|bound| rows.partition_point(|row| row / WINDOW_PERSONS < bound));
+                let accounts = rows[from..to].iter().filter_map(|row| plan.account(*row));
+                let member = |account: String| MemberName::Account(AccountName::meant_by(&account));
                 let members = MemberChanges {
-                    add: persons[from..to].iter().map(member).collect(),
+                    add: accounts.map(member).collect(),
                     remove: Vec::new(),
                 };
                 let group = targets[*index].as_deref().unwrap_or_default();
@@ -132,8 +123,10 @@ impl Memberships {
                 }
             }
         }
-        if let Some((group, persons)) = self.relieved {
-            remove(&group, persons, client).await?;
+        if let Some((group, mut users)) = self.relieved {
+            // A user whose update has failed may still have no MFA method.
+            users.retain(|id| !matches!(plan.standing(*id), Standing::Exported(row) if plan.is_rejected(row)));
+            remove(&group, users, client).await?;
         }
         for index in 0..targets.len() {
             let joined = self.joining.get(&index).map_or(0, Vec::len);

@@ -14,6 +14,7 @@ fn writer(mode: Mode) -> Writer {
     let id = match mode {
         Mode::Sync => "import:hr",
         Mode::Migration | Mode::Live => "ldap",
+        Mode::Realm => "keycloak:office",
     };
     Writer {
         schema: Schema::builtin().clone(),
@@ -104,8 +105,8 @@ fn decision(planner: &Planner) -> &str {
     let row = planner.rows.last().unwrap();
     match (&row.action, row.account) {
         (Action::Keep(_), _) => "keep",
-        (Action::Write(_), Some(_)) => "update",
-        (Action::Write(_), None) => "create",
+        (Action::Write(_) | Action::Reread, Some(_)) => "update",
+        (Action::Write(_) | Action::Reread, None) => "create",
         (Action::Skip, _) => "skip",
         (Action::Reject(why) | Action::Unreadable(why), _) => why,
     }

@@ -1,0 +1,153 @@
+//! Keeps MFA in force while the credentials of a user are imported.
+
+use quorid_api::{
+    Account, AccountName, Attribute, Error as ApiError, GroupName, MemberChanges, MemberName,
+    NewGroup, Read, Reason,
+};
+use quorid_directory::{MIGRATED_STATE, NEEDS_SECOND_FACTOR};
+use quorid_formats::account::ParsedAccount;
+use tokio::sync::Mutex;
+
+use super::{AccountImportResult, AccountImporter};
+use crate::{Error, ErrorKind, Result, import::report::Effect, members::change_members};
+
+const SHARED_GROUP: &str = "imported: needs a second factor";
+
+/// The group that requires MFA of users whose MFA methods could not be imported.
+pub(in crate::import) enum MfaGroup {
+    /// The group of all imports, with whether it is known to exist.
+    Shared(Mutex<bool>),
+    /// The group of a Keycloak realm; `None` if it could not be created.
+    Realm(Option<String>),
+}
+
+impl AccountImporter {
+    /// Writes the account of a line, and requires MFA if the user has lost a method.
+    pub(super) async fn write_with_mfa(&self, line: &ParsedAccount) -> Result<AccountImportResult> {
+        match &self.mfa_group {
+            _ if self.client.is_dry_run() => self.write(line).await,
+            MfaGroup::Realm(group) => self.write_in_order(line, group.as_deref()).await,
+            MfaGroup::Shared(exists) => {
+                let (effect, fields, account) = self.write(line).await?;
+                // The password may come with another file.
+                if line.has_lost_factor {
+                    self.create_shared_group(exists).await?;
+                    self.join(SHARED_GROUP, &account.id).await?;
+                }
+                Ok((effect, fields, account))
+            }
+        }
+    }
+
+    /// Writes in steps, so that neither an interruption nor a rejection lets in somebody whom the
+    /// source keeps out.
+    async fn write_in_order(
+        &self,
+        line: &ParsedAccount,
+        group: Option<&str>,
+    ) -> Result<AccountImportResult> {
+        // A password must not work for a moment without the MFA methods that come with it.
+        if line.replaces_password && line.credentials.is_some() {
+            self.write(&without_password(line)).await?;
+        }
+        if line.has_lost_factor {
+            let group = group.ok_or_else(|| {
+                let why = "the group for users who need a second factor is left out";
+                Error::new(ErrorKind::InvalidLine, why)
+            })?;
+            let Some(id) = line.id else {
+                return self.create_in_group(line, group).await;
+            };
+            self.join(group, &id.to_string()).await?;
+        }
+        let result = self.write(line).await;
+        // The old password must stop working even if the update is rejected.
+        if line.replaces_password
+            && result.is_err()
+            && let Err(error) = self.write(&without_password(line)).await
+            && !error.rejects_one_line(self.rejects_denied)
+        {
+            return Err(error);
+        }
+        result
+    }
+
+    /// Creates an account without credentials, and completes it once it is in the group. Until
+    /// then it has no `migrated_state`, so the next run would complete it too.
+    async fn create_in_group(
+        &self,
+        line: &ParsedAccount,
+        group: &str,
+    ) -> Result<AccountImportResult> {
+        let state = self.schema.name(MIGRATED_STATE).name;
+        let mut locked = ParsedAccount {
+            password: None,
+            password_hash: None,
+            credentials: None,
+            ..line.clone()
+        };
+        locked
+            .attributes
+            .retain(|attribute| attribute.name != state);
+        let (_, fields, Account { id, .. }) = self.write(&locked).await?;
+        self.join(group, &id).await?;
+        let whole = ParsedAccount {
+            id: id.parse().ok(),
+            ..line.clone()
+        };
+        let (_, _, account) = self.write(&whole).await?;
+        Ok((Effect::Created, fields, account))
+    }
+
+    async fn create_shared_group(&self, exists: &Mutex<bool>) -> Result {
+        let mut exists = exists.lock().await;
+        if *exists {
+            return Ok(());
+        }
+        let flag = Attribute {
+            name: self.schema.name(NEEDS_SECOND_FACTOR).name.into_owned(),
+            values: vec!["true".to_owned()],
+        };
+        let name = GroupName::Name(SHARED_GROUP.to_owned());
+        let group = match self.client.get_group(&name, Read::Linearizable).await {
+            Err(ApiError::Rejected(why)) if why.reason == Reason::GroupNotFound => {
+                let group = NewGroup {
+                    group_name: SHARED_GROUP.to_owned(),
+                    attributes: vec![flag.clone()],
+                    ..NewGroup::default()
+                };
+                self.client.create_group(group).await?
+            }
+            found => found?,
+        };
+        if !group.attributes.contains(&flag) {
+            return Err(Error::input(format!(
+                "the group `{SHARED_GROUP}` does not need a second factor"
+            ))
+            .hint(format!(
+                "quorid group modify '{SHARED_GROUP}' --set {}=true",
+                flag.name
+            )));
+        }
+        *exists = true;
+        Ok(())
+    }
+
+    async fn join(&self, group: &str, account_id: &str) -> Result {
+        let joining = MemberChanges {
+            add: vec![MemberName::Account(AccountName::meant_by(account_id))],
+            remove: Vec::new(),
+        };
+        Ok(change_members(&self.client, group, joining).await?)
+    }
+}
+
+/// An update that only removes the password.
+fn without_password(line: &ParsedAccount) -> ParsedAccount {
+    ParsedAccount {
+        id: line.id,
+        cleared: vec!["password".to_owned()],
+        replaces_password: true,
+        ..ParsedAccount::default()
+    }
+}

@@ -1,0 +1,157 @@
+//! Decides who gets a username or an email address that several users have.
+//!
+//! Both are kept as 64-bit hashes. A collision only rejects a username or leaves out an address.
+
+use std::collections::{HashMap, HashSet};
+
+use quorid_directory::{AttributeSyntax, MAIL};
+use quorid_formats::{entries::normal_name, keycloak::Person};
+
+use crate::{
+    import::{
+        ledger::content_hash,
+        sync::{Planner, planner::Action},
+    },
+    names::values,
+};
+
+/// The holders of all usernames and email addresses, and the users who want one that is taken.
+pub(super) struct Conflicts {
+    holders: HashMap<u64, Holder>,
+    open: Vec<Conflict>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Holder {
+    /// The account with this index in the snapshot.
+    Account(usize),
+    /// The new user in this row.
+    Row(usize),
+}
+
+/// The values that a user of the export wants.
+pub(super) struct Claim {
+    subject: String,
+    username: String,
+    email_key: Option<u64>,
+}
+
+struct Conflict {
+    row: usize,
+    claim: Claim,
+    name_holder: Option<Holder>,
+    email_holder: Option<Holder>,
+}
+
+/// The outcome for a user who is imported despite a conflict. If neither value is lost, the user
+/// succeeds one whom the run deletes.
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+pub(super) struct Resolution {
+    pub(super) keeps_old_name: bool,
+    pub(super) loses_email: bool,
+}
+
+impl Conflicts {
+    pub(super) fn new(planner: &Planner) -> Self {
+        let email = planner.writer.schema.name(MAIL).name;
+        let mut holders = HashMap::new();
+        for index in 0..planner.snapshot.entries.len() {
+            let account = planner.snapshot.account(index);
+            let addresses = values(&account.attributes, &email).iter();
+            let keys = addresses.map(|address| email_key(address));
+            let keys = keys.chain([name_key(&account.login_name)]);
+            holders.extend(keys.map(|key| (key, Holder::Account(index))));
+        }
+        Self {
+            holders,
+            open: Vec::new(),
+        }
+    }
+
+    pub(super) fn claim(user: &Person) -> Claim {
+        Claim {
+            subject: user.subject.clone(),
+            username: user.account.login_name.clone(),
+            email_key: user.mail().map(email_key),
+        }
+    }
+
+    /// Enters the claim of a row. `account` is the index of its account in the snapshot.
+    pub(super) fn add(&mut self, row: usize, account: Option<usize>, claim: Claim) {
+        let own = account.map_or(Holder::Row(row), Holder::Account);
+        let mut other =
+            |key| Some(*self.holders.entry(key).or_insert(own)).filter(|holder| *holder != own);
+        let name_holder = other(name_key(&claim.username));
+        let email_holder = claim.email_key.and_then(other);
+        if name_holder.or(email_holder).is_some() {
+            self.open.push(Conflict {
+                row,
+                claim,
+                name_holder,
+                email_holder,
+            });
+        }
+    }
+
+    /// Rejects the new users whose usernames are taken. Returns the outcomes of the other
+    /// conflicts by row, and the indexes of the deleted accounts that give up their values.
+    pub(super) fn resolve(
+        self,
+        planner: &mut Planner,
+        deletes: bool,
+    ) -> (HashMap<usize, Resolution>, HashSet<usize>) {
+        let mut resolutions = HashMap::new();
+        let mut predecessors = HashSet::new();
+        for conflict in self.open {
+            let mut is_taken = |holder: Option<Holder>| {
+                let leaver = missing(planner, holder).filter(|_| deletes);
+                predecessors.extend(leaver);
+                holder.is_some() && leaver.is_none()
+            };
+            let resolution = Resolution {
+                keeps_old_name: is_taken(conflict.name_holder),
+                loses_email: is_taken(conflict.email_holder),
+            };
+            if resolution.keeps_old_name && planner.rows[conflict.row].account.is_none() {
+                planner.rows[conflict.row].action = Action::Reject(advice(planner, &conflict));
+            } else {
+                resolutions.insert(conflict.row, resolution);
+            }
+        }
+        (resolutions, predecessors)
+    }
+}
+
+/// The index of a holder whom an earlier run imported, and whom the export no longer has.
+fn missing(planner: &Planner, holder: Option<Holder>) -> Option<usize> {
+    let Holder::Account(index) = holder? else {
+        return None;
+    };
+    (planner.snapshot.entries[index].is_claimed && planner.row_of[index].is_none()).then_some(index)
+}
+
+fn advice(planner: &Planner, conflict: &Conflict) -> String {
+    if missing(planner, conflict.name_holder).is_some() {
+        return "its name is taken by a person whom Keycloak no longer has; --delete replaces that \
+                account"
+            .to_owned();
+    }
+    let Claim {
+        subject, username, ..
+    } = &conflict.claim;
+    format!(
+        "its name is taken; rename one of them, or delete the account here and free its name. Only \
+         if they are the same person: quorid modify '{username}' --set 'former_subject={subject}'"
+    )
+}
+
+fn name_key(username: &str) -> u64 {
+    let folded = AttributeSyntax::LoginName.fold(&normal_name(username));
+    content_hash(("name", folded))
+}
+
+fn email_key(address: &str) -> u64 {
+    let address = AttributeSyntax::Mail.parse(address);
+    let key = address.map(|address| AttributeSyntax::Mail.folded_key(&address));
+    content_hash(("mail", key.unwrap_or_default()))
+}

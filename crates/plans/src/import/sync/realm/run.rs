@@ -1,0 +1,210 @@
+//! Sends the changes of a realm's plan. The caller changes groups and apps between the two steps.
+
+use futures_util::{Stream, StreamExt as _, stream};
+use quorid_api::{
+    AccountName, AttributeEdit, Client, DeleteAccount, Error as ApiError, HistoryOf, UpdateAccount,
+};
+use quorid_directory::{MAIL, MIGRATED_STATE};
+use quorid_formats::{
+    FilePosition,
+    account::ParsedAccount,
+    keycloak::{Person, PersonRules},
+    lines::{ImportReadError, InvalidImportLine},
+};
+
+use super::{DELETED_STATE, RealmPlan, conflicts::Resolution};
+use crate::{
+    Error, Result,
+    import::{
+        Import, Task,
+        accounts::MfaGroup,
+        report::{Effect, NO_LINE, Recorder, Report},
+        sync::{set, status::Status, text},
+    },
+    reserved,
+};
+
+impl RealmPlan {
+    /// Disables the users whom Keycloak has disabled, and deletes or reports the missing ones. Then
+    /// it restores those who are back. They stay disabled until [`write`](Self::write).
+    pub async fn restrict<R: Report>(
+        &self,
+        import: &Import,
+        report: &mut Recorder<R>,
+    ) -> Result<(), R::Error> {
+        // If the server rejects a hold, it rejects the user's record too, which is reported.
+        self.plan.disable(import).await?;
+        for (name, index) in self.missing() {
+            let why = if self.deletes {
+                match self
+                    .delete(index, &import.client)
+                    .await
+                    .map_err(Error::from)
+                {
+                    Ok(()) if self.snapshot.restorable.contains(&index) => continue,
+                    Ok(()) => {
+                        report.deleted(&name)?;
+                        continue;
+                    }
+                    Err(error) if error.concerns_one_object() => {
+                        format!("the account was not deleted: {error}")
+                    }
+                    Err(error) => return Err(error.into()),
+                }
+            } else {
+                "Keycloak no longer has this person, who can still log in here; --delete deletes \
+                 the account"
+                    .to_owned()
+            };
+            report.left_out(NO_LINE, &name, why)?;
+        }
+        for &index in &self.snapshot.restorable {
+            if self.row_of[index].is_some() {
+                let restored = self.restore(index, &import.client).await;
+                restored.map_err(Error::from)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Creates and updates the users, which `users` provides in the order of the plan's rows.
+    /// Those who must set up MFA first join `mfa_group`, or are rejected if there is none.
+    pub async fn write<R: Report>(
+        &mut self,
+        import: &Import,
+        users: impl Stream<Item = (FilePosition, Person)>,
+        rules: &PersonRules,
+        mfa_group: Option<String>,
+        report: &mut Recorder<R>,
+    ) -> Result<(), R::Error> {
+        self.plan.announce(report);
+        let mut importer = self.plan.importer(import);
+        importer.mfa_group = MfaGroup::Realm(mfa_group);
+        let is_dry_run = import.client.is_dry_run();
+        let tasks = users
+            .zip(stream::iter(0..))
+            .map(|((position, user), row)| self.task(row, position, user, rules, is_dry_run));
+        self.rejected = import.run_by(importer, tasks, None, report).await?;
+        Ok(())
+    }
+
+    fn task(
+        &self,
+        row: usize,
+        position: FilePosition,
+        mut user: Person,
+        rules: &PersonRules,
+        is_dry_run: bool,
+    ) -> Result<Task, ImportReadError> {
+        let changed = || ImportReadError {
+            line: position.line,
+            message: "the export was changed during the migration".to_owned(),
+            is_truncated: false,
+        };
+        let planned = self.plan.rows.get(row);
+        let planned = planned
+            .filter(|planned| planned.position == position)
+            .ok_or_else(changed)?;
+        if let Some(why) = planned.problem() {
+            let invalid = InvalidImportLine::invalid(&user.account.login_name, why);
+            return Ok(Task::new(position, Err(invalid), None));
+        }
+        let index = self.snapshot.by_subject.get(user.subject.trim()).copied();
+        if planned
+            .account
+            .is_some_and(|planned| index != Some(planned))
+        {
+            return Err(changed());
+        }
+        let resolution = self.resolutions.get(&row).copied();
+        if resolution.is_some_and(|resolution| resolution.loses_email) {
+            user.lose_mail();
+        }
+        // A dry run cannot validate a record that waits for a deletion or a restore.
+        let waits = resolution == Some(Resolution::default())
+            || index.is_some_and(|index| self.snapshot.restorable.contains(&index));
+        let is_assumed = is_dry_run && waits;
+        let writer = &self.plan.writer;
+        let Some(index) = index else {
+            let mut record = user.into_line(rules, None);
+            writer.prepare(&mut record);
+            writer.complete_new(&mut record);
+            let known = is_assumed.then_some(Effect::Created);
+            return Ok(Task::new(position, Ok(record), known));
+        };
+        let account = self.snapshot.account(index);
+        if resolution.is_some_and(|resolution| resolution.keeps_old_name) {
+            user.keep_name(&account.login_name);
+        }
+        let stored = text(&writer.schema, &account.attributes, MIGRATED_STATE);
+        let is_same = stored == user.state();
+        let mut record = ParsedAccount {
+            id: Some(self.snapshot.entries[index].id),
+            ..user.into_line(rules, Some(stored))
+        };
+        writer.prepare(&mut record);
+        if record.login_name.is_empty() {
+            record.login_name.clone_from(&account.login_name);
+        }
+        let status = writer.status(&record);
+        let known = if is_same && writer.status_edits(&account, &status).is_empty() {
+            Some(Effect::Unchanged)
+        } else {
+            is_assumed.then_some(Effect::Updated)
+        };
+        Ok(Task::new(position, Ok(record), known))
+    }
+
+    /// The usernames and indexes of the accounts that the export no longer has, sorted. A deleted
+    /// one is among them only if it must give up a value.
+    fn missing(&self) -> Vec<(String, usize)> {
+        let snapshot = &self.snapshot;
+        let mut missing: Vec<_> = (0..snapshot.entries.len())
+            .filter(|index| snapshot.entries[*index].is_claimed && self.row_of[*index].is_none())
+            .filter(|index| {
+                !snapshot.restorable.contains(index) || self.predecessors.contains(index)
+            })
+            .map(|index| (snapshot.account(index).login_name, index))
+            .collect();
+        missing.sort();
+        missing
+    }
+
+    /// A deleted account keeps its username and email addresses, so a predecessor first gives
+    /// them up.
+    async fn delete(&self, index: usize, client: &Client) -> Result<(), ApiError> {
+        let writer = &self.plan.writer;
+        let account = self.snapshot.account(index);
+        let id = self.snapshot.entries[index].id;
+        if self.snapshot.restorable.contains(&index) {
+            if client.is_dry_run() {
+                return Ok(());
+            }
+            self.restore(index, client).await?;
+        }
+        let mut change = UpdateAccount {
+            edits: writer.status_edits(&account, &Status::missing()),
+            ..UpdateAccount::of(AccountName::Id(id))
+        };
+        let state = set(&writer.schema, MIGRATED_STATE, DELETED_STATE);
+        change.edits.push(state);
+        let is_predecessor = self.predecessors.contains(&index);
+        if is_predecessor {
+            change.login_name = Some(format!("former-{}", id.simple()));
+            let email = writer.schema.name(MAIL).name;
+            change.edits.push(AttributeEdit::clear(&email));
+        }
+        client.update_account(change).await?;
+        if is_predecessor && !client.is_dry_run() {
+            reserved::free(client, &account.login_name).await?;
+        }
+        let deletion = DeleteAccount::of(AccountName::Id(id));
+        client.delete_account(deletion).await
+    }
+
+    async fn restore(&self, index: usize, client: &Client) -> Result<(), ApiError> {
+        let account = AccountName::Id(self.snapshot.entries[index].id);
+        client.restore(&HistoryOf::Account(account), None).await?;
+        Ok(())
+    }
+}
