@@ -10,13 +10,21 @@ Everything runs in namespaces without a route out. Windows itself is not tested.
 
 from __future__ import annotations
 
+import contextlib
+import select
 import signal
+import socket
+import socketserver
+import ssl
 import subprocess
+import threading
+from urllib.parse import urlencode, urlsplit
 
 from migrations import USER_PASSWORD, Migration, run_against_each
 from sources import BASE, PASSWORD, Slapd, Source
 
 from testkit import Cluster, wait_for
+from testkit.browser import Browser, Navigation
 from testkit.checks import expect
 
 FIRST, SECOND = "First-secret-1", "Second-secret-2"
@@ -47,6 +55,48 @@ class Site(Migration):
         self.source.hire(name)
         self.source.set_password(name, password)
 
+    def log_in(self, name: str, password: str) -> Browser:
+        browser = Browser(self.cluster.authority)
+        browser.open(f"{self.cluster.issuer}/console/login")
+        browser.submit(name=name, password=password)
+        return browser
+
+
+class LossyReplica(socketserver.ThreadingTCPServer):
+    """A proxy for a source. It passes on a request that has the password, and drops the answer."""
+
+    daemon_threads = True
+
+    def __init__(self, source: Source, password: str) -> None:
+        super().__init__(("127.0.0.1", 0), _LossyConnection)
+        self.source, self.password = source, password.encode()
+        self.url = f"ldaps://127.0.0.1:{self.server_address[1]}"
+        threading.Thread(target=self.serve_forever, daemon=True).start()
+
+
+class _LossyConnection(socketserver.BaseRequestHandler):
+    server: LossyReplica
+
+    def handle(self) -> None:
+        source = self.server.source
+        accepting = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+        accepting.load_cert_chain(source.certificate, source.key)
+        connection = socket.create_connection(("127.0.0.1", urlsplit(source.url).port or 636))
+        connecting = ssl.create_default_context(cafile=source.ca)
+        with (
+            accepting.wrap_socket(self.request, server_side=True) as client,
+            connecting.wrap_socket(connection, server_hostname="127.0.0.1") as upstream,
+            contextlib.suppress(OSError),
+        ):
+            is_dropping = False
+            while True:
+                for ready in select.select([client, upstream], [], [])[0]:
+                    data = ready.recv(65536)
+                    if not data or (ready is upstream and is_dropping):
+                        return
+                    is_dropping |= self.server.password in data
+                    (upstream if ready is client else client).sendall(data)
+
 
 def set_up(site: Site) -> None:
     source = site.source
@@ -62,6 +112,7 @@ def set_up(site: Site) -> None:
 
     site.configure("add", "corp", source.url, password="wrong", code=1, says="password is wrong")
     site.configure("add", "corp", source.url, DEAD_REPLICA, code=1, says=DEAD_REPLICA)
+    site.configure("add", "corp", source.url, "--map", "employeeID=nope", code=1, says="`nope`")
     site.configure("add", "corp", source.url, "--paused", says="with users below")
     site.sync("--dry-run", code=7, says="create ana")
     expect("a preview changes nothing", "ana" in site.users(), False)
@@ -79,6 +130,13 @@ def set_up(site: Site) -> None:
     expect("a second run changes nothing", site.cluster.run_json("source", "sync", "corp")["details"], [])
 
 
+def second_source(site: Site) -> None:
+    site.configure("add", "other", site.source.url, "--paused")
+    site.expect_output("source", "sync", "other", "--adopt", code=7, says="`ana` belongs to the source corp")
+    expect("a second source takes over no user", site.values("ana", "password_source")[0].split(":")[0], "corp")
+    site.expect_output("source", "remove", "other")
+
+
 def passwords(site: Site) -> None:
     site.source.set_password("ben", SECOND)
     for name, password in [("ana", SECOND), ("ana", ""), ("*", FIRST), ("ana)(uid=*", FIRST), ("ana", PASSWORD)]:
@@ -86,6 +144,38 @@ def passwords(site: Site) -> None:
     site.source.set_password("ana", SECOND)
     expect("a new password works at once", (site.accepts("ana", SECOND), site.accepts("ana", FIRST)), (True, False))
     site.expect_output("modify", "ana", "--new-password-stdin", typed=USER_PASSWORD, code=1, says="change it there")
+
+
+def console(site: Site) -> None:
+    home = f"{site.cluster.issuer}/console"
+    admin = site.log_in("root-admin", USER_PASSWORD)
+    form = {"urls": site.source.url, "ca": site.source.ca.read_text(), "password": USER_PASSWORD, "dry-run": ""}
+    for secret, says in [("wrong", "password is wrong"), (PASSWORD, "The connection works")]:
+        admin.open(f"{home}/sources/corp/edit")
+        page = submit(admin, **form, secret=secret)
+        expect(f"the connection test says {says!r}", says in page, True)
+
+    site.hire("cleo")
+    for button, exists in [({"dry-run": ""}, False), ({}, True)]:
+        admin.open(f"{home}/sources/corp/sync")
+        submit(admin, **button)
+        wait_for(lambda: "is running" not in admin.open(f"{home}/sources/corp").text, "the run has ended")
+        expect("the page lists the change", "create cleo" in admin.page.text, True)
+        expect(f"after {button or 'a sync'}, the user exists", "cleo" in site.users(), exists)
+    page = admin.open(f"{home}/accounts/{site.user('cleo')['id']}").text
+    expect("the user's page says who has the password", "managed by the organization" in page, True)
+
+    cleo = site.log_in("cleo", FIRST)
+    expect("the user cannot change it here", "Change it there" in cleo.open(f"{home}/password").text, True)
+    expect("nor see the source", cleo.open(f"{home}/sources/corp").status, 403)
+    expect("another's password opens no session", "/login" in site.log_in("cleo", SECOND).open(home).url, True)
+
+
+def submit(browser: Browser, **values: str) -> str:
+    """Sends the page's last form with these values, which can name a button."""
+    form = browser.page.forms[-1]
+    form.fields.update(values)
+    return browser.follow(Navigation(form.action, "POST", urlencode(form.fields), browser.page, is_form=True)).text
 
 
 def lifecycle(site: Site) -> None:
@@ -118,8 +208,8 @@ def lifecycle(site: Site) -> None:
     expect("no password opens the account of a deleted entry", opens, [False, False])
     site.sync(code=7, says="has another id")
     expect("the leaver is disabled", site.values("jsmith", "holds"), ["ldap:corp"])
-    site.cluster.run("delete", "jsmith")
-    site.cluster.run("purge", "jsmith", "--yes")
+    site.cluster.run("modify", "jsmith", "jsmith.old")
+    site.cluster.run("free-name", "jsmith")
     site.sync(says="create jsmith")
     opens = [site.accepts("jsmith", password) for password in (FIRST, SECOND)]
     expect("the successor has a new account", opens, [False, True])
@@ -174,6 +264,21 @@ def guessing(site: Site) -> None:
     expect(f"of 30 guesses, few reach the source ({binds})", 0 < binds <= 10, True)
 
 
+def lost_answers(site: Site) -> None:
+    with LossyReplica(site.source, "the same guess") as replica:
+        site.configure("modify", "corp", "--url", replica.url, "--url", site.source.url)
+        expect("the proxy passes other passwords", site.accepts("cleo", FIRST), True)
+        before = site.source.wrong_passwords("cleo")
+        site.expect_output("check-password", "cleo", "--password-stdin", typed="the same guess", code=5)
+        expect("a guess is not repeated at the next replica", site.source.wrong_passwords("cleo") - before, 1)
+        for _ in range(30):
+            site.accepts("cleo", "the same guess")
+        binds = site.source.wrong_passwords("cleo") - before
+        expect(f"of 31 unanswered guesses, few reach the source ({binds})", binds <= 10, True)
+        replica.shutdown()
+    site.configure("modify", "corp", "--url", site.source.url)
+
+
 def referral(site: Site, slapd: Slapd) -> None:
     slapd.delete("hire149")
     lines = ["objectClass: referral", "objectClass: extensibleObject", f"ref: ldap://127.0.0.1:1/ou=emea,{BASE}"]
@@ -183,7 +288,9 @@ def referral(site: Site, slapd: Slapd) -> None:
 
 
 def retirement(site: Site) -> None:
-    site.expect_output("source", "remove", "corp")
+    unstored = site.cluster.run_json("source", "show", "corp")["unstored_users"]
+    expect("the source lists who has no stored password", ["alima" in unstored, "hire100" in unstored], [False, True])
+    site.expect_output("source", "remove", "corp", says=f"need a password reset: {len(unstored)} (")
     expect("a stored password works once the source is gone", site.accepts("alima", SECOND), True)
     expect("a user who never logged in with the option has none", site.accepts("hire100", FIRST), False)
     expect("a disabled user stays disabled", site.accepts("ben", SECOND), False)
@@ -194,7 +301,8 @@ def retirement(site: Site) -> None:
 def scenario(source: Source, cluster: Cluster) -> None:
     cluster.run("sso", "init", cluster.issuer)
     site = Site(source, cluster)
-    for step in (set_up, passwords, lifecycle, failover, outages, guessing):
+    steps = (set_up, second_source, passwords, console, lifecycle, failover, outages, guessing, lost_answers)
+    for step in steps:
         step(site)
     if isinstance(source, Slapd):
         referral(site, source)

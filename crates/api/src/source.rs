@@ -18,9 +18,16 @@ impl Client {
     /// Returns all sources, sorted by name.
     pub async fn sources(&self) -> Result<Vec<Source>, Error> {
         Ok(self
-            .read(Read::Linearizable, ListSourcesRequest {})
+            .read(Read::Linearizable, ListSourcesRequest::default())
             .await?
             .sources)
+    }
+
+    /// Lists the sources, and the enabled users of this one who have no stored password.
+    pub async fn unstored_passwords(&self, source: &str) -> Result<SourceList, Error> {
+        let unstored_of = source.to_owned();
+        self.read(Read::Linearizable, ListSourcesRequest { unstored_of })
+            .await
     }
 
     /// Creates a source or replaces its settings, after the leader has tested them.

@@ -172,4 +172,5 @@ pub use site::{
 };
 pub use sources::{
     LdapSource, PasswordSource, SourceRun, SourceSettings, SourceStep, SyncRequest, SyncSource,
+    lacks_stored_password,
 };

@@ -368,7 +368,26 @@ pub(crate) fn hash_for_link(
     if link.is_empty() || before.is_some_and(|before| before.text(PASSWORD_SOURCE) == link) {
         return None;
     }
-    let zeros = "A".repeat(43);
-    let text = format!("$argon2id$v=19$m=19456,t=2,p=1${:016x}${zeros}", revision.0);
+    let text = format!(
+        "$argon2id$v=19$m=19456,t=2,p=1${:016x}${NO_DIGEST}",
+        revision.0
+    );
     Some(StoredHash::parse(&text).expect("the text is a hash"))
+}
+
+/// The end of a hash that matches no password: 32 zero bytes.
+const NO_DIGEST: &str = "AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA";
+
+/// Whether a user is linked to this source, and would have no password without it.
+pub fn lacks_stored_password<V: StateView>(
+    view: &V,
+    user: &DirectoryObject,
+    source: &str,
+) -> Result<bool, V::Error> {
+    let link = user.text(PASSWORD_SOURCE).split_once(':');
+    if !link.is_some_and(|(name, _)| name.eq_ignore_ascii_case(source)) {
+        return Ok(false);
+    }
+    let hash = view.verifier(&user.id)?;
+    Ok(hash.is_none_or(|hash| hash.as_str().ends_with(NO_DIGEST)))
 }

@@ -14,6 +14,9 @@ use crate::{Frontend, site::invalid};
 /// Maximum number of servers of one source. A login may wait for each of them.
 const URLS_MAX: usize = 4;
 
+/// Maximum number of users without a stored password that a response names.
+const UNSTORED_MAX: usize = 10_000;
+
 type Listed = Result<AtRevision<SourceList>, SsoUpdateError>;
 
 impl Frontend {
@@ -27,6 +30,23 @@ impl Frontend {
                 .collect(),
             ..SourceList::default()
         }))
+    }
+
+    /// Lists the sources, with the users of one of them who have no stored password.
+    pub async fn sources_with_unstored(
+        &self,
+        caller: &Caller,
+        name: &str,
+    ) -> Result<AtRevision<SourceList>, ServiceError> {
+        let mut list = self.sources(caller).await?;
+        if !name.is_empty() {
+            let sources = self.service.sources();
+            let mut names = sources.users_without_stored_password(caller, name).await?;
+            list.value.unstored_count = names.len() as u64;
+            names.truncate(UNSTORED_MAX);
+            list.value.unstored_users = names;
+        }
+        Ok(list)
     }
 
     /// Stores the settings of a source, after they have worked at this server.
@@ -182,7 +202,8 @@ impl Frontend {
             mappings: wanted.mappings,
             stores_passwords: wanted.store_passwords,
         };
-        let validated = self.service.sources().client()?.validate(&source);
+        let schema = self.service.objects().schema();
+        let validated = self.service.sources().client()?.validate(&source, &schema);
         validated.map_err(|(setting, why)| invalid(setting, why))?;
         let mut secret = Zeroizing::default();
         if !source.bind_dn.is_empty() {

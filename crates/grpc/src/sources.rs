@@ -16,8 +16,12 @@ grpc_service!(Sources {
 });
 
 impl GrpcCall<'_> {
-    async fn list_sources(self, _: ListSourcesRequest) -> GrpcResult<SourceList> {
-        Ok(self.frontend.sources(self.caller).await?)
+    async fn list_sources(self, request: ListSourcesRequest) -> GrpcResult<SourceList> {
+        let name = &request.unstored_of;
+        Ok(self
+            .frontend
+            .sources_with_unstored(self.caller, name)
+            .await?)
     }
 
     async fn set_source(self, request: SetSourceRequest) -> GrpcResult<SourceList> {

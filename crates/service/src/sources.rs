@@ -3,10 +3,13 @@
 use std::sync::{OnceLock, atomic::AtomicBool};
 
 use quorid_directory::{
-    ClearTextPassword, DirectoryObject, LdapSource, Operation, PasswordSource, Revision,
-    SourceStep, StateView as _, SyncSource,
+    ClearTextPassword, DirectoryObject, LdapSource, ObjectId, Operation, PasswordSource, Revision,
+    Schema, SourceStep, StateView as _, SyncSource, lacks_stored_password,
 };
-use quorid_runtime::seams::BoxFuture;
+use quorid_runtime::{
+    seams::BoxFuture,
+    turns::{SEARCHES, turn},
+};
 use tokio::sync::Semaphore;
 use tracing::warn;
 use zeroize::Zeroizing;
@@ -15,11 +18,13 @@ use crate::{AtRevision, Caller, DirectoryService, ServiceError};
 
 /// Maximum number of password checks that one server runs at sources at the same time.
 const BINDS_MAX: usize = 64;
+/// Number of objects that a search reads at once.
+const PAGE: usize = 256;
 
 /// The client for LDAP sources. The service itself speaks no wire format.
 pub trait SourceClient: Send + Sync {
     /// Checks the settings without any request. An error has the name of a setting and the cause.
-    fn validate(&self, source: &LdapSource) -> Result<(), (&'static str, String)>;
+    fn validate(&self, source: &LdapSource, schema: &Schema) -> Result<(), (&'static str, String)>;
 
     /// Reads users at every URL, and returns a line about each. An error says which one fails, and why.
     fn test<'a>(
@@ -109,6 +114,31 @@ impl<'a> Sources<'a> {
         self.service.read_barrier(caller).await?;
         let view = self.service.node.read()?;
         AtRevision::read_from(&view, view.sources()?)
+    }
+
+    /// Returns the sorted usernames of a source's enabled users who have no stored password.
+    /// The caller must be authorized.
+    pub async fn users_without_stored_password(
+        self,
+        caller: &Caller,
+        source: &str,
+    ) -> Result<Vec<String>, ServiceError> {
+        let now = self.service.clock.now();
+        let mut names = Vec::new();
+        let mut next = Some(ObjectId::from_bytes([0; 16]));
+        while let Some(after) = next {
+            turn(&SEARCHES, caller.source()).await;
+            let view = self.service.node.read()?;
+            let users = view.objects_after(&after, PAGE)?;
+            next = users.last().map(|last| last.id);
+            for user in users.iter().filter(|user| user.may_log_in(now)) {
+                if lacks_stored_password(&view, user, source)? {
+                    names.push(user.login_name().to_owned());
+                }
+            }
+        }
+        names.sort();
+        Ok(names)
     }
 
     /// Makes an admin's change, and returns its revision.

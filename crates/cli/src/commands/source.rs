@@ -109,13 +109,15 @@ async fn remove(args: NameArgs, context: &Context) -> CommandResult {
     let settings = read(&args.name, context).await?.settings;
     let settings = settings.unwrap_or_default();
     let name = &settings.name;
+    let list = context.client.unstored_passwords(name).await?;
     context.client.remove_source(name).await?;
     let text = format!("removed source {name}; its users, groups and holds stay");
     context.report("removed", name, escape(&text).into_owned())?;
-    if settings.ldap.is_some() {
-        context.out.warn(
-            "its users can now log in only with a stored password, or after a password reset",
-        );
+    if list.unstored_count > 0 {
+        context.out.warn(&format!(
+            "users who now need a password reset: {}; adding the source again also lets them log in",
+            show::unstored(&list)
+        ));
     }
     Ok(())
 }

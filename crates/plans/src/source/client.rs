@@ -10,11 +10,11 @@ use std::{
     time::Duration,
 };
 
-use futures_util::future::{BoxFuture, try_join_all};
+use futures_util::future::{BoxFuture, join_all};
 use ldap3_proto::LdapFilter;
 use parking_lot::Mutex;
-use quorid_directory::LdapSource;
-use quorid_formats::columns::mapping;
+use quorid_directory::{LdapSource, Schema};
+use quorid_formats::columns::{ImportColumnRules, mapping};
 use quorid_service::SourceClient;
 use rustls_pki_types::{CertificateDer, pem::PemObject as _};
 use tokio::time::{Instant, timeout};
@@ -150,14 +150,14 @@ impl Client {
 }
 
 impl SourceClient for Client {
-    fn validate(&self, source: &LdapSource) -> Result<(), (&'static str, String)> {
+    fn validate(&self, source: &LdapSource, schema: &Schema) -> Result<(), (&'static str, String)> {
         for url in &source.urls {
             let address = url.parse::<LdapServerAddress>();
             let address =
                 address.map_err(|why| ("urls", format!("`{url}` is not an LDAP URL; {why}")))?;
             if !address.needs_tls(source.without_tls) && !address.is_loopback() {
                 let why = format!(
-                    "{url} would get passwords without TLS, which only loopback addresses may"
+                    "{url} would receive passwords without TLS, which is allowed only for loopback"
                 );
                 return Err(("without_tls", why));
             }
@@ -173,9 +173,7 @@ impl SourceClient for Client {
                 parse_filter(filter).map_err(|error| (setting, explain(&error)))?;
             }
         }
-        for text in &source.mappings {
-            mapping(text).map_err(|why| ("mappings", format!("`{text}`: {why}")))?;
-        }
+        columns(source, schema).map_err(|why| ("mappings", why))?;
         Ok(())
     }
 
@@ -186,8 +184,18 @@ impl SourceClient for Client {
     ) -> BoxFuture<'a, Result<Vec<String>, String>> {
         let test =
             |url: &'a String| within(TEST_TIMEOUT, url, self.test_replica(source, url, secret));
-        let tests = try_join_all(source.urls.iter().map(test));
-        Box::pin(async { tests.await.map_err(|error| explain(&error)) })
+        let tests = join_all(source.urls.iter().map(test));
+        Box::pin(async {
+            let results = tests.await;
+            let works = results.iter().all(Result::is_ok);
+            let line = |result: Result<String>| result.unwrap_or_else(|error| explain(&error));
+            let lines = Vec::from_iter(results.into_iter().map(line));
+            if works {
+                Ok(lines)
+            } else {
+                Err(lines.join(". "))
+            }
+        })
     }
 
     fn bind<'a>(
@@ -210,6 +218,19 @@ impl SourceClient for Client {
         };
         Box::pin(async { checked.await.map_err(|error| explain(&error)) })
     }
+}
+
+/// The rules by which a source's entries become users.
+pub(super) fn columns<'a>(
+    source: &LdapSource,
+    schema: &'a Schema,
+) -> Result<ImportColumnRules<'a>, String> {
+    let mappings = source.mappings.iter();
+    let mappings = mappings.map(|text| mapping(text).map_err(|why| format!("`{text}`: {why}")));
+    // Users can write this attribute, and an invalid value would make their entries unreadable.
+    let ignored = vec!["userPassword".to_owned()];
+    let mappings = mappings.collect::<Result<_, _>>()?;
+    Ok(ImportColumnRules::new(schema, mappings, ignored, true)?.ignoring_others(true))
 }
 
 pub(super) fn query(source: &LdapSource) -> Result<Query> {

@@ -3,14 +3,13 @@
 use quorid_api::Read;
 use quorid_directory::{LdapSource, SourceRun, SyncRequest};
 use quorid_formats::{
-    columns::{ImportColumnRules, mapping},
     entries::{ImportBlocksInMemory, LdifImportConverter, normal_name},
     lines::AccountImportFileReader,
 };
 
 use super::{
     Client,
-    client::{explain, query},
+    client::{columns, explain, query},
     groups::Groups,
     report::RunReport,
 };
@@ -65,12 +64,7 @@ impl Client {
         request: &SyncRequest,
         report: &mut RunReport,
     ) -> Result {
-        let mappings = ldap.mappings.iter().map(|text| mapping(text));
-        let mappings = mappings.collect::<Result<_, _>>().map_err(Error::invalid)?;
-        // Users can write this attribute, and an invalid value would make their entries unreadable.
-        let ignored = vec!["userPassword".to_owned()];
-        let columns = ImportColumnRules::new(&import.schema, mappings, ignored, true);
-        let columns = columns.map_err(Error::invalid)?.ignoring_others(true);
+        let columns = columns(ldap, &import.schema).map_err(Error::invalid)?;
         let converter = LdifImportConverter::new(columns, Box::<ImportBlocksInMemory>::default());
         let mut server = self.connect(ldap, secret).await?;
         let entries = query(ldap)?.read(&mut server, converter).await?;

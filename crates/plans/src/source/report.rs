@@ -39,7 +39,7 @@ impl RunReport {
         SourceRun {
             error,
             summary: format!(
-                "users: {} created, {} updated, {} unchanged, {} losing access; {} entries rejected",
+                "users: {} created, {} updated, {} unchanged, {} losing access; rejected entries: {}",
                 self.created, self.updated, self.unchanged, self.losses, self.rejected
             ),
             losses: self.losses,

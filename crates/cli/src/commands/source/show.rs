@@ -1,6 +1,6 @@
 //! `quorid source list` and `quorid source show`.
 
-use quorid_api::proto::{LdapSourceSettings, Source, SourceRun, SourceSettings};
+use quorid_api::proto::{LdapSourceSettings, Source, SourceList, SourceRun, SourceSettings};
 use quorid_lab::table::TextTable;
 use quorid_plans::source_spec::format_interval;
 use serde_json::{Value, json};
@@ -12,6 +12,9 @@ use crate::shared::{
     record::{Fields, time},
     run::NoArgs,
 };
+
+/// Number of users without a stored password that the text names.
+const NAMED_MAX: usize = 20;
 
 pub(super) async fn list(_: NoArgs, context: &Context) -> CommandResult {
     let sources = context.client.sources().await?;
@@ -51,7 +54,30 @@ pub(super) async fn show(args: NameArgs, context: &Context) -> CommandResult {
         rows.push("error", &run.error);
         rows.all("details", &run.details);
     }
-    context.out.result(&to_json(&source), rows.to_text())
+    let mut json = to_json(&source);
+    if settings.ldap.is_some_and(|ldap| ldap.store_passwords) {
+        let list = context.client.unstored_passwords(&settings.name).await?;
+        rows.push("no stored password", &unstored(&list));
+        json["unstored_count"] = json!(list.unstored_count);
+        json["unstored_users"] = json!(list.unstored_users);
+    }
+    context.out.result(&json, rows.to_text())
+}
+
+/// The number of users without a stored password, and the first of them.
+pub(super) fn unstored(list: &SourceList) -> String {
+    let count = list.unstored_count;
+    let named = &list.unstored_users[..list.unstored_users.len().min(NAMED_MAX)];
+    let rest = if count > named.len() as u64 {
+        ", ..."
+    } else {
+        ""
+    };
+    if count == 0 {
+        "0".to_owned()
+    } else {
+        format!("{count} ({}{rest})", named.join(", "))
+    }
 }
 
 fn push_ldap(rows: &mut Fields, ldap: &LdapSourceSettings) {

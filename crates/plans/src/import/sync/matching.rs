@@ -2,7 +2,8 @@
 
 use quorid_api::Account;
 use quorid_directory::{
-    FORMER_SUBJECT, MAIL, MANAGED_BY, PROVIDER_LINK, SECOND_FACTORS, SSH_PUBLIC_KEY, Schema,
+    FORMER_SUBJECT, MAIL, MANAGED_BY, PASSWORD_SOURCE, PROVIDER_LINK, SECOND_FACTORS,
+    SSH_PUBLIC_KEY, Schema,
 };
 use quorid_formats::{
     SERVICE,
@@ -88,7 +89,18 @@ pub(super) fn find(
     // A successor with the username of a leaver must not get the leaver's account.
     if key.is_some() && source.key(schema, &account.attributes).is_some() {
         let key_name = source.key_name();
-        return Err(format!("the account `{name}` has another {key_name}"));
+        return Err(format!(
+            "the account `{name}` has another {key_name}; if that user has left, rename the account \
+             and run `quorid free-name {name}`"
+        ));
+    }
+    // It would keep that source's groups, and that source could no longer disable it.
+    let link = text(schema, &account.attributes, PASSWORD_SOURCE).split_once(':');
+    if let Some((other, _)) = link.filter(|_| source.mode == Mode::Live) {
+        return Err(format!(
+            "the account `{name}` belongs to the source {other}; if it is the same user and that \
+             source is retired, run `quorid modify {name} --clear password_source`"
+        ));
     }
     if !snapshot.entries[index].is_claimed
         && let Some(providers) = &snapshot.providers

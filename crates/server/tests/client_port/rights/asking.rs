@@ -213,7 +213,11 @@ impl AuthorizationTestGrpcClient {
         let mut client = SourcesClient::new(self.channel.clone());
         let name = "hr".to_owned();
         let answer = match what {
-            "ListSources" => client.list_sources(self.by(ListSourcesRequest {})).await,
+            "ListSources" => {
+                client
+                    .list_sources(self.by(ListSourcesRequest::default()))
+                    .await
+            }
             "SetSource" => {
                 let settings = SourceSettings {
                     name,
