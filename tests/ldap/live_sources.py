@@ -224,7 +224,7 @@ def failover(site: Site) -> None:
     with subprocess.Popen(command, env=site.cluster.environment, stdout=subprocess.DEVNULL) as waiting:
         wait_for(lambda: site.quorid("lookup", names[0]).returncode == 0, "the sync has begun")
         with site.cluster.killed_leader(leader):
-            expect("the kill came during the sync", site.users() >= set(names), False)
+            expect("the kill came during the sync", waiting.poll(), None)
             expect("the next leader finishes it", waiting.wait(timeout=180), 0)
     expect("every hire exists once", site.users() >= set(names), True)
 
