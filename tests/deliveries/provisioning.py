@@ -3,7 +3,7 @@
 
     provisioning.py                                  runs all trials
     provisioning.py page faults                      runs these; the others are quorid, kills, products, chance,
-                                                     isolation, options and traps
+                                                     misleading, isolation, options and traps
     provisioning.py chance --seed 7                  draws other receivers, changes and failures
     provisioning.py products --only zulip            delivers to one product, instead of all in products/
     provisioning.py kills --kills 20 --changes 10000 sets the numbers of killed leaders (2) and of changes (300)
@@ -31,6 +31,7 @@ import chance  # noqa: E402
 import faults  # noqa: E402
 import isolation  # noqa: E402
 import kills  # noqa: E402
+import misleading  # noqa: E402
 import options  # noqa: E402
 import page  # noqa: E402
 import second_quorid  # noqa: E402
@@ -38,7 +39,7 @@ import traps  # noqa: E402
 from products import trial as products  # noqa: E402
 from sender import Sender  # noqa: E402
 
-TRIALS = ["page", "quorid", "faults", "kills", "products", "chance", "isolation", "options", "traps"]
+TRIALS = ["page", "quorid", "faults", "kills", "products", "chance", "misleading", "isolation", "options", "traps"]
 
 
 def main() -> None:
@@ -46,7 +47,7 @@ def main() -> None:
     parser.add_argument("trials", nargs="*", metavar="TRIAL", help="trials to run (all)")
     parser.add_argument("--kills", type=int, default=2, help="number of leaders to kill (2)")
     parser.add_argument("--changes", type=int, default=300, help="number of random changes meanwhile (300)")
-    parser.add_argument("--seed", type=int, default=1, help="seed of those changes, and of the trial chance (1)")
+    parser.add_argument("--seed", type=int, default=1, help="seed of those changes, and of the random trials (1)")
     parser.add_argument("--only", choices=products.NAMES, metavar="NAME", help="the one product to deliver to (all)")
     parser.add_argument("--can", action="store_true", help="only check whether the trials can run")
     arguments = parser.parse_args()
@@ -72,6 +73,7 @@ def test(program: Path, processes: Processes, arguments: argparse.Namespace) -> 
     separate: dict[str, Callable[[Sender], None]] = {
         "products": lambda sender: products.test(sender, arguments.only),
         "chance": lambda sender: chance.test(sender, arguments.seed),
+        "misleading": lambda sender: misleading.test(sender, arguments.seed),
         "isolation": isolation.test,
         "options": options.test,
         "traps": traps.test,

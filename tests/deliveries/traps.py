@@ -6,7 +6,7 @@ import threading
 
 from products.mock import Kind, Mock, Query, Response
 from products.protocol import Filter, Operation, RefusalError
-from products.state import member_ids
+from products.state import address, member_ids
 from receivers import Hook, Request
 from scim_client import Json
 from sender import Sender
@@ -27,6 +27,8 @@ def test(sender: Sender) -> None:
         a_deactivation_that_hangs,
         a_membership_whose_result_was_lost,
         a_list_without_end,
+        a_target_that_needs_options,
+        a_target_that_shows_no_user,
     )
     for number, trap in enumerate(traps):
         app = f"app{number}"
@@ -143,7 +145,7 @@ def a_user_that_appears_during_a_creation(case: Case) -> None:
     case.run("group", "remove", case.app, *case.people[1:])
     app = App(case.sender.token)
     case.connect(app, "--no-groups")
-    case.sender.wait_until(case.app, lambda status: "409" in str(status["failures"]), "the conflict")
+    case.sender.wait_until(case.app, lambda status: "already has" in str(status["failures"]), "the conflict")
     expect("it is not taken for the result", app.state().names, {case.people[0]: {"Another Person"}})
 
 
@@ -237,3 +239,49 @@ def a_list_without_end(case: Case) -> None:
     app = App(case.sender.token)
     case.connect(app)
     expect("empty pages end a comparison", app.state().active, case.people)
+
+
+def follow_advice(case: Case, why: str) -> None:
+    """Runs the command that `delivery test` prints after this reason."""
+    _, output = case.sender.attempt("delivery", "test", case.app)
+    expect(f"the test says: {why}", why in output, True)
+    case.run(*output.split(f"{why}; run: quorid ")[1].splitlines()[0].split())
+
+
+def a_target_that_needs_options(case: Case) -> None:
+    class App(Mock):
+        def route(self, method: str, endpoint: str, resource_id: str, query: Query, body: Json) -> Response:
+            if (method, endpoint) == ("PATCH", "Groups"):
+                raise RefusalError(404, "no such endpoint")
+            return super().route(method, endpoint, resource_id, query, body)
+
+        def new_user(self, body: Json) -> Json:
+            return super().new_user(body | {"userName": address(body)})
+
+    for person in case.people:
+        case.run("modify", person, "--set", f"mail={person}@example.org")
+    app = App(case.sender.token)
+    case.sender.add_scim(case.app, app.url)
+    wait_for(lambda: app.groups and app.state().active == case.people, "the users and their group")
+    follow_advice(case, "its usernames are email addresses")
+    follow_advice(case, "it has no PATCH for groups")
+    wait_for(lambda: app.state().members(case.app) == case.people, "the members")
+
+
+def a_target_that_shows_no_user(case: Case) -> None:
+    class App(Mock):
+        def route(self, method: str, endpoint: str, resource_id: str, query: Query, body: Json) -> Response:
+            if method == "PATCH" or (method == "GET" and resource_id):
+                raise RefusalError(400 if method == "PATCH" else 404, "no")
+            return super().route(method, endpoint, resource_id, query, body)
+
+        def search(self, _kind: Kind, _query: Query) -> list[Json]:
+            return []
+
+    app = App(case.sender.token)
+    case.connect(app, "--no-groups")
+    code, _ = case.sender.attempt("disable", case.people[0], "--wait", "--timeout", "1s")
+    expect("its 404 confirms nothing", (code, app.state().active), (7, case.people))
+    follow_advice(case, "it shows none of the users that it was sent")
+    case.run("delivery", "receipt", case.people[0], "--wait")
+    expect("with the options, a PUT deactivates the user", app.state().active, case.people[1:])

@@ -10,11 +10,12 @@
 //! deposed leader's request from arriving late.
 //!
 //! **Invariant:** a receipt says that a person is out only if her copy is `checked` after her departure and after the
-//! last restore. That takes an answer that shows her user inactive or absent, and searches that find no other. A receipt
-//! follows from the copies and her checklist alone, so every server can give it.
+//! last restore. [`Deprovisioning`] says what that takes. A receipt follows from the copies and her
+//! checklist alone, so every server can give it.
 
 mod checklist;
 mod consequences;
+mod evidence;
 mod options;
 mod rules;
 mod scim;
@@ -35,6 +36,7 @@ use crate::{
 pub use checklist::{Checklist, Departure, Line, Tick, has_left};
 pub(crate) use checklist::{follow_departure, forget as forget_checklist, note_login};
 pub use consequences::{Consequences, brakes, ended_members, is_urgent};
+pub use evidence::{Deprovisioning, Observation, SentNames};
 pub use options::{Feature, Features, OauthClient, Options, UserName};
 pub(crate) use rules::follow_addresses;
 pub use scim::{Person, Plan, Scope, Step, Wanted};
@@ -170,6 +172,10 @@ pub struct Progress {
     pub allowed_creations: u64,
     /// Revision of the backup from which the cluster was restored. The former cluster may have sent more afterwards.
     pub restored: Revision,
+    /// Whether the target has ever shown a user by id. Only then does a 404 prove anything.
+    pub shows_by_id: bool,
+    /// Whether the target has ever shown a user in a list.
+    pub shows_in_lists: bool,
 }
 
 impl Progress {
@@ -221,13 +227,19 @@ pub struct RemoteCopy {
     pub checked: Revision,
     /// The receiver's id of an active user with the person's name or address that is not managed from here, or empty.
     pub namesake: String,
-    /// Whether the receiver has refused the creation with 409, so that it has somebody whom searches may not find.
+    /// Whether the target has rejected a creation with 409, and has not shown the account since.
     pub has_conflict: bool,
     /// A name that was free at the receiver when a creation with an unknown outcome was sent, or empty. It identifies the
     /// result where `externalId` is not kept.
     pub claim: String,
     /// A bit for each attribute whose value at the receiver is not from here: none was sent, or the receiver ignores it.
     pub unowned: u32,
+    /// The target's ids of all other accounts that were ever found for the user.
+    pub others: Vec<String>,
+    /// The names of the creations behind `has_conflict`.
+    pub conflicts: Vec<SentNames>,
+    /// A digest of the last value that was sent for each attribute, in the order of `unowned`.
+    pub sent: Vec<u64>,
 }
 
 impl RemoteCopy {
@@ -297,8 +309,27 @@ pub struct Report {
 }
 
 impl Report {
-    /// Removes what servers below the level [`EVIDENCE`](FeatureLevel::EVIDENCE) would not store.
-    pub fn remove_evidence(&mut self) {
+    /// Removes what servers at this level would not store.
+    pub fn limit_to(&mut self, level: FeatureLevel) {
+        if level < FeatureLevel::KNOWN_ACCOUNTS {
+            self.remove_known_accounts();
+        }
+        if level < FeatureLevel::EVIDENCE {
+            self.remove_evidence();
+        }
+    }
+
+    fn remove_known_accounts(&mut self) {
+        self.progress.shows_by_id = false;
+        self.progress.shows_in_lists = false;
+        for copy in self.copies.iter_mut().flat_map(|change| &mut change.copy) {
+            copy.others.clear();
+            copy.conflicts.clear();
+            copy.sent.clear();
+        }
+    }
+
+    fn remove_evidence(&mut self) {
         let progress = &mut self.progress;
         progress.lacks = Features::default();
         progress.is_synchronized = false;
@@ -315,13 +346,16 @@ impl Report {
     }
 
     pub(crate) fn level(&self) -> FeatureLevel {
-        let mut plain = self.clone();
-        plain.remove_evidence();
-        if plain == *self {
-            FeatureLevel::DELIVERIES
-        } else {
-            FeatureLevel::EVIDENCE
-        }
+        let fits = |level: &FeatureLevel| {
+            let mut limited = self.clone();
+            limited.limit_to(*level);
+            limited == *self
+        };
+        let older = [FeatureLevel::DELIVERIES, FeatureLevel::EVIDENCE];
+        older
+            .into_iter()
+            .find(fits)
+            .unwrap_or(FeatureLevel::KNOWN_ACCOUNTS)
     }
 }
 

@@ -110,6 +110,7 @@ impl GrpcCall<'_> {
                 lacks: lacking(findings.lacks),
                 existing: findings.namesakes,
                 read_all: findings.is_whole,
+                advice: findings.advice,
             },
             Err(error) => TestReceiverResponse {
                 error,
@@ -238,10 +239,11 @@ fn confirmation(line: Confirmation) -> proto::Confirmation {
             .map(|protocol| protocol.to_string())
             .unwrap_or_default(),
         confirmed: line.answer.obstacle().is_none(),
+        no_account_found: matches!(line.answer, Answer::NoAccountFound(_)),
         pending: line.is_pending(),
         reason: line.answer.obstacle().unwrap_or_default().to_owned(),
         remark: match line.answer {
-            Answer::Confirmed(remark) => remark,
+            Answer::Confirmed(remark) | Answer::NoAccountFound(remark) => remark,
             Answer::Pending(_) | Answer::Unasked | Answer::Open(_) => String::new(),
         },
         tick_time: line.tick.as_ref().map(|tick| timestamp(tick.time)),

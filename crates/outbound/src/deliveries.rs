@@ -241,6 +241,8 @@ pub struct Findings {
     pub namesakes: Vec<String>,
     /// Whether the test has read all users, so that there are no further namesakes.
     pub is_whole: bool,
+    /// The options that the target appears to need, each with the command that sets it.
+    pub advice: Vec<String>,
 }
 
 /// Sends requests that change nothing at a receiver. The error is a line for the operator.

@@ -156,7 +156,11 @@ pub fn describe_findings(findings: &TestReceiverResponse) -> Vec<String> {
         .lacks
         .iter()
         .map(|feature| format!("it lacks {}: {}", feature.name, feature.fallback));
-    lacks.chain(existing_users(findings)).collect()
+    let advice = findings.advice.iter().cloned();
+    lacks
+        .chain(advice)
+        .chain(existing_users(findings))
+        .collect()
 }
 
 fn existing_users(findings: &TestReceiverResponse) -> Option<String> {

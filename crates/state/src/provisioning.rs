@@ -9,7 +9,7 @@ use quorid_directory::{
     ObjectId, Revision, Time,
     provisioning::{
         Control, ControlRequest, CopyChange, CopyState, Features, Item, Pause, Progress, Protocol,
-        Question, Receiver, ReceiverId, RemoteCopy, Report,
+        Question, Receiver, ReceiverId, RemoteCopy, Report, SentNames,
     },
 };
 use quorid_storage::{
@@ -244,14 +244,17 @@ stored_struct! {
         cursor, lost_after, lost_until, is_comparing, read as read_ms, held, allowed,
         failing_since as failing_since_ms, error, error_time as error_ms,
         lacks, is_synchronized, held_creations, allowed_creations, restored,
+        shows_by_id, shows_in_lists,
     }
 }
 stored_struct! { Item as DeliveredItem, required as "copy.item" { object, group } }
 stored_struct! {
     RemoteCopy as RemoteCopy {
         is_group, id, group, state, due as due_ms, failures, error, checked, namesake, has_conflict, claim, unowned,
+        others, conflicts, sent,
     }
 }
+stored_struct! { SentNames as SentNames { user_name, mail } }
 stored_struct! { Question as Question { account, apps } }
 stored_struct! { CopyChange as CopyChange { item, copy } }
 stored_struct! { Report as DeliveryReport { receiver, after, progress, is_gone, copies } }

@@ -187,6 +187,8 @@ impl FeatureLevel {
     pub const ORIGINS: Self = Self(15);
     /// Stored sources of users, and passwords that a source checks.
     pub const SOURCES: Self = Self(15);
+    /// Evidence of remote accounts that outlasts renames.
+    pub const KNOWN_ACCOUNTS: Self = Self(15);
     /// The highest feature level that this program version supports.
     pub const SUPPORTED: Self = Self(15);
 

@@ -2,11 +2,12 @@
 //!
 //! Urgent changes come first. The history, the retries and a comparison take turns, so that none can starve the others.
 //!
-//! `round` sends some objects and decides whose failure it is. `identity` finds an object's resources, `offboarding`
-//! deactivates them, `forms` and `members` try the forms of a request, and `search` reads. Presets only set attributes of
-//! the app; servers know none.
+//! `round` sends some objects and decides whose failure it is. `identity` finds an object's resources,
+//! `creation` adds them, `offboarding` deactivates them, `forms` and `members` try the forms of a
+//! request, and `search` reads. Presets only set attributes of the app; servers know none.
 
 mod comparison;
+mod creation;
 mod examination;
 mod forms;
 mod identity;
@@ -85,7 +86,7 @@ pub(super) async fn run(
     repeat_after: Duration,
 ) -> Result<Infallible, Stop> {
     let failed = worker.view()?.failed_items(RETRIED_MAX)?;
-    let remote = Remote::new(client, target, worker.progress.lacks);
+    let remote = Remote::new(client, target, &worker.progress);
     let mut schedule = Schedule {
         comparison: Comparison::new(&worker.progress),
         urgent: Queue::new(),

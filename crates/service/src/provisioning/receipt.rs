@@ -10,7 +10,9 @@ use quorid_directory::{
     RequestId, Revision, StateView as _, Time,
     access::{OpenTo, open_to},
     is_app,
-    provisioning::{Checklist, CopyState, Line, Pause, Protocol, Question, Step, Tick, has_left},
+    provisioning::{
+        Checklist, CopyState, Deprovisioning, Line, Pause, Protocol, Question, Step, Tick, has_left,
+    },
 };
 use quorid_node::IfNotLeader;
 use quorid_state::ReadView;
@@ -27,6 +29,8 @@ const PAUSE: Duration = Duration::from_millis(1);
 /// Maximum number of apps that are searched for those that are open to everybody.
 const APPS_MAX: usize = 1_000;
 const NO_ANSWER: &str = "it has not answered yet";
+const HIDDEN: &str = "it has reported an existing account for this user, but does not show it; \
+                      deactivate the account there, and mark the app as done";
 
 /// The state of an account in all apps that it concerns.
 #[derive(Debug)]
@@ -63,6 +67,8 @@ pub struct Confirmation {
 pub enum Answer {
     /// It has confirmed. The text is a remark, or empty.
     Confirmed(String),
+    /// It was never known to have an account, and searches find none. The text is a remark.
+    NoAccountFound(String),
     /// It has not confirmed, but may still do so without anybody's help.
     Pending(String),
     /// It has not been asked since the account changed. [`Deliveries::receipt`] asks it.
@@ -81,11 +87,11 @@ pub struct TickedOff {
 }
 
 impl Answer {
-    /// Reason why the app has not confirmed; `None` if it has.
+    /// The reason why the line is open; `None` if it is not.
     #[must_use]
     pub fn obstacle(&self) -> Option<&str> {
         match self {
-            Self::Confirmed(_) => None,
+            Self::Confirmed(_) | Self::NoAccountFound(_) => None,
             Self::Pending(why) | Self::Open(why) => Some(why),
             Self::Unasked => Some(NO_ANSWER),
         }
@@ -419,13 +425,20 @@ impl ReceiverView {
                 error => return self.delay(error).map(Some),
             }
         }
-        if own.copy.as_ref().is_some_and(|copy| copy.due.is_some()) {
+        let copy = own.copy.as_ref().expect("a confirmed step has a copy");
+        let status = is_out.then(|| copy.deprovisioning(plan.evidence_after));
+        if copy.due.is_some() {
             "an earlier request may still arrive there, so this is checked again within a minute"
                 .clone_into(&mut remark);
-        } else if is_out && own.copy.as_ref().is_some_and(|copy| copy.id.is_empty()) {
+        } else if is_out && copy.id.is_empty() {
             "it has no active user with this name or address".clone_into(&mut remark);
         }
-        Ok(Some(Answer::Confirmed(remark)))
+        Ok(Some(match status {
+            None | Some(Deprovisioning::Confirmed) => Answer::Confirmed(remark),
+            Some(Deprovisioning::NoAccountFound) => Answer::NoAccountFound(remark),
+            Some(Deprovisioning::Hidden) => Answer::Open(HIDDEN.to_owned()),
+            Some(Deprovisioning::Pending) => self.delay(None)?,
+        }))
     }
 
     /// Explains why the receiver has not confirmed. `error` is that of the account itself.

@@ -227,9 +227,7 @@ impl Deliveries<'_> {
     /// Stores a report. Returns the receiver's new `revision`, or `None` if somebody else has changed it first.
     pub async fn report(self, mut report: Report) -> Result<Option<Revision>, ServiceError> {
         let (service, id) = (self.service, report.receiver);
-        if service.node.read()?.level()? < FeatureLevel::EVIDENCE {
-            report.remove_evidence();
-        }
+        report.limit_to(service.node.read()?.level()?);
         let command = service.own_command(Operation::ReportDeliveries(Box::new(report)));
         let revision = service
             .propose_command(IfNotLeader::Refuse, command)

@@ -57,7 +57,9 @@ fn is_open(line: &Confirmation) -> bool {
 }
 
 fn describe(line: &Confirmation) -> String {
-    let answer = if line.confirmed {
+    let answer = if line.no_account_found {
+        with_remark("no account found", &line.remark)
+    } else if line.confirmed {
         with_remark("has confirmed", &line.remark)
     } else if !is_open(line) {
         let tick = format!(

@@ -3,7 +3,7 @@
 use http::StatusCode;
 use quorid_directory::{
     ObjectId,
-    provisioning::{Feature, Features},
+    provisioning::{Feature, Progress, UserName},
 };
 use quorid_runtime::http_client::Client;
 use quorid_service::{DirectoryService, provisioning::Target};
@@ -29,7 +29,7 @@ pub(in crate::deliveries) async fn examine(
     target: Target,
 ) -> Result<Findings, Failure> {
     let id = target.id;
-    let mut remote = Remote::new(client, target, Features::default());
+    let mut remote = Remote::new(client, target, &Progress::default());
     remote.probe(Kind::User).await?;
     remote.read_configuration().await?;
     let mut listing = Listing::new(Kind::User);
@@ -62,8 +62,35 @@ pub(in crate::deliveries) async fn examine(
         lacks: remote.lacks.union(remote.options.lacks),
         namesakes: Vec::new(),
         is_whole: listing.is_whole,
+        advice: Vec::new(),
     };
+    let refuses_group_patch = refuses_group_patch(&mut remote).await;
     if let Some(view) = service.deliveries().view(id).map_err(unreadable)? {
+        let stated = &remote.options;
+        let is_named_by_address =
+            !users.is_empty() && users.iter().all(Resource::is_named_by_address);
+        let hides_users = users.is_empty() && listing.is_whole && view.receiver.accounts > 0;
+        for (applies, why, option) in [
+            (
+                is_named_by_address && stated.user_name == UserName::LoginName,
+                "its usernames are email addresses",
+                "--set scim_user_name=mail",
+            ),
+            (
+                refuses_group_patch,
+                "it has no PATCH for groups",
+                "--add scim_lacks=patch",
+            ),
+            (
+                hides_users && !stated.lacks.contains(Feature::Read),
+                "it shows none of the users that it was sent",
+                "--add scim_lacks=read --add scim_lacks=patch",
+            ),
+        ] {
+            let app = view.app.login_name();
+            let advice = applies.then(|| format!("{why}; run: quorid modify {app} {option}"));
+            findings.advice.extend(advice);
+        }
         for user in &users {
             let person = namesake_of(&view, user).map_err(unreadable)?;
             findings
@@ -74,6 +101,24 @@ pub(in crate::deliveries) async fn examine(
     findings.namesakes.sort();
     findings.namesakes.dedup();
     Ok(findings)
+}
+
+/// Whether the target answers 404 to a `PATCH` that gives an existing group its own name. A sender
+/// cannot tell that from a missing member.
+async fn refuses_group_patch(remote: &mut Remote) -> bool {
+    if remote.is_lacking(Feature::Groups) || remote.is_lacking(Feature::Patch) {
+        return false;
+    }
+    let groups = Listing::new(Kind::Group).next(remote).await;
+    let Some(group) = groups.iter().flatten().next() else {
+        return false;
+    };
+    let name = Attribute::DisplayName.to(group.get(Attribute::DisplayName));
+    let path = Kind::Group.location(&group.id);
+    let patched = remote
+        .patch(&path, vec![name.operation(&group.value)])
+        .await;
+    patched.is_err_and(|failure| failure.is(StatusCode::NOT_FOUND))
 }
 
 /// Searches for listed users, because some servers answer an unknown filter with an empty list.

@@ -198,8 +198,11 @@ impl Remote {
                 .iter()
                 .any(|edit| edit.attribute != Attribute::ExternalId),
             (Form::Put, Kind::User) => {
+                // Without `PATCH`, the target has nothing left that a `PUT` has not replaced.
+                let stated = self.options.lacks;
                 update.current.is_some()
-                    || !update.deactivates() && self.options.lacks.contains(Feature::Read)
+                    || stated.contains(Feature::Read)
+                        && (!update.deactivates() || stated.contains(Feature::Patch))
             }
             (Form::Singly, _) => edits.len() > 1,
             (Form::Paths | Form::Pathless, _) => true,
@@ -249,6 +252,12 @@ impl Remote {
             None => {
                 let mut whole = compose(update.kind, update.values);
                 whole["id"] = update.id.into();
+                let mut names = update.filters.iter().filter(|_| update.deactivates());
+                if let Some(Filter::Name(name)) =
+                    names.find(|filter| matches!(filter, Filter::Name(_)))
+                {
+                    whole["userName"] = (*name).into();
+                }
                 whole
             }
         };
@@ -292,17 +301,24 @@ impl Remote {
         }
     }
 
-    /// The resource after a request: from its answer, or read again.
+    /// The resource after a request: from its answer, or read again. An answer may only repeat the
+    /// request, so a deactivation is read back wherever that is possible.
     async fn result(&mut self, update: &Update<'_>, answer: Value) -> Result<Lookup, Failure> {
-        let is_telling = if update.deactivates() {
-            !answer["active"].is_null()
+        let telling = if update.deactivates() {
+            "active"
         } else {
-            !answer[update.kind.name_attribute()].is_null()
+            update.kind.name_attribute()
         };
-        match Resource::new(answer).filter(|_| is_telling) {
-            Some(shown) => Ok(Lookup::Found(shown)),
-            None => self.lookup(update.kind, update.id, update.filters).await,
+        let answer = Resource::new(answer).filter(|shown| !shown.value[telling].is_null());
+        if let Some(shown) = answer.as_ref().filter(|_| !update.deactivates()) {
+            return Ok(Lookup::Found(shown.clone()));
         }
+        Ok(
+            match self.lookup(update.kind, update.id, update.filters).await? {
+                Lookup::Unreadable => answer.map_or(Lookup::Unreadable, Lookup::Found),
+                read => read,
+            },
+        )
     }
 }
 

@@ -3,16 +3,16 @@
 //! A resource is an object's own if its id is stored, if it has the object's id as `externalId`, or if it has a name that
 //! was free when its creation was sent. One that only has the name is a *namesake*, and is changed only with `scim_adopts`.
 
-use http::{Method, StatusCode};
+use http::StatusCode;
 use quorid_directory::{
     ObjectId,
-    provisioning::{CopyChange, CopyState, Feature, Person, RemoteCopy, Step, Wanted},
+    provisioning::{Observation, Person, RemoteCopy, Step, Wanted},
 };
 
 use super::{
     forms::Update,
-    remote::{Kind, no_scim},
-    resource::{Attribute, Edit, Resource, compose, user_values},
+    remote::Kind,
+    resource::{Attribute, Edit, Resource, digests, is_targets_choice, user_values},
     round::Sender,
     search::{Filter, Lookup},
 };
@@ -44,15 +44,15 @@ impl From<Stop> for Error {
 
 /// A person or a group that the receiver should have.
 #[derive(Clone, Copy)]
-struct Present<'a> {
-    object: ObjectId,
-    kind: Kind,
-    name: &'a str,
-    person: Option<&'a Person>,
+pub(super) struct Present<'a> {
+    pub(super) object: ObjectId,
+    pub(super) kind: Kind,
+    pub(super) name: &'a str,
+    pub(super) person: Option<&'a Person>,
 }
 
 impl Present<'_> {
-    fn values(&self, current: Option<&Resource>) -> Vec<Edit> {
+    pub(super) fn values(&self, current: Option<&Resource>) -> Vec<Edit> {
         match self.person {
             Some(person) => user_values(person, current),
             None => vec![Attribute::DisplayName.to(self.name)],
@@ -60,7 +60,11 @@ impl Present<'_> {
     }
 
     /// The values for a second attempt after a refusal, if the person has only one name. Several receivers need two.
-    fn with_family_name<T>(&self, values: &[Edit], sent: &Result<T, Failure>) -> Option<Vec<Edit>> {
+    pub(super) fn with_family_name<T>(
+        &self,
+        values: &[Edit],
+        sent: &Result<T, Failure>,
+    ) -> Option<Vec<Edit>> {
         sent.as_ref()
             .err()
             .filter(|failure| failure.blame == Blame::Object)?;
@@ -84,7 +88,7 @@ impl Present<'_> {
         resource.is_of(self.object) || is_claimed(self.kind, resource, copy) && is_as_sent
     }
 
-    fn filters(&self) -> [Filter<'_>; 2] {
+    pub(super) fn filters(&self) -> [Filter<'_>; 2] {
         [Filter::ExternalId(self.object), Filter::Name(self.name)]
     }
 }
@@ -130,6 +134,7 @@ impl Sender<'_> {
                 return self.delete(object, copy).await;
             }
             Wanted::Gone if !copy.is_group && (is_repetition || !step.is_confirmed()) => {
+                copy.forget_others();
                 return self.shut_out(object, &[], false, copy, is_repetition).await;
             }
             Wanted::Gone | Wanted::Unmanaged | Wanted::Member(..) | Wanted::NoMember => {
@@ -150,7 +155,10 @@ impl Sender<'_> {
                 Lookup::Absent => {}
                 Lookup::Unreadable => match self.change(present, &id, None, copy).await {
                     Err(failure) if failure.is(StatusCode::NOT_FOUND) => {
-                        self.remote.probe(present.kind).await?
+                        self.remote.probe(present.kind).await?;
+                        if present.kind == Kind::User {
+                            copy.record(Observation::Unseen(&id));
+                        }
                     }
                     changed => return Ok(changed?),
                 },
@@ -190,7 +198,7 @@ impl Sender<'_> {
     }
 
     /// Gives a resource the object's attributes, and keeps its id.
-    async fn change(
+    pub(super) async fn change(
         &mut self,
         present: Present<'_>,
         id: &str,
@@ -210,6 +218,13 @@ impl Sender<'_> {
                 .as_ref()
                 .is_some_and(|current| present.owns(current, copy));
             take_over(copy, id, is_created);
+            if let Some(current) = &current {
+                copy.record(Observation::Names(&current.names()));
+            }
+        }
+        let sent = present.person.map(|_| digests(&values));
+        if let Some(current) = current.as_ref().filter(|_| present.person.is_some()) {
+            values.retain(|edit| !is_targets_choice(edit, current, copy));
         }
         let unowned = copy.unowned;
         // Whatever the outcome, these may be there now.
@@ -230,98 +245,14 @@ impl Sender<'_> {
             updated = self.remote.update(update(values)).await;
         }
         let ignored = updated?;
+        copy.sent = sent.unwrap_or_default();
         let values = completed.as_ref().unwrap_or(&values);
         copy.unowned |= ignored | bits(values.iter().filter(|edit| edit.value.is_empty()));
         Ok(())
     }
 
-    /// Adopts a namesake, or creates the resource.
-    async fn introduce(
-        &mut self,
-        present: Present<'_>,
-        step: &Step,
-        copy: &mut RemoteCopy,
-    ) -> Result<(), Error> {
-        let Present {
-            object, kind, name, ..
-        } = present;
-        let is_marked = kind == Kind::User
-            && self.remote.keeps_external_id
-            && !self.remote.is_lacking(Feature::ExternalIdFilter);
-        let mut namesakes = Vec::new();
-        if !copy.claim.is_empty() && copy.claim != name {
-            namesakes = self.remote.named(kind, &copy.claim).await?;
-        }
-        if self.remote.options.adopts || !is_marked || !copy.claim.is_empty() {
-            namesakes.extend(self.remote.named(kind, name).await?);
-        }
-        let is_free = namesakes.is_empty();
-        if let Some(resource) = self.choose(present, namesakes, copy)? {
-            return Ok(self
-                .change(present, &resource.id.clone(), Some(resource), copy)
-                .await?);
-        }
-        let had_claim = copy.claim == name;
-        if !is_free || is_marked {
-            copy.claim.clear();
-        } else if copy.claim != name {
-            name.clone_into(&mut copy.claim);
-            let unknown = RemoteCopy {
-                state: CopyState::Unknown,
-                due: Some(self.worker.now()),
-                ..copy.clone()
-            };
-            self.worker
-                .report(vec![CopyChange {
-                    item: step.item,
-                    copy: Some(unknown),
-                }])
-                .await?;
-        }
-        let mut failure = match self.create(present).await {
-            Ok((created, values)) => {
-                take_over(copy, &created.id, true);
-                let is_ignored = |edit: &&Edit| edit.value.is_empty() || created.contradicts(edit);
-                copy.unowned = bits(values.iter().filter(is_ignored));
-                self.remote.keeps_external_id |= kind == Kind::User && created.is_of(object);
-                // Some receivers answer with a user whom they have blocked before.
-                if !created.is_active() {
-                    self.change(present, &created.id.clone(), Some(created), copy)
-                        .await?;
-                }
-                return Ok(());
-            }
-            Err(failure) => failure,
-        };
-        // After a conflict, an earlier creation may have arrived late.
-        if failure.is_refusal() && !(had_claim && failure.is(StatusCode::CONFLICT)) {
-            copy.claim.clear();
-        }
-        if !failure.is(StatusCode::CONFLICT) {
-            return Err(failure.into());
-        }
-        // The receiver may know people by their address.
-        copy.has_conflict = kind == Kind::User;
-        if let Some(person) = present.person.filter(|person| !person.mail.is_empty()) {
-            let found = self
-                .by_names(std::slice::from_ref(&person.mail), "", false)
-                .await?;
-            if let Some(user) = self.choose(present, found, copy)? {
-                return Ok(self
-                    .change(present, &user.id.clone(), Some(user), copy)
-                    .await?);
-            }
-        }
-        failure.text += if self.remote.options.adopts {
-            "; what is inactive there or somebody else's is not adopted, so rename or delete it there"
-        } else {
-            "; to take over what has this name there, set scim_adopts"
-        };
-        Err(failure.into())
-    }
-
     /// The resource among namesakes that is the object's own, or that may be adopted.
-    fn choose(
+    pub(super) fn choose(
         &self,
         present: Present<'_>,
         namesakes: Vec<Resource>,
@@ -362,10 +293,9 @@ impl Sender<'_> {
         {
             return Ok(other != object);
         }
-        let user_name = resource.get(Attribute::UserName);
-        let is_group = user_name.is_empty();
+        let is_group = resource.get(Attribute::UserName).is_empty();
         let mut others = if is_group { view.groups()? } else { Vec::new() };
-        for name in resource.addresses().chain([user_name]) {
+        for name in resource.names() {
             others.extend(
                 view.persons_called(&name)?
                     .into_iter()
@@ -381,26 +311,6 @@ impl Sender<'_> {
             }
         }
         Ok(false)
-    }
-
-    /// Returns the new resource, and the values that it was sent with.
-    async fn create(&mut self, present: Present<'_>) -> Result<(Resource, Vec<Edit>), Failure> {
-        let kind = present.kind;
-        let mut values = present.values(None);
-        values.push(Attribute::ExternalId.to(present.object));
-        let mut created = self
-            .remote
-            .request(Method::POST, kind.path(), Some(compose(kind, &values)))
-            .await;
-        if let Some(completed) = present.with_family_name(&values, &created) {
-            values = completed;
-            created = self
-                .remote
-                .request(Method::POST, kind.path(), Some(compose(kind, &values)))
-                .await;
-        }
-        let created = Resource::new(created?).ok_or_else(|| no_scim("has no usable id"))?;
-        Ok((created, values))
     }
 
     /// The users with one of these names or addresses. `taken` is a user name that is known to have no other user, and
@@ -438,10 +348,11 @@ pub(super) fn take_over(copy: &mut RemoteCopy, id: &str, is_created: bool) {
     }
     id.clone_into(&mut copy.id);
     copy.claim.clear();
-    copy.has_conflict = false;
+    copy.others.retain(|other| other != id);
+    copy.sent.clear();
     copy.unowned = if is_created { 0 } else { u32::MAX };
 }
 
-fn bits<'a>(edits: impl Iterator<Item = &'a Edit>) -> u32 {
+pub(super) fn bits<'a>(edits: impl Iterator<Item = &'a Edit>) -> u32 {
     edits.fold(0, |bits, edit| bits | edit.attribute.bit())
 }

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use quorid_directory::{
     DirectoryObject, ObjectId, Revision,
-    provisioning::{CopyChange, CopyState, Feature, Item, Plan, RemoteCopy, Wanted},
+    provisioning::{CopyChange, CopyState, Feature, Item, Observation, Plan, RemoteCopy, Wanted},
 };
 use quorid_service::{Fault, provisioning::ReceiverView};
 use tracing::warn;
@@ -98,7 +98,7 @@ impl Lists {
                 Ok(found)
             }
         };
-        sender.worker.progress.lacks = sender.remote.lacks;
+        sender.remote.save(&mut sender.worker.progress);
         match different {
             Ok(copies) if copies.is_empty() => {}
             Ok(copies) => sender.worker.report(copies).await?,
@@ -220,12 +220,19 @@ impl Lists {
         user: &Resource,
         copy: Option<RemoteCopy>,
     ) -> Option<RemoteCopy> {
-        let copy = copy.unwrap_or_else(RemoteCopy::absent);
-        (self.namesakes.insert(id) && copy.namesake != user.id).then(|| RemoteCopy {
-            namesake: user.id.clone(),
+        let before = copy.unwrap_or_else(RemoteCopy::absent);
+        let is_first = self.namesakes.insert(id);
+        let is_known = before.namesake == user.id || !is_first && before.others.contains(&user.id);
+        if is_known {
+            return None;
+        }
+        let mut copy = RemoteCopy {
             checked: Revision(0),
-            ..copy
-        })
+            ..before
+        };
+        copy.record(Observation::Names(&user.names()));
+        copy.record(Observation::Active(&user.id));
+        Some(copy)
     }
 
     fn report_namesakes(&self, sender: &Sender<'_>) {
@@ -292,7 +299,7 @@ impl Lists {
         }
         // A failure about the namesake has its own next attempt.
         if !self.namesakes.contains(&id) && copy.error.is_empty() {
-            copy.namesake.clear();
+            copy.dismiss_namesake();
         }
         (copy != before).then(|| stored(id.into(), copy))
     }
@@ -329,10 +336,7 @@ pub(super) fn namesake_of(
     user: &Resource,
 ) -> Result<Option<DirectoryObject>, Fault> {
     let mut persons = Vec::new();
-    for name in [user.get(Attribute::UserName)]
-        .into_iter()
-        .chain(user.addresses())
-    {
+    for name in user.names() {
         persons.extend(view.persons_called(&name)?);
     }
     for person in &persons {

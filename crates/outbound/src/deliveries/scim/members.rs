@@ -50,11 +50,17 @@ impl Remote {
                 Blame::Object,
                 "it no longer has the group; a comparison creates it again",
             )),
+            Lookup::Found(_) if failure.is(StatusCode::NOT_FOUND) => {
+                let mut failure = failure;
+                failure.text += "; if it has no PATCH for groups, add patch to scim_lacks";
+                Err(failure)
+            }
             Lookup::Found(_) | Lookup::Unreadable => Err(failure),
         }
     }
 
-    /// It is no error if a user is no member.
+    /// It is no error if a user is no member. Each removal is checked where the target shows
+    /// members, because some accept it without effect.
     pub(super) async fn remove_members(
         &mut self,
         group: &str,
@@ -64,11 +70,15 @@ impl Remote {
         let is_stated = self.options.lacks.contains(Feature::MemberFilter);
         if !is_stated {
             match self.patch_members(group, by_filter(users)).await {
-                Ok(_) if self.proven.contains(Feature::MemberFilter) => return Ok(()),
-                Ok(_) => {}
-                Err(refusal) if refusal.scim_type == "noTarget" && users.len() == 1 => {
-                    return Ok(());
+                Ok(answer) => {
+                    let is_shown = |group: &Resource| !group.members().is_empty();
+                    let group = Resource::new(answer).filter(is_shown);
+                    if group.is_some_and(|group| listed(&group, users) == 0) {
+                        self.prove(Feature::MemberFilter);
+                        return Ok(());
+                    }
                 }
+                Err(refusal) if refusal.scim_type == "noTarget" && users.len() == 1 => {}
                 // One of several users may be the cause of a 400, and a crash may be chance.
                 Err(refusal)
                     if refusal
@@ -96,6 +106,11 @@ impl Remote {
             return Ok(());
         }
         match (failure, shown) {
+            // The target may only be slow to show it, so the riskier form waits for the next try.
+            (None, _) if is_accepted && self.proven.contains(Feature::MemberFilter) => {
+                self.proven.remove(Feature::MemberFilter);
+                Err(stays_member())
+            }
             (Some(failure), Some(shown)) if self.lacks_patch(&failure) => {
                 self.check_put(&shown, false)?;
                 if is_gone {
@@ -112,7 +127,10 @@ impl Remote {
                     self.probe(Kind::Group).await
                 }
                 Err(again) => Err(again),
-                Ok(_) => Ok(()),
+                Ok(_) => match self.group(group).await? {
+                    Lookup::Found(after) if listed(&after, users) > 0 => Err(stays_member()),
+                    Lookup::Found(_) | Lookup::Absent | Lookup::Unreadable => Ok(()),
+                },
             },
             (_, shown) if is_stated => self.remove_by_value(group, shown.as_ref(), users).await,
             (Some(failure), _) if self.proven.contains(Feature::MemberFilter) => Err(failure),

@@ -3,7 +3,7 @@
 use http::{Method, StatusCode};
 use quorid_directory::{
     ObjectId,
-    provisioning::{CopyState, Feature, RemoteCopy},
+    provisioning::{CopyState, Observation, RemoteCopy, SentNames},
 };
 
 use super::{
@@ -17,7 +17,8 @@ use super::{
 use crate::deliveries::failure::{Blame, Failure};
 
 impl Sender<'_> {
-    /// Deactivates a person's users, and succeeds only if the receiver shows no active one with her id, name or address.
+    /// Deactivates a user's accounts, and records all others. Fails while one of them is active, or
+    /// cannot be seen.
     pub(super) async fn shut_out(
         &mut self,
         object: ObjectId,
@@ -26,8 +27,14 @@ impl Sender<'_> {
         copy: &mut RemoteCopy,
         is_repetition: bool,
     ) -> Result<(), Error> {
+        let mut searched = names.to_vec();
+        for name in copy.conflicts.iter().flat_map(SentNames::iter) {
+            if !searched.iter().any(|known| known == name) {
+                searched.push(name.to_owned());
+            }
+        }
         let mut filters = vec![Filter::ExternalId(object)];
-        filters.extend(names.iter().map(|name| Filter::Name(name)));
+        filters.extend(searched.iter().map(|name| Filter::Name(name)));
         let own_name = self.deactivate_stored(object, copy, &filters).await?;
         let mut found = Vec::new();
         if own_name.is_none() || is_repetition {
@@ -37,31 +44,34 @@ impl Sender<'_> {
             found.extend(self.remote.named(Kind::User, &copy.claim).await?);
         }
         let is_deactivated = own_name.is_some();
-        let has_namesake = !copy.namesake.is_empty();
+        let known = copy.other_accounts();
+        let own_name = own_name.unwrap_or_default();
         found.extend(
-            self.by_names(names, &own_name.unwrap_or_default(), has_namesake)
+            self.by_names(&searched, &own_name, !known.is_empty())
                 .await?,
         );
-        if has_namesake
-            && let Lookup::Found(user) = self
-                .remote
-                .lookup(Kind::User, &copy.namesake, &filters)
-                .await?
-            && filters
-                .iter()
-                .any(|filter| filter.matches(Kind::User, &user))
-        {
-            found.push(user);
+        if copy.has_conflict {
+            found.extend(self.remote.shown(&filters).await?);
         }
-        if copy.has_conflict && found.is_empty() {
-            found = self.remote.scan(Kind::User, &filters).await?;
+        let mut is_unseen = false;
+        for id in &known {
+            if found.iter().any(|user| user.id == *id) {
+                continue;
+            }
+            match self.remote.locate(id, &filters).await? {
+                Lookup::Found(user) => found.push(user),
+                Lookup::Absent => copy.record(Observation::Closed(id)),
+                Lookup::Unreadable => is_unseen = true,
+            }
         }
         found.sort_by(|one, other| one.id.cmp(&other.id));
         found.dedup_by(|one, other| one.id == other.id);
         found.retain(|user| user.id != copy.id || !is_deactivated);
         let mut remaining = None;
         for user in found {
+            copy.record(Observation::Names(&user.names()));
             if self.is_of_other(object, &user)? {
+                copy.record(Observation::Reassigned(&user.id));
                 continue;
             }
             let has_her_name = names.iter().any(|name| user.has_name(Kind::User, name));
@@ -73,34 +83,22 @@ impl Sender<'_> {
                         .addresses()
                         .all(|shown| names.iter().any(|name| name.eq_ignore_ascii_case(&shown)));
             if is_created || is_adopted {
+                let id = user.id.clone();
                 if copy.id.is_empty() {
-                    take_over(copy, &user.id, is_created);
+                    take_over(copy, &id, is_created);
                 }
-                self.deactivate(&user.id.clone(), Some(user), &filters)
-                    .await?;
-            } else if user.is_active() {
-                remaining = Some((user, has_her_name));
+                self.deactivate(&id, Some(user), &filters).await?;
+                copy.record(Observation::Closed(&id));
+            } else {
+                copy.record(user.observation());
+                remaining = Some(user).filter(Resource::is_active).or(remaining);
             }
         }
-        let Some((user, has_her_name)) = remaining else {
-            copy.has_conflict = false;
-            copy.namesake.clear();
-            return Ok(());
-        };
-        let why = if has_her_name {
-            "it has an active user of this name that it did not get from here; deactivate that one there".to_owned()
-        } else {
-            let name = String::from_iter(
-                crate::one_line(&user.get(Attribute::UserName))
-                    .chars()
-                    .take(64),
-            );
-            format!(
-                "it has an active user `{name}` with this address that it did not get from here; deactivate that one there"
-            )
-        };
-        copy.namesake = user.id;
-        Err(Failure::new(Blame::Object, why).into())
+        match remaining {
+            Some(user) => Err(still_active(&user, names).into()),
+            None if is_unseen => Err(unseen().into()),
+            None => Ok(()),
+        }
     }
 
     /// Deactivates the user with the stored id. Returns its user name, which may be unknown, or `None` if there is no such user.
@@ -116,7 +114,7 @@ impl Sender<'_> {
         let current = match self.remote.lookup(Kind::User, &copy.id, filters).await {
             Ok(Lookup::Absent) => return Ok(None),
             Ok(Lookup::Found(user)) if self.is_reassigned(Kind::User, object, &user)? => {
-                copy.id.clear();
+                copy.record(Observation::Reassigned(&user.id));
                 return Ok(None);
             }
             Ok(Lookup::Found(user)) => Some(user),
@@ -127,14 +125,13 @@ impl Sender<'_> {
         };
         let name = current.as_ref().map(|user| user.get(Attribute::UserName));
         match self.deactivate(&copy.id, current, filters).await {
-            // A receiver that cannot show a user by its id can only say this way that it has none.
-            Err(failure)
-                if failure.is(StatusCode::NOT_FOUND)
-                    && name.is_none()
-                    && !self.remote.proven.contains(Feature::Read) =>
-            {
-                self.remote.probe(Kind::User).await?;
-                Ok(None)
+            // The 404 may be about the method, so only the list can prove that the user is gone.
+            Err(failure) if failure.is(StatusCode::NOT_FOUND) && name.is_none() => {
+                match self.remote.listed(&copy.id).await? {
+                    Lookup::Absent => Ok(None),
+                    Lookup::Found(_) => Err(failure.into()),
+                    Lookup::Unreadable => Err(unseen().into()),
+                }
             }
             deactivated => Ok(deactivated.map(|()| Some(name.unwrap_or_default()))?),
         }
@@ -201,4 +198,27 @@ impl Sender<'_> {
         }
         Ok(())
     }
+}
+
+fn still_active(user: &Resource, names: &[String]) -> Failure {
+    let which = if names.iter().any(|name| user.has_name(Kind::User, name)) {
+        "of this name".to_owned()
+    } else if names.iter().any(|name| user.has_address(name)) {
+        format!("`{}` with this address", user.label())
+    } else {
+        format!(
+            "`{}`, found under an earlier name or address,",
+            user.label()
+        )
+    };
+    let why = format!(
+        "it has an active user {which} that it did not get from here; deactivate that one there"
+    );
+    Failure::new(Blame::Object, why)
+}
+
+fn unseen() -> Failure {
+    let why = "it had an account for this user, and neither shows it nor proves that it is gone; \
+               check it there";
+    Failure::new(Blame::Object, why)
 }

@@ -2,7 +2,7 @@
 
 use http::{Method, Request, StatusCode, header};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
-use quorid_directory::provisioning::{Feature, Features, Options};
+use quorid_directory::provisioning::{Feature, Features, Options, Progress};
 use quorid_runtime::http_client::{Client, Error, Session};
 use quorid_service::provisioning::Target;
 use serde_json::{Value, json};
@@ -31,6 +31,10 @@ pub(super) struct Remote {
     pub(super) lacks: Features,
     /// Features that have worked since this task began.
     pub(super) proven: Features,
+    /// Whether the target has ever shown a user by id.
+    pub(super) shows_by_id: bool,
+    /// Whether it has ever shown a user in a list.
+    pub(super) shows_in_lists: bool,
     /// Whether a user that was created has shown its `externalId`.
     pub(super) keeps_external_id: bool,
     /// Whether a removal of members by value has removed others too.
@@ -78,8 +82,8 @@ impl Kind {
 }
 
 impl Remote {
-    /// `lacks` is what earlier tasks have learnt.
-    pub(super) fn new(client: &Client, mut target: Target, lacks: Features) -> Self {
+    /// `progress` has what earlier tasks have learnt.
+    pub(super) fn new(client: &Client, mut target: Target, progress: &Progress) -> Self {
         let (secret, _) = target.secrets.swap_remove(0);
         let login = match target.options.oauth.clone() {
             None => Login::Token(secret),
@@ -98,12 +102,21 @@ impl Remote {
             address: target.address.trim_end_matches('/').to_owned(),
             login,
             options: target.options,
-            lacks,
+            lacks: progress.lacks,
+            shows_by_id: progress.shows_by_id,
+            shows_in_lists: progress.shows_in_lists,
             proven: Features::default(),
             keeps_external_id: false,
             misreads_values: false,
             last_request: watch::Sender::new(Instant::now()),
         }
+    }
+
+    /// Copies what was learnt about the target, for later tasks.
+    pub(super) fn save(&self, progress: &mut Progress) {
+        progress.lacks = self.lacks;
+        progress.shows_by_id = self.shows_by_id;
+        progress.shows_in_lists = self.shows_in_lists;
     }
 
     /// Whether the operator or an earlier request says that the receiver lacks a feature.

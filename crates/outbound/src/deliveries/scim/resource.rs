@@ -2,8 +2,12 @@
 
 use std::collections::BTreeSet;
 
-use quorid_directory::{ObjectId, provisioning::Person};
+use quorid_directory::{
+    ObjectId,
+    provisioning::{Observation, Person, RemoteCopy},
+};
 use serde_json::{Value, json};
+use sha2::{Digest as _, Sha256};
 
 use super::remote::Kind;
 
@@ -74,6 +78,32 @@ impl Resource {
         entries(&self.value["emails"])
             .iter()
             .map(|entry| text(&entry["value"]))
+    }
+
+    /// The username and the addresses of a user.
+    pub(super) fn names(&self) -> Vec<String> {
+        let user_name = self.get(Attribute::UserName);
+        [user_name].into_iter().chain(self.addresses()).collect()
+    }
+
+    /// The username, safe and short enough for a message.
+    pub(super) fn label(&self) -> String {
+        let name = crate::one_line(&self.get(Attribute::UserName));
+        name.chars().take(64).collect()
+    }
+
+    /// The evidence from seeing this user, which Quorid does not manage.
+    pub(super) fn observation(&self) -> Observation<'_> {
+        if self.is_active() {
+            Observation::Active(&self.id)
+        } else {
+            Observation::Closed(&self.id)
+        }
+    }
+
+    /// Whether the username is one of the user's addresses. Some targets store both in one field.
+    pub(super) fn is_named_by_address(&self) -> bool {
+        self.has_address(&self.get(Attribute::UserName))
     }
 
     pub(super) fn has_name(&self, kind: Kind, name: &str) -> bool {
@@ -320,6 +350,39 @@ pub(super) fn edits(values: &[Edit], current: Option<&Resource>, unowned: u32) -
         })
     };
     values.iter().filter(is_needed).cloned().collect()
+}
+
+/// The values of `RemoteCopy::sent` after these values of a user were sent.
+pub(super) fn digests(values: &[Edit]) -> Vec<u64> {
+    let mut digests = vec![0; Attribute::ExternalId as usize];
+    for edit in values {
+        if let Some(slot) = digests.get_mut(edit.attribute as usize) {
+            *slot = digest(&edit.value);
+        }
+    }
+    digests
+}
+
+/// A digest of a value that ignores case; 0 for an empty one.
+pub(super) fn digest(value: &str) -> u64 {
+    if value.is_empty() {
+        return 0;
+    }
+    let hash = Sha256::digest(value.to_lowercase());
+    u64::from_be_bytes(std::array::from_fn(|at| hash[at]))
+}
+
+/// Whether the target has chosen its own value for an edit's attribute, and keeps it. It does until
+/// the value changes here. A username that it takes from the address is never replaced, because
+/// that could replace the address.
+pub(super) fn is_targets_choice(edit: &Edit, current: &Resource, copy: &RemoteCopy) -> bool {
+    let is_unchanged = copy.sent.get(edit.attribute as usize) == Some(&digest(&edit.value));
+    let is_address = edit.attribute == Attribute::UserName
+        && current.is_named_by_address()
+        && !edit.value.contains('@');
+    copy.unowned & edit.attribute.bit() != 0
+        && current.contradicts(edit)
+        && (is_unchanged || is_address)
 }
 
 /// A resource with these values alone.

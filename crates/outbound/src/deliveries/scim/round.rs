@@ -18,6 +18,7 @@ use tracing::warn;
 
 use super::{
     Queue, Task,
+    creation::Creations,
     identity::Error,
     members::MEMBERS_MAX,
     remote::{Kind, Remote},
@@ -50,6 +51,7 @@ pub(super) struct Sender<'a> {
     pub(super) repeat_after: Duration,
     /// Whether a comparison must follow: a group has got a new id, or a person waits for the brake's decision.
     pub(super) needs_comparison: bool,
+    pub(super) creations: Creations,
     /// The objects that have begun to fail since the last success.
     suspects: BTreeSet<ObjectId>,
 }
@@ -78,6 +80,7 @@ impl<'a> Sender<'a> {
             overtaking,
             repeat_after,
             needs_comparison: false,
+            creations: Creations::default(),
             suspects: BTreeSet::new(),
         }
     }
@@ -120,7 +123,7 @@ impl<'a> Sender<'a> {
         self.send_objects(&mut round, is_urgent).await?;
         self.send_members(&mut round, is_urgent).await?;
         self.postpone_members(&mut round);
-        self.worker.progress.lacks = self.remote.lacks;
+        self.remote.save(&mut self.worker.progress);
         let is_open = |task: &&Task| {
             round.again.contains(&task.id) || round.open.keys().any(|it| it.object == task.id)
         };
@@ -240,6 +243,7 @@ impl<'a> Sender<'a> {
                 copy.due = Some(self.repetition());
                 round.again.push(step.item.object);
             }
+            self.creations.note(step.item.object, &copy);
             self.finish(round, &step, copy, sent);
         }
         Ok(())

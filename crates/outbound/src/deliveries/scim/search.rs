@@ -120,7 +120,8 @@ impl Remote {
         Ok(true)
     }
 
-    /// Reads a resource. `filters` find it where `GET` does not. A 404 counts only if it comes again after a search has worked.
+    /// Reads a resource. `filters` find it where `GET` does not. A 404 counts only if it comes again after a search has worked,
+    /// and for a user only if the target has shown another by id.
     pub(super) async fn lookup(
         &mut self,
         kind: Kind,
@@ -133,6 +134,7 @@ impl Remote {
             match self.get(&path).await.map(Resource::new) {
                 Ok(Some(resource)) => {
                     self.prove(Feature::Read);
+                    self.shows_by_id |= kind == Kind::User;
                     return Ok(Lookup::Found(resource));
                 }
                 Ok(None) => return Ok(Lookup::Unreadable),
@@ -163,8 +165,57 @@ impl Remote {
             Ok(resource) => Ok(resource.map_or(Lookup::Unreadable, Lookup::Found)),
             Err(failure) if !failure.is(StatusCode::NOT_FOUND) => Err(failure),
             Err(_) if self.is_lacking(Feature::Read) => Ok(Lookup::Unreadable),
+            Err(_) if kind == Kind::User && !self.proves_reading().await? => Ok(Lookup::Unreadable),
             Err(_) => Ok(Lookup::Absent),
         }
+    }
+
+    /// Whether the target can show a user by id. Some answer 404 for every user.
+    async fn proves_reading(&mut self) -> Result<bool, Failure> {
+        if !self.shows_by_id
+            && let Some(user) = Listing::new(Kind::User).next(self).await?.first()
+        {
+            match self.get(&Kind::User.location(&user.id)).await {
+                Ok(shown) => self.shows_by_id = Resource::new(shown).is_some(),
+                Err(failure) if failure.is_refusal() && failure.blame != Blame::Receiver => {}
+                Err(failure) => return Err(failure),
+            }
+        }
+        Ok(self.shows_by_id)
+    }
+
+    /// Reads a user by id, or else from the whole list.
+    pub(super) async fn locate(
+        &mut self,
+        id: &str,
+        filters: &[Filter<'_>],
+    ) -> Result<Lookup, Failure> {
+        match self.lookup(Kind::User, id, filters).await? {
+            Lookup::Unreadable => self.listed(id).await,
+            read => Ok(read),
+        }
+    }
+
+    /// Looks for a user in the whole list, at a target that cannot show it by id.
+    pub(super) async fn listed(&mut self, id: &str) -> Result<Lookup, Failure> {
+        let mut listing = Listing::new(Kind::User);
+        while !listing.is_over {
+            let mut page = listing.next(self).await?.into_iter();
+            if let Some(user) = page.find(|user| user.id == id) {
+                return Ok(Lookup::Found(user));
+            }
+        }
+        Ok(if listing.is_whole && self.shows_in_lists {
+            Lookup::Absent
+        } else {
+            Lookup::Unreadable
+        })
+    }
+
+    /// The users that match one of the filters, in as much of the list as the target shows.
+    pub(super) async fn shown(&mut self, filters: &[Filter<'_>]) -> Result<Vec<Resource>, Failure> {
+        let mut listing = Listing::new(Kind::User);
+        listing.matching(self, filters, LISTED_MAX).await
     }
 
     /// The resources with a value; `None` if the receiver refuses the filter or ignores it.
@@ -269,11 +320,7 @@ impl Remote {
         let filter = Filter::Address(address);
         match self.search(Kind::User, filter).await? {
             Some(found) => Ok(found),
-            None if is_expected => {
-                Listing::new(Kind::User)
-                    .matching(self, &[filter], LISTED_MAX)
-                    .await
-            }
+            None if is_expected => self.shown(&[filter]).await,
             None if self.options.lacks.contains(Feature::MailFilter) => Ok(Vec::new()),
             None => {
                 Listing::new(Kind::User)
@@ -295,6 +342,7 @@ impl Remote {
         if resources.is_empty() && total > Some(0) && path.contains("?filter=") {
             return Err(no_scim("counts resources, but shows none with an id"));
         }
+        self.shows_in_lists |= !resources.is_empty() && path.starts_with(Kind::User.path());
         Ok(Page {
             resources,
             total,

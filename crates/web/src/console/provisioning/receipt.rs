@@ -138,6 +138,9 @@ fn row(visit: &Visit, line: &Confirmation) -> Vec<HtmlTableCell> {
     let obstacle = line.answer.obstacle().unwrap_or_default().to_owned();
     let (badge, details) = match (&line.answer, &line.tick) {
         (Answer::Confirmed(remark), _) => (Tone::Good.badge("confirmed"), remark.clone()),
+        (Answer::NoAccountFound(remark), _) => {
+            (Tone::Plain.badge("no account found"), remark.clone())
+        }
         (_, Some(tick)) if line.protocol.is_some() => (
             Tone::Warning.badge("ticked off"),
             format!(

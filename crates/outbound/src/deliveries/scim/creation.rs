@@ -1,0 +1,379 @@
+//! Creates users and groups without taking over an existing account.
+//!
+//! Some targets answer a `POST` by updating the user who has that name or address. So none is sent
+//! while an account is known to have either.
+
+use std::collections::{BTreeSet, HashSet};
+
+use http::{Method, StatusCode};
+use quorid_directory::{
+    ObjectId,
+    provisioning::{CopyChange, CopyState, Feature, Observation, RemoteCopy, SentNames, Step},
+};
+use quorid_runtime::turns::{SEARCHES, turn};
+use tokio::time::Instant;
+
+use super::{
+    PAGE,
+    identity::{Error, Present, bits, take_over},
+    remote::{Kind, no_scim},
+    resource::{Attribute, Edit, Resource, compose, digest, digests},
+    round::Sender,
+    search::{Filter, Listing, Lookup},
+};
+use crate::deliveries::{
+    failure::{Blame, Failure},
+    worker::Stop,
+};
+
+/// Maximum number of users whose addresses are read, at a target that cannot search by address.
+const INDEXED_MAX: usize = 10_000;
+/// The addresses are used this many times as long as reading them took.
+const INDEX_LIFETIME: u32 = 10;
+
+/// What a sender remembers in order to find the holder of a name or an address.
+#[derive(Default)]
+pub(super) struct Creations {
+    /// Digests of the usernames and addresses that were sent, each with its user. `None` until the
+    /// first creation.
+    sent: Option<BTreeSet<(u64, ObjectId)>>,
+    /// Digests of the addresses in the target's list, and the time until which they are used.
+    listed: Option<(HashSet<u64>, Instant)>,
+    /// Whether a new user was read back, to learn whether the target can show users.
+    has_read_back: bool,
+}
+
+impl Creations {
+    /// Notes the username and the address that a user's account has got.
+    pub(super) fn note(&mut self, user: ObjectId, copy: &RemoteCopy) {
+        if let Some(sent) = &mut self.sent {
+            sent.extend(sent_names(copy).map(|name| (name, user)));
+        }
+    }
+}
+
+impl Sender<'_> {
+    /// Adopts a namesake, or creates the resource.
+    pub(super) async fn introduce(
+        &mut self,
+        present: Present<'_>,
+        step: &Step,
+        copy: &mut RemoteCopy,
+    ) -> Result<(), Error> {
+        let Present { kind, name, .. } = present;
+        let names = present.person.map(|person| SentNames {
+            user_name: person.user_name.clone(),
+            mail: person.mail.clone(),
+        });
+        let mut namesakes = Vec::new();
+        if !copy.claim.is_empty() && copy.claim != name {
+            namesakes = self.remote.named(kind, &copy.claim).await?;
+        }
+        let mut holders = self.remote.named(kind, name).await?;
+        let mut predecessors = Vec::new();
+        if let Some(names) = &names {
+            if !names.mail.is_empty() && !names.mail.eq_ignore_ascii_case(name) {
+                holders.extend(self.holders_of_address(&names.mail).await?);
+            }
+            predecessors = self.predecessors(present.object, names).await?;
+        }
+        namesakes.extend(holders.iter().cloned());
+        let is_free = namesakes.is_empty();
+        if let Some(resource) = self.choose(present, namesakes, copy)? {
+            let id = resource.id.clone();
+            return Ok(self.change(present, &id, Some(resource), copy).await?);
+        }
+        if let Some(names) = &names {
+            self.check_holders(present.object, &holders, copy)?;
+            self.check_predecessors(names, &predecessors, copy).await?;
+        }
+        let had_claim = copy.claim == name;
+        self.claim(present, is_free, step, copy).await?;
+        let mut failure = match self.create(present).await {
+            Ok((created, _)) if predecessors.iter().any(|(id, _)| *id == created.id) => {
+                return Err(self
+                    .undo_takeover(created, &predecessors, copy)
+                    .await
+                    .into());
+            }
+            Ok((created, values)) => {
+                if let Some(names) = &names {
+                    copy.record(Observation::Created(names));
+                }
+                return Ok(self.keep(present, created, &values, copy).await?);
+            }
+            Err(failure) => failure,
+        };
+        // After a conflict, an earlier creation may have arrived late.
+        if failure.is_refusal() && !(had_claim && failure.is(StatusCode::CONFLICT)) {
+            copy.claim.clear();
+        }
+        if !failure.is(StatusCode::CONFLICT) {
+            return Err(failure.into());
+        }
+        if let Some(names) = &names {
+            copy.record(Observation::Conflict(names));
+            // The account may be newer than the searches above.
+            let names = Vec::from_iter(names.iter().map(str::to_owned));
+            let found = self.by_names(&names, "", false).await?;
+            if let Some(user) = self.choose(present, found.clone(), copy)? {
+                let id = user.id.clone();
+                return Ok(self.change(present, &id, Some(user), copy).await?);
+            }
+            self.record_holders(present.object, &found, copy)?;
+        }
+        failure.text += self.advice();
+        Err(failure.into())
+    }
+
+    /// Stores the name of a creation before it is sent, unless `externalId` will identify it.
+    async fn claim(
+        &mut self,
+        present: Present<'_>,
+        is_free: bool,
+        step: &Step,
+        copy: &mut RemoteCopy,
+    ) -> Result<(), Stop> {
+        let is_marked = present.kind == Kind::User
+            && self.remote.keeps_external_id
+            && !self.remote.is_lacking(Feature::ExternalIdFilter);
+        if !is_free || is_marked {
+            copy.claim.clear();
+        } else if copy.claim != present.name {
+            present.name.clone_into(&mut copy.claim);
+            let unknown = RemoteCopy {
+                state: CopyState::Unknown,
+                due: Some(self.worker.now()),
+                ..copy.clone()
+            };
+            let change = CopyChange {
+                item: step.item,
+                copy: Some(unknown),
+            };
+            self.worker.report(vec![change]).await?;
+        }
+        Ok(())
+    }
+
+    /// Returns the new resource, and the values that it was sent with.
+    async fn create(&mut self, present: Present<'_>) -> Result<(Resource, Vec<Edit>), Failure> {
+        let kind = present.kind;
+        let mut values = present.values(None);
+        values.push(Attribute::ExternalId.to(present.object));
+        let mut created = self
+            .remote
+            .request(Method::POST, kind.path(), Some(compose(kind, &values)))
+            .await;
+        if let Some(completed) = present.with_family_name(&values, &created) {
+            values = completed;
+            created = self
+                .remote
+                .request(Method::POST, kind.path(), Some(compose(kind, &values)))
+                .await;
+        }
+        let created = Resource::new(created?).ok_or_else(|| no_scim("has no usable id"))?;
+        Ok((created, values))
+    }
+
+    /// Stores a resource that was just created.
+    async fn keep(
+        &mut self,
+        present: Present<'_>,
+        created: Resource,
+        values: &[Edit],
+        copy: &mut RemoteCopy,
+    ) -> Result<(), Failure> {
+        take_over(copy, &created.id, true);
+        let is_ignored = |edit: &&Edit| edit.value.is_empty() || created.contradicts(edit);
+        copy.unowned = bits(values.iter().filter(is_ignored));
+        if present.kind == Kind::Group {
+            return Ok(());
+        }
+        copy.sent = digests(values);
+        self.remote.keeps_external_id |= created.is_of(present.object);
+        if let Some((addresses, _)) = &mut self.creations.listed {
+            addresses.extend(created.addresses().map(|address| digest(&address)));
+        }
+        // Without this proof, a later 404 would not show that the user is gone.
+        if !self.remote.shows_by_id && !self.creations.has_read_back {
+            let filters = present.filters();
+            let read = self.remote.lookup(Kind::User, &created.id, &filters).await;
+            self.creations.has_read_back = read.is_ok();
+        }
+        // Some targets answer with a user whom they have blocked before.
+        if !created.is_active() {
+            self.change(present, &created.id.clone(), Some(created), copy)
+                .await?;
+        }
+        Ok(())
+    }
+
+    /// The users with an address. Without a filter, the list is read once for many creations.
+    async fn holders_of_address(&mut self, address: &str) -> Result<Vec<Resource>, Failure> {
+        let filter = Filter::Address(address);
+        let is_fresh = |(_, until): &(_, Instant)| Instant::now() < *until;
+        if !self.creations.listed.as_ref().is_some_and(is_fresh) {
+            if let Some(found) = self.remote.search(Kind::User, filter).await? {
+                return Ok(found);
+            }
+            let began = Instant::now();
+            let mut listing = Listing::new(Kind::User);
+            let mut addresses = HashSet::new();
+            let mut count = 0;
+            while !listing.is_over && count < INDEXED_MAX {
+                let page = listing.next(&mut self.remote).await?;
+                count += page.len();
+                let shown = page.iter().flat_map(Resource::addresses);
+                addresses.extend(shown.map(|address| digest(&address)));
+            }
+            let until = Instant::now() + began.elapsed() * INDEX_LIFETIME;
+            self.creations.listed = Some((addresses, until));
+        }
+        let mut listed = self.creations.listed.iter();
+        if listed.any(|(addresses, _)| addresses.contains(&digest(address))) {
+            self.remote.shown(&[filter]).await
+        } else {
+            Ok(Vec::new())
+        }
+    }
+
+    /// Fails if accounts have the user's name or address, and keeps them as evidence.
+    fn check_holders(
+        &self,
+        user: ObjectId,
+        holders: &[Resource],
+        copy: &mut RemoteCopy,
+    ) -> Result<(), Error> {
+        self.record_holders(user, holders, copy)?;
+        let Some(holder) = holders.first() else {
+            return Ok(());
+        };
+        let why = format!(
+            "its user `{}` already has this username or email address{}",
+            holder.label(),
+            self.advice()
+        );
+        Err(Failure::new(Blame::Object, why).into())
+    }
+
+    fn record_holders(
+        &self,
+        user: ObjectId,
+        holders: &[Resource],
+        copy: &mut RemoteCopy,
+    ) -> Result<(), Stop> {
+        for holder in holders {
+            copy.record(Observation::Names(&holder.names()));
+            if !self.is_of_other(user, holder)? {
+                copy.record(holder.observation());
+            }
+        }
+        Ok(())
+    }
+
+    /// The ids of other users' accounts that were last sent one of these names, each with whether
+    /// it should be inactive. A target may hide them from searches.
+    async fn predecessors(
+        &mut self,
+        user: ObjectId,
+        names: &SentNames,
+    ) -> Result<Vec<(String, bool)>, Stop> {
+        let sent = match self.creations.sent.take() {
+            Some(sent) => sent,
+            None => self.read_sent_names().await?,
+        };
+        let sent = self.creations.sent.insert(sent);
+        let view = self.worker.view()?;
+        let mut accounts = Vec::new();
+        for name in names.iter().map(digest) {
+            let later = sent.range((name, ObjectId::from_bytes([0; 16]))..);
+            for (_, other) in later.take_while(|(sent, _)| *sent == name) {
+                let copy = view.copy(other)?.filter(|copy| {
+                    *other != user
+                        && !copy.id.is_empty()
+                        && sent_names(copy).any(|sent| sent == name)
+                });
+                accounts.extend(copy.map(|copy| (copy.id, copy.state == CopyState::Inactive)));
+            }
+        }
+        accounts.dedup();
+        Ok(accounts)
+    }
+
+    async fn read_sent_names(&self) -> Result<BTreeSet<(u64, ObjectId)>, Stop> {
+        let mut sent = BTreeSet::new();
+        let mut after = None;
+        loop {
+            turn(&SEARCHES, None).await;
+            let view = self.worker.view()?;
+            let users = view.objects(false, after, PAGE)?;
+            for user in &users {
+                let copy = view.copy(user)?.unwrap_or_default();
+                sent.extend(sent_names(&copy).map(|name| (name, *user)));
+            }
+            after = users.last().copied();
+            if after.is_none() {
+                return Ok(sent);
+            }
+        }
+    }
+
+    /// Fails unless each predecessor is gone, or is seen to have other names by now.
+    async fn check_predecessors(
+        &mut self,
+        names: &SentNames,
+        predecessors: &[(String, bool)],
+        copy: &RemoteCopy,
+    ) -> Result<(), Failure> {
+        for (id, _) in predecessors {
+            let has_names = match self.remote.locate(id, &[]).await? {
+                Lookup::Found(user) => names
+                    .iter()
+                    .any(|name| Filter::Name(name).matches(Kind::User, &user)),
+                // An earlier creation has brought this account back.
+                Lookup::Absent => copy.others.contains(id),
+                Lookup::Unreadable => true,
+            };
+            if has_names {
+                let why = "the account of another user has this username or email address there; \
+                           change or delete that account, or purge that user";
+                return Err(Failure::new(Blame::Object, why));
+            }
+        }
+        Ok(())
+    }
+
+    /// Deactivates a leaver's account that a creation has brought back, and returns the failure.
+    async fn undo_takeover(
+        &mut self,
+        account: Resource,
+        predecessors: &[(String, bool)],
+        copy: &mut RemoteCopy,
+    ) -> Failure {
+        let id = account.id.clone();
+        copy.claim.clear();
+        copy.record(Observation::Unseen(&id));
+        if predecessors.contains(&(id.clone(), true))
+            && let Err(failure) = self.deactivate(&id, Some(account), &[]).await
+        {
+            return failure;
+        }
+        let why = "it has answered the creation with the account of another user; check that account there";
+        Failure::new(Blame::Object, why)
+    }
+
+    fn advice(&self) -> &'static str {
+        if self.remote.options.adopts {
+            "; what is inactive there or somebody else's is not adopted, so rename or delete it there"
+        } else {
+            "; to take over what has this name there, set scim_adopts"
+        }
+    }
+}
+
+/// The digests of the username and the address that a user's account was last sent.
+fn sent_names(copy: &RemoteCopy) -> impl Iterator<Item = u64> {
+    let names = [Attribute::UserName, Attribute::Mail].into_iter();
+    let names = names.filter_map(|attribute| copy.sent.get(attribute as usize).copied());
+    names.filter(|name| *name != 0)
+}
