@@ -33,7 +33,7 @@ pub enum Observation<'a> {
     Closed(&'a str),
     /// It has shown that this account now belongs to another user.
     Reassigned(&'a str),
-    /// It has accepted no request for this account, and cannot prove that it is gone.
+    /// It has or had this account, and does not show its state.
     Unseen(&'a str),
 }
 
@@ -90,12 +90,7 @@ impl RemoteCopy {
                     }
                 }
             }
-            Observation::Unseen(id) => {
-                if self.id == id {
-                    self.id.clear();
-                }
-                self.remember(id);
-            }
+            Observation::Unseen(id) => self.remember(id),
         }
     }
 

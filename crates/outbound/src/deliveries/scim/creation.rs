@@ -90,7 +90,10 @@ impl Sender<'_> {
         let had_claim = copy.claim == name;
         self.claim(present, is_free, step, copy).await?;
         let mut failure = match self.create(present).await {
-            Ok((created, _)) if predecessors.iter().any(|(id, _)| *id == created.id) => {
+            Ok((created, _))
+                if predecessors.iter().any(|(id, _)| *id == created.id)
+                    || copy.others.contains(&created.id) =>
+            {
                 return Err(self
                     .undo_takeover(created, &predecessors, copy)
                     .await
@@ -343,7 +346,8 @@ impl Sender<'_> {
         Ok(())
     }
 
-    /// Deactivates a leaver's account that a creation has brought back, and returns the failure.
+    /// Deactivates the account that a creation has brought back, unless it is an active user's,
+    /// and returns the failure.
     async fn undo_takeover(
         &mut self,
         account: Resource,
@@ -353,7 +357,7 @@ impl Sender<'_> {
         let id = account.id.clone();
         copy.claim.clear();
         copy.record(Observation::Unseen(&id));
-        if predecessors.contains(&(id.clone(), true))
+        if !predecessors.contains(&(id.clone(), false))
             && let Err(failure) = self.deactivate(&id, Some(account), &[]).await
         {
             return failure;

@@ -142,6 +142,7 @@ impl Sender<'_> {
             }
         };
         let mut own = Vec::new();
+        let mut unseen = None;
         if !copy.id.is_empty() {
             let id = copy.id.clone();
             match self
@@ -156,9 +157,7 @@ impl Sender<'_> {
                 Lookup::Unreadable => match self.change(present, &id, None, copy).await {
                     Err(failure) if failure.is(StatusCode::NOT_FOUND) => {
                         self.remote.probe(present.kind).await?;
-                        if present.kind == Kind::User {
-                            copy.record(Observation::Unseen(&id));
-                        }
+                        unseen = Some(id).filter(|_| present.kind == Kind::User);
                     }
                     changed => return Ok(changed?),
                 },
@@ -171,7 +170,11 @@ impl Sender<'_> {
         }
         let mut own = own.into_iter();
         let Some(first) = own.next() else {
-            return self.introduce(present, step, copy).await;
+            let introduced = self.introduce(present, step, copy).await;
+            if let Some(id) = unseen.filter(|id| *id != copy.id) {
+                copy.record(Observation::Unseen(&id));
+            }
+            return introduced;
         };
         self.change(present, &first.id.clone(), Some(first), copy)
             .await?;
