@@ -104,7 +104,9 @@ class PythonSaml(App):
             "security": {"wantMessagesSigned": True, "wantAssertionsSigned": True, "rejectDeprecatedAlgorithm": True},
         }
         self.settings["sp"] |= provider
-        self.metadata: str = OneLogin_Saml2_Settings(self.settings, sp_validation_only=True).get_sp_metadata()
+        metadata = OneLogin_Saml2_Settings(self.settings, sp_validation_only=True).get_sp_metadata()
+        # With a certificate, the library returns bytes.
+        self.metadata: str = metadata if isinstance(metadata, str) else metadata.decode()
         self.trust(self.register(self.metadata))
 
     def trust(self, metadata: str) -> None:

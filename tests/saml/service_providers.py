@@ -25,6 +25,7 @@ environment.enter("saml")
 
 import demands  # noqa: E402
 import logins  # noqa: E402
+import logouts  # noqa: E402
 import refusals  # noqa: E402
 import registrations  # noqa: E402
 import shibboleth  # noqa: E402
@@ -76,6 +77,7 @@ def test(site: Site) -> None:
     demands.test(site, erp)
     registrations.test(site, erp)
     logins.test_options(site, crm)
+    logouts.test(site)
 
 
 if __name__ == "__main__":

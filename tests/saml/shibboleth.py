@@ -9,6 +9,7 @@ from pathlib import Path
 from urllib.parse import urlencode
 from xml.etree import ElementTree
 
+import logouts
 from apps import PASSWORD, App, Identity, Site, expect_page, expect_status
 from registrations import EPPN, SUBJECT_ID
 
@@ -78,6 +79,8 @@ def test(site: Site) -> None:
     wiki.begin_passively(ana)
     expect("that of a member logs her in", (wiki.finish(ana), ana.page.url), (person, f"{wiki.url}/public"))
 
+    logouts.test_program(site, wiki, f"{wiki.url}/Shibboleth.sso/Logout", logouts.Signing(site, "mail"))
+
     blog = Shibboleth(site, "blog", has_scope=False)
     blog.begin(ana)
     person = {name: [blog.persistent_id(site.ana)] for name in ("persistent-id", "REMOTE_USER")}
@@ -99,6 +102,7 @@ class Shibboleth(App):
         self.has_scope, self.folder, self.port = has_scope, site.folder / name, free_port()
         self.url = f"https://127.0.0.1:{self.port}"
         self.write_apache()
+        logouts.key_pair(site, name)
         # Each side needs the metadata of the other, so Shibboleth first runs without that of Quorid.
         with Processes(site.folder) as processes:
             self.start(processes, None)
@@ -169,7 +173,7 @@ class Shibboleth(App):
         # Without `ignoreNoPassive`, Shibboleth shows the status NoPassive of any provider as an error.
         sso.attrib = {"entityID": f"{self.site.cluster.issuer}/saml/metadata", "ignoreNoPassive": "true"}
         for resolver in application.findall("{*}CredentialResolver"):
-            resolver.attrib |= {"key": str(self.site.cluster.key), "certificate": str(self.site.cluster.certificate)}
+            resolver.attrib |= {"key": f"{self.folder}.key", "certificate": f"{self.folder}.crt"}
         root = config.getroot()
         unix = ElementTree.Element(f"{{{NAMESPACE}}}UnixListener", address=str(listener))
         root.insert(list(root).index(application), unix)

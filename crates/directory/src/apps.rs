@@ -7,6 +7,7 @@ pub(crate) mod assertion;
 pub(crate) mod claim;
 pub mod client;
 pub(crate) mod grant;
+pub mod levels;
 pub mod lifetime;
 pub mod options;
 pub(crate) mod rules;

@@ -1,4 +1,4 @@
-use crate::{OauthScope, OauthScopeSet};
+use crate::{OauthScope, OauthScopeSet, redirect_uri::is_below};
 
 /// Registration of an app (an OAuth client): a web site or program to which people log in with
 /// single sign-on.
@@ -12,6 +12,8 @@ pub struct OidcAppRegistration {
     pub redirect_uris: Vec<String>,
     /// Addresses to which a browser may return after a logout (`post_logout_redirect_uri`).
     pub logout_uris: Vec<String>,
+    /// Whether an HTTPS redirect URI that ends with a slash also matches the paths below it.
+    pub allows_path_wildcards: bool,
     /// Whether the app is a public OAuth client, which runs on its users' devices. Such an app has
     /// no client secret.
     pub is_public: bool,
@@ -24,6 +26,11 @@ pub struct OidcAppRegistration {
 }
 
 impl OidcAppRegistration {
+    /// Whether a URL is a page below one of the redirect URIs, and the app allows such URLs.
+    pub(crate) fn has_page(&self, url: &str) -> bool {
+        self.allows_path_wildcards && self.redirect_uris.iter().any(|base| is_below(base, url))
+    }
+
     /// Returns the requested scopes that the app can get. `offline_access` asks for a refresh token.
     pub fn possible_scopes(&self, requested: OauthScopeSet) -> OauthScopeSet {
         let is_possible =

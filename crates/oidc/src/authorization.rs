@@ -3,6 +3,7 @@
 use std::borrow::Cow;
 
 use serde::{Deserialize, Serialize};
+use serde_json::Value;
 use strum::IntoStaticStr;
 
 use crate::{
@@ -36,6 +37,7 @@ const PARAMETERS: &[ParameterSpec] = &[
     ("id_token_hint", TOKEN_BYTES_MAX),
     ("ui_locales", WORD_BYTES_MAX),
     ("acr_values", WORD_BYTES_MAX),
+    ("claims", TOKEN_BYTES_MAX),
     ("code_challenge", WORD_BYTES_MAX),
     ("code_challenge_method", WORD_BYTES_MAX),
     ("request", REFUSED),
@@ -111,6 +113,12 @@ pub struct AuthorizationRequest {
     pub ui_locales: Vec<String>,
     /// Authentication strengths that the app requests (`acr_values`), in the order of preference.
     pub acr_values: Vec<String>,
+    /// Whether the request fails unless one of the `acr_values` is known.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_acr_essential: bool,
+    /// The known levels among the requested ones. The caller chooses them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub levels: Vec<String>,
     /// PKCE challenge, which a public app always has.
     pub code_challenge: Option<PkceCodeChallenge>,
     /// The key that must prove the redemption of the code (RFC 9449, section 10).
@@ -158,6 +166,8 @@ impl AuthorizationRequest {
             id_token_hint: None,
             ui_locales: Vec::new(),
             acr_values: Vec::new(),
+            is_acr_essential: false,
+            levels: Vec::new(),
             code_challenge: None,
             proof_key: None,
             saml: Some(saml),
@@ -167,9 +177,9 @@ impl AuthorizationRequest {
     /// Whether the app's registration, which may have changed since the request arrived, still allows it.
     pub fn is_allowed_by(&self, app: &OidcAppRegistration) -> bool {
         let sent = &self.target.redirect_uri;
-        app.redirect_uris
-            .iter()
-            .any(|it| redirect_uri_matches(it, sent))
+        let mut registered = app.redirect_uris.iter();
+        (registered.any(|uri| redirect_uri_matches(uri, sent))
+            || self.code_challenge.is_some() && app.has_page(sent))
             && (!app.needs_pkce || self.code_challenge.is_some() || self.saml.is_some())
     }
 
@@ -323,11 +333,14 @@ impl OauthAuthorizationRequest {
         // them.
         let mode = self.response_mode();
         let state = self.parameters.text("state");
-        let target = OauthRedirectTarget::new(
+        let mut registered = app.redirect_uris.iter();
+        let is_page = !registered.any(|uri| redirect_uri_matches(uri, &redirect_uri));
+        let mut target = OauthRedirectTarget::new(
             redirect_uri,
             *mode.as_ref().unwrap_or(&OauthResponseMode::Query),
             state.as_ref().ok().cloned().flatten(),
         );
+        target.is_page = is_page;
         let checked = state
             .and(mode)
             .and_then(|_| self.check_parameters(app, target.clone(), has_redirect_uri));
@@ -354,6 +367,7 @@ impl OauthAuthorizationRequest {
             .redirect_uris
             .iter()
             .any(|registered| redirect_uri_matches(registered, &sent))
+            || app.has_page(&sent)
         {
             return Ok(sent);
         }
@@ -407,6 +421,16 @@ impl OauthAuthorizationRequest {
             None => return Err(invalid("The request lacks the parameter response_type.")),
         }
         let scopes = OauthScopeSet::parse(parameters.get("scope")?.unwrap_or_default());
+        let code_challenge = self.code_challenge(app)?;
+        if target.is_page && code_challenge.is_none() {
+            return Err(invalid(
+                "A redirect URI below a registered one needs a code_challenge (PKCE).",
+            ));
+        }
+        let (acr_values, is_acr_essential) = match self.claimed_acr() {
+            Some(claimed) => claimed,
+            None => (self.words("acr_values")?, false),
+        };
         Ok(AuthorizationRequest {
             client_id: self.client_id.clone(),
             target,
@@ -421,8 +445,10 @@ impl OauthAuthorizationRequest {
             login_hint: parameters.text("login_hint")?,
             id_token_hint: parameters.text("id_token_hint")?,
             ui_locales: self.words("ui_locales")?,
-            acr_values: self.words("acr_values")?,
-            code_challenge: self.code_challenge(app)?,
+            acr_values,
+            is_acr_essential,
+            levels: Vec::new(),
+            code_challenge,
             // A thumbprint of another kind cannot be of a key that proves anything here, and was always ignored.
             proof_key: parameters
                 .get("dpop_jkt")
@@ -431,6 +457,22 @@ impl OauthAuthorizationRequest {
                 .and_then(|thumbprint| ProofKey::parse(thumbprint.trim_end_matches('='))),
             saml: None,
         })
+    }
+
+    /// The values that the parameter `claims` requests for `acr`, and whether one is essential
+    /// (OpenID Connect Core, section 5.5.1.1). The rest of that parameter is ignored.
+    fn claimed_acr(&self) -> Option<(Vec<String>, bool)> {
+        let claims: Value = serde_json::from_str(self.parameters.get("claims").ok()??).ok()?;
+        let acr = &claims["id_token"]["acr"];
+        let values = acr["values"].as_array().into_iter().flatten();
+        let values = values.chain([&acr["value"]]).filter_map(Value::as_str);
+        let mut values = Vec::from_iter(values.map(str::to_owned));
+        let is_essential = acr["essential"] == true;
+        // A voluntary claim must not replace the parameter.
+        if !is_essential && self.parameters.has("acr_values") {
+            values.clear();
+        }
+        (!values.is_empty()).then_some((values, is_essential))
     }
 
     fn words(&self, name: &str) -> Result<Vec<String>, OauthError> {

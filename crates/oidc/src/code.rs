@@ -90,6 +90,9 @@ pub struct AuthorizationCode {
     pub proof_key: Option<ProofKey>,
     /// Time of the login, in ms since 1970.
     pub authenticated_at_ms: u64,
+    /// Name of the requested level that the login meets; empty for none.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub acr: String,
     /// Time at which the code was issued, in ms since 1970.
     pub issued_at_ms: u64,
 }
@@ -133,6 +136,7 @@ impl AuthorizationCode {
     ) -> Self {
         Self {
             request_id,
+            acr: String::new(),
             client_id: request.client_id.clone(),
             account_id,
             session_id,

@@ -46,7 +46,7 @@ pub fn discovery(issuer: &OidcIssuerUrl, keys: &[JwtVerificationKey]) -> Value {
         "registration_endpoint": issuer.url(REGISTER_PATH),
         "scopes_supported": OauthScope::ALL.map(OauthScope::as_str),
         "claims_supported": CLAIM_NAMES,
-        "acr_values_supported": [PASSWORD_ACR, SECOND_FACTOR_ACR],
+        "acr_values_supported": [PASSWORD_ACR, SECOND_FACTOR_ACR, "phr"],
         "response_types_supported": ["code"],
         "response_modes_supported": OauthResponseMode::ALL.map(OauthResponseMode::as_str),
         "grant_types_supported": grant_types,

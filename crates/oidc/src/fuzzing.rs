@@ -113,6 +113,7 @@ fn app() -> OidcAppRegistration {
         client_id: "a".to_owned(),
         name: "A".to_owned(),
         redirect_uris: REDIRECT_URIS.map(str::to_owned).to_vec(),
+        allows_path_wildcards: false,
         logout_uris: REDIRECT_URIS.map(str::to_owned).to_vec(),
         is_public: false,
         needs_pkce: false,

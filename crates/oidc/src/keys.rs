@@ -356,7 +356,8 @@ impl JwtVerificationKey {
         Some(Self::new(key))
     }
 
-    pub(crate) fn verifies(&self, message: &[u8], signature: &[u8]) -> bool {
+    /// Whether this key has made the signature of a message.
+    pub fn verifies(&self, message: &[u8], signature: &[u8]) -> bool {
         let result = match &self.key {
             PublicKey::Rsa { modulus, exponent } => signature::RsaPublicKeyComponents {
                 n: modulus,

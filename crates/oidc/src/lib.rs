@@ -73,7 +73,7 @@ pub use keys::{
 };
 pub use logout::{OidcLogoutRequest, logout_token_claims};
 pub use pushed::{PushedRequest, PushedSubmission};
-pub use redirect_uri::{closest_redirect_uri, first_difference, redirect_uri_matches};
+pub use redirect_uri::{closest_redirect_uri, first_difference, origin_of, redirect_uri_matches};
 pub use registration::RegistrationRequest;
 pub use response::{AuthorizationResponse, OauthRedirectTarget, OauthResponseMode};
 pub use scopes::{OauthScope, OauthScopeSet};

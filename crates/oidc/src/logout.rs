@@ -10,7 +10,7 @@ use crate::{
     claims::to_map,
     parameters::{OauthRequestParameters, TOKEN_BYTES_MAX, URI_BYTES_MAX, WORD_BYTES_MAX},
     redirect_uri_matches,
-    response::append,
+    response::{append, append_to_page},
 };
 
 /// Lifetime of a back-channel logout token, in ms. OpenID Connect recommends two minutes at most.
@@ -73,6 +73,9 @@ impl OidcLogoutRequest {
             .iter()
             .any(|known| redirect_uri_matches(known, uri));
         let state = self.state.clone().map(|state| ("state", state));
+        if !is_registered && app.has_page(uri) {
+            return Some(append_to_page(uri, '?', state.as_slice()));
+        }
         is_registered.then(|| append(uri, '?', state.as_slice()))
     }
 }

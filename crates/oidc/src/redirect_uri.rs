@@ -14,6 +14,52 @@ pub fn redirect_uri_matches(registered: &str, sent: &str) -> bool {
         || without_port(registered).is_some_and(|parts| without_port(sent) == Some(parts))
 }
 
+/// Parameters of a response. A redirect URI that has one could pass it off as the server's.
+const RESPONSE_PARAMETERS: [&str; 6] =
+    ["code", "state", "iss", "error", "access_token", "id_token"];
+
+/// Whether a URL is a page below an HTTPS URL that ends with a slash. Anything that a browser or a
+/// server could resolve to another path is rejected.
+pub(crate) fn is_below(base: &str, url: &str) -> bool {
+    let host = base.strip_prefix("https://").unwrap_or_default();
+    let is_base = host.ends_with('/') && !host.starts_with('/') && !host.contains(['?', '#']);
+    let Some(rest) = url.strip_prefix(base).filter(|_| is_base) else {
+        return false;
+    };
+    let (path, parameters) = rest.split_at(rest.find(['?', '#']).unwrap_or(rest.len()));
+    let path = path.to_ascii_lowercase();
+    // Encoded dots, separators, percent signs and control characters.
+    let tricks = [
+        "\\", ";", "//", "%2e", "%2f", "%5c", "%3b", "%25", "%0", "%1", "%c0", "%c1", "%u",
+    ];
+    let is_dots = |segment: &str| {
+        let segment = segment.replace("%20", "");
+        !segment.is_empty() && segment.bytes().all(|byte| byte == b'.')
+    };
+    let has_response = parameters.split(['?', '#', '&']).any(|pair| {
+        let mut parsed = form_urlencoded::parse(pair.as_bytes());
+        parsed.any(|(name, _)| RESPONSE_PARAMETERS.contains(&&*name))
+    });
+    rest.bytes().all(|byte| byte.is_ascii_graphic())
+        && !path.starts_with('/')
+        && !tricks.iter().any(|trick| path.contains(trick))
+        && !path.split('/').any(is_dots)
+        && !has_response
+}
+
+/// The origin of an HTTP URL, as a browser sends it in the header `Origin`.
+pub fn origin_of(url: &str) -> Option<String> {
+    let (scheme, rest) = url.split_once("://")?;
+    let default_port = match scheme {
+        "https" => ":443",
+        "http" => ":80",
+        _ => return None,
+    };
+    let host = rest.split(['/', '?', '#']).next()?;
+    let host = host.strip_suffix(default_port).unwrap_or(host);
+    Some(format!("{scheme}://{}", host.to_ascii_lowercase()))
+}
+
 /// Splits a loopback address into scheme, host, and everything after the port.
 fn loopback_without_port(uri: &str) -> Option<(&str, &str, &str)> {
     let (scheme, rest) = uri.split_once("://")?;

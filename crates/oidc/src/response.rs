@@ -48,6 +48,9 @@ pub struct OauthRedirectTarget {
     pub mode: OauthResponseMode,
     /// Opaque `state` value of the request, which is returned to the app unchanged.
     pub state: Option<String>,
+    /// Whether the redirect URI is a page below a registered one.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) is_page: bool,
 }
 
 /// Answer to an authorization request, for the browser.
@@ -68,6 +71,14 @@ pub enum AuthorizationResponse {
 }
 
 impl OauthRedirectTarget {
+    fn location(&self, separator: char, fields: &[(&'static str, String)]) -> String {
+        if self.is_page {
+            append_to_page(&self.redirect_uri, separator, fields)
+        } else {
+            append(&self.redirect_uri, separator, fields)
+        }
+    }
+
     pub(crate) fn new(
         redirect_uri: String,
         mode: OauthResponseMode,
@@ -75,6 +86,7 @@ impl OauthRedirectTarget {
     ) -> Self {
         Self {
             redirect_uri,
+            is_page: false,
             mode,
             state,
         }
@@ -105,7 +117,7 @@ impl OauthRedirectTarget {
         // response (RFC 9207).
         fields.push(("iss", issuer.as_str().to_owned()));
         let redirect = |separator| AuthorizationResponse::Redirect {
-            location: append(&self.redirect_uri, separator, &fields),
+            location: self.location(separator, &fields),
         };
         match self.mode {
             OauthResponseMode::Query => redirect('?'),
@@ -135,4 +147,21 @@ pub(crate) fn append(uri: &str, separator: char, fields: &[(&'static str, String
     let mut encoded = form_urlencoded::Serializer::new(String::new());
     encoded.extend_pairs(fields);
     location + &encoded.finish()
+}
+
+/// Like [`append`] for a page of a single-page app, whose fragment is its route and must stay.
+pub(crate) fn append_to_page(
+    uri: &str,
+    separator: char,
+    fields: &[(&'static str, String)],
+) -> String {
+    let location = append(uri, separator, fields);
+    let Some((_, route)) = uri.split_once('#').filter(|(_, route)| !route.is_empty()) else {
+        return location;
+    };
+    let route = utf8_percent_encode(route, UNSAFE_IN_HEADER);
+    match location.split_once('#') {
+        Some((page, fields)) => format!("{page}#{route}&{fields}"),
+        None => format!("{location}#{route}"),
+    }
 }

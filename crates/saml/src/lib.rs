@@ -1,7 +1,7 @@
 //! The messages of a SAML 2.0 identity provider for the Web Browser SSO profile.
 //!
-//! **Invariant:** this crate signs XML, and never verifies it. A request is not trusted, so its signature is ignored: answers
-//! go only to registered addresses.
+//! **Invariant:** this crate signs XML, and never verifies it. A login request is not trusted, so its signature is ignored:
+//! answers go only to registered addresses. A logout request is trusted only by the signature of its query.
 //!
 //! This crate is internal: its public items may change in any version.
 
@@ -10,6 +10,7 @@ mod certificate;
 mod context;
 #[cfg(any(test, feature = "fuzzing"))]
 pub mod fuzzing;
+mod logout;
 mod metadata;
 mod reader;
 mod registration;
@@ -20,8 +21,9 @@ mod writer;
 pub use self::{
     attributes::{SCOPED_ATTRIBUTES, usual_value},
     certificate::Certificate,
-    context::{Comparison, authn_context, wants_second_factor},
-    metadata::{RequestedAttribute, ServiceProvider, identity_provider},
+    context::{Comparison, authn_context},
+    logout::{Binding, Content, LogoutMessage, LogoutRequest, QuerySignature, Signed},
+    metadata::{LogoutEndpoint, RequestedAttribute, ServiceProvider, identity_provider},
     reader::Error,
     registration::{Demands, Registration, UnknownIndex, Unmet},
     request::AuthnRequest,
@@ -35,6 +37,8 @@ pub const METADATA_PATH: &str = "/saml/metadata";
 pub const CERTIFICATE_PATH: &str = "/saml/certificate";
 /// Path at which apps begin a login.
 pub const LOGIN_PATH: &str = "/saml/sso";
+/// Path that receives the logout requests and responses of apps.
+pub const LOGOUT_PATH: &str = "/saml/slo";
 /// Path at which a person begins a login to an app that has not asked for one.
 pub const START_PATH: &str = "/saml/start";
 

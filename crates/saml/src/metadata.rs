@@ -1,8 +1,12 @@
 //! Metadata: the documents by which apps and identity providers describe themselves (SAML Metadata, section 2.4).
 
+use base64::{Engine as _, prelude::BASE64_STANDARD};
+use roxmltree::Node;
+use x509_parser::parse_x509_certificate;
+
 use crate::{
-    Certificate, ForbiddenCharacter, LOGIN_PATH, METADATA, METADATA_PATH, NameFormat, POST_BINDING,
-    PROTOCOL, REDIRECT_BINDING, Registration,
+    Binding, Certificate, ForbiddenCharacter, LOGIN_PATH, LOGOUT_PATH, METADATA, METADATA_PATH,
+    NameFormat, POST_BINDING, PROTOCOL, REDIRECT_BINDING, Registration, SIGNATURE,
     reader::{Error, children, flag, parse, text},
     writer::{Element, MD, SHIBMD},
 };
@@ -23,6 +27,19 @@ pub struct ServiceProvider {
     pub indexes: Vec<(u16, String)>,
     /// The attributes of its default service.
     pub attributes: Vec<RequestedAttribute>,
+    /// Its logout endpoint for browsers, preferably with the binding HTTP-Redirect.
+    pub logout: Option<LogoutEndpoint>,
+    /// The public keys of its signing certificates, each as the Base64 of a `SubjectPublicKeyInfo`.
+    pub signing_keys: Vec<String>,
+}
+
+/// An app's `SingleLogoutService`.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct LogoutEndpoint {
+    /// Its `Location`, and then its `ResponseLocation` if it has one.
+    pub urls: Vec<String>,
+    /// Its binding.
+    pub binding: Binding,
 }
 
 /// An attribute that an app asks for.
@@ -37,7 +54,7 @@ pub struct RequestedAttribute {
 }
 
 impl ServiceProvider {
-    /// Reads metadata with exactly one service provider. Its signature and its keys are ignored.
+    /// Reads metadata with exactly one service provider. Its signature is ignored.
     pub fn parse(xml: &str) -> Result<Self, Error> {
         let document = parse(xml, KIB_MAX)?;
         let all = Vec::from_iter(
@@ -96,11 +113,47 @@ impl ServiceProvider {
             consumers,
             indexes,
             attributes: attributes.collect(),
+            logout: logout_endpoint(provider),
+            signing_keys: signing_keys(provider),
             needs_mail: children(provider, (METADATA, "NameIDFormat"))
                 .map(text)
                 .eq([NameFormat::Mail.uri()]),
         })
     }
+}
+
+fn logout_endpoint(provider: Node<'_, '_>) -> Option<LogoutEndpoint> {
+    let bindings = [
+        (REDIRECT_BINDING, Binding::Redirect),
+        (POST_BINDING, Binding::Post),
+    ];
+    bindings.into_iter().find_map(|(uri, binding)| {
+        let mut services = children(provider, (METADATA, "SingleLogoutService"));
+        let service = services.find(|service| service.attribute("Binding") == Some(uri))?;
+        let urls = [
+            Some(service.attribute("Location")?),
+            service.attribute("ResponseLocation"),
+        ];
+        let mut urls = Vec::from_iter(urls.into_iter().flatten().map(|url| url.trim().to_owned()));
+        urls.dedup();
+        Some(LogoutEndpoint { urls, binding })
+    })
+}
+
+/// Certificates that cannot be read are skipped.
+fn signing_keys(provider: Node<'_, '_>) -> Vec<String> {
+    let keys = children(provider, (METADATA, "KeyDescriptor"));
+    let certificates = keys
+        .filter(|key| key.attribute("use") != Some("encryption"))
+        .flat_map(|key| key.descendants())
+        .filter(|node| node.has_tag_name((SIGNATURE, "X509Certificate")));
+    let public_key = |certificate| {
+        let base64: String = text(certificate).split_whitespace().collect();
+        let der = BASE64_STANDARD.decode(base64).ok()?;
+        let (_, certificate) = parse_x509_certificate(&der).ok()?;
+        Some(BASE64_STANDARD.encode(certificate.public_key().raw))
+    };
+    certificates.filter_map(public_key).collect()
 }
 
 /// Writes the metadata of the identity provider whose paths are below the URL `origin`.
@@ -121,10 +174,12 @@ pub fn identity_provider(
             .attribute("use", "signing")
             .child(it.key_info())
     };
-    let service = |binding| {
-        md("SingleSignOnService")
-            .attribute("Binding", binding)
-            .attribute("Location", &format!("{origin}{LOGIN_PATH}"))
+    let services = |name, path| {
+        [REDIRECT_BINDING, POST_BINDING].map(|binding| {
+            md(name)
+                .attribute("Binding", binding)
+                .attribute("Location", &format!("{origin}{path}"))
+        })
     };
     let extensions = (!scope.is_empty()).then(|| {
         let scope = Element::new(SHIBMD, "Scope")
@@ -137,8 +192,9 @@ pub fn identity_provider(
         .attribute("protocolSupportEnumeration", PROTOCOL)
         .children(extensions)
         .children(certificates.iter().map(key))
+        .children(services("SingleLogoutService", LOGOUT_PATH))
         .children(formats.map(|it| md("NameIDFormat").text(it.uri())))
-        .children([REDIRECT_BINDING, POST_BINDING].map(service));
+        .children(services("SingleSignOnService", LOGIN_PATH));
     md("EntityDescriptor")
         .attribute("entityID", &format!("{origin}{METADATA_PATH}"))
         .child(provider)

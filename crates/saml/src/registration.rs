@@ -26,6 +26,8 @@ pub struct Registration<'a> {
     pub scope: &'a str,
     /// Id of the key that signs for it; empty for the oldest.
     pub key: &'a str,
+    /// Names of the levels of authentication that it can request.
+    pub levels: Vec<&'a str>,
 }
 
 /// The properties of the login that meets a request.
@@ -98,7 +100,7 @@ impl<'a> Registration<'a> {
         } else {
             Comparison::Exact
         };
-        let contexts = context::possible(&request.contexts, comparison);
+        let contexts = context::possible(&request.contexts, comparison, &self.levels);
         if !self.is_strict {
             return Ok(Demands {
                 contexts,
@@ -158,6 +160,7 @@ mod tests {
             relay_state: "",
             scope: "",
             key: "",
+            levels: Vec::new(),
         }
     }
 

@@ -10,7 +10,7 @@ use crate::{
     reader::{Error, children, flag, parse, text},
 };
 
-const KIB_MAX: usize = 32;
+pub(crate) const KIB_MAX: usize = 32;
 /// Salesforce's ids have 296 characters.
 const ID_BYTES_MAX: usize = 1024;
 /// The browser carries the subject during the login.
@@ -46,19 +46,7 @@ pub struct AuthnRequest {
 impl AuthnRequest {
     /// Reads the parameter `SAMLRequest` of the binding Redirect or POST. Some apps deflate it for both.
     pub fn decode(parameter: &str) -> Result<Self, Error> {
-        // A `+` that an app has not escaped arrives as a space.
-        let base64 = parameter.trim().replace(['\r', '\n'], "").replace(' ', "+");
-        let bytes = BASE64_STANDARD
-            .decode(base64)
-            .map_err(|_| Error::Encoding)?;
-        let bytes = match decompress_to_vec_with_limit(&bytes, KIB_MAX * 1024) {
-            Ok(inflated) => inflated,
-            Err(error) if error.status == TINFLStatus::HasMoreOutput => {
-                return Err(Error::TooLarge(KIB_MAX, "KiB"));
-            }
-            Err(_) => bytes,
-        };
-        Self::parse(std::str::from_utf8(&bytes).map_err(|_| Error::Encoding)?)
+        Self::parse(&decode(parameter)?)
     }
 
     pub(crate) fn parse(xml: &str) -> Result<Self, Error> {
@@ -77,22 +65,7 @@ impl AuthnRequest {
                 "it asks for another binding of the response than HTTP-POST",
             ));
         }
-        let is_id = |id: &&str| {
-            !id.is_empty()
-                && id
-                    .bytes()
-                    .all(|it| it.is_ascii_alphanumeric() || b"_-.".contains(&it))
-        };
-        let id = request
-            .attribute("ID")
-            .filter(is_id)
-            .ok_or(Error::Content("it has no valid ID"))?;
-        if id.len() > ID_BYTES_MAX {
-            return Err(Error::TooLarge(ID_BYTES_MAX, "bytes in its ID"));
-        }
-        let issuer = children(request, (ASSERTION, "Issuer"))
-            .next()
-            .ok_or(Error::Content("it has no Issuer"))?;
+        let (id, issuer) = identify(request)?;
         let child = |name| children(request, name).next();
         let subject = child((ASSERTION, "Subject"))
             .and_then(|subject| children(subject, (ASSERTION, "NameID")).next())
@@ -113,8 +86,8 @@ impl AuthnRequest {
             (!value.is_empty()).then(|| value.to_owned())
         };
         Ok(Self {
-            id: id.to_owned(),
-            issuer: text(issuer),
+            id,
+            issuer,
             consumer: request
                 .attribute("AssertionConsumerServiceURL")
                 .map(str::to_owned),
@@ -134,6 +107,44 @@ impl AuthnRequest {
             subject: subject.filter(|name| !name.is_empty()),
         })
     }
+}
+
+/// The XML in a parameter of either binding.
+pub(crate) fn decode(parameter: &str) -> Result<String, Error> {
+    // A `+` that an app has not escaped arrives as a space.
+    let base64 = parameter.trim().replace(['\r', '\n'], "").replace(' ', "+");
+    let bytes = BASE64_STANDARD
+        .decode(base64)
+        .map_err(|_| Error::Encoding)?;
+    let bytes = match decompress_to_vec_with_limit(&bytes, KIB_MAX * 1024) {
+        Ok(inflated) => inflated,
+        Err(error) if error.status == TINFLStatus::HasMoreOutput => {
+            return Err(Error::TooLarge(KIB_MAX, "KiB"));
+        }
+        Err(_) => bytes,
+    };
+    String::from_utf8(bytes).map_err(|_| Error::Encoding)
+}
+
+/// The id and the issuer of a request.
+pub(crate) fn identify(request: Node<'_, '_>) -> Result<(String, String), Error> {
+    let is_id = |id: &&str| {
+        !id.is_empty()
+            && id
+                .bytes()
+                .all(|it| it.is_ascii_alphanumeric() || b"_-.".contains(&it))
+    };
+    let id = request
+        .attribute("ID")
+        .filter(is_id)
+        .ok_or(Error::Content("it has no valid ID"))?;
+    if id.len() > ID_BYTES_MAX {
+        return Err(Error::TooLarge(ID_BYTES_MAX, "bytes in its ID"));
+    }
+    let issuer = children(request, (ASSERTION, "Issuer"))
+        .next()
+        .ok_or(Error::Content("it has no Issuer"))?;
+    Ok((id.to_owned(), text(issuer)))
 }
 
 #[cfg(test)]

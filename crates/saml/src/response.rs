@@ -15,6 +15,7 @@ use crate::{
 const LIFETIME_MS: u64 = 5 * 60 * 1_000;
 /// Time by which an app's clock may be behind, in ms.
 const SKEW_MS: u64 = 60 * 1_000;
+pub(crate) const RSA_SHA256: &str = "http://www.w3.org/2001/04/xmldsig-more#rsa-sha256";
 const CANONICAL: &str = "http://www.w3.org/2001/10/xml-exc-c14n#";
 
 /// Format of a `NameID`.
@@ -61,7 +62,7 @@ pub struct Assertion<'a> {
     pub name: (NameFormat, &'a str),
     /// Values by the names of their attributes.
     pub attributes: &'a BTreeMap<String, Vec<String>>,
-    /// Result of [`authn_context`](crate::authn_context).
+    /// The authentication context that the login meets.
     pub context: &'a str,
     /// Id of the session at the identity provider.
     pub session: &'a str,
@@ -239,7 +240,7 @@ impl Refusal<'_> {
 }
 
 /// Adds an enveloped signature after the first child, which is the `Issuer`.
-fn signed(
+pub(crate) fn signed(
     mut element: Element,
     id: &str,
     certificate: &Certificate,
@@ -262,10 +263,7 @@ fn signed(
         ]);
     let info = ds("SignedInfo").children([
         algorithm("CanonicalizationMethod", CANONICAL),
-        algorithm(
-            "SignatureMethod",
-            "http://www.w3.org/2001/04/xmldsig-more#rsa-sha256",
-        ),
+        algorithm("SignatureMethod", RSA_SHA256),
         reference,
     ]);
     let value =
@@ -277,6 +275,6 @@ fn signed(
     Ok(element)
 }
 
-fn time(ms: u64) -> String {
+pub(crate) fn time(ms: u64) -> String {
     timestamp(ms).to_string()
 }

@@ -42,8 +42,9 @@ pub use self::{
             ActiveGrant, AppIconChange, AuthenticatedClient, CurrentIssuer, ForwardAuth,
             GrantError, GrantRefusal, InvalidLoginPageAppearance, Issuer, LoginApi,
             LoginPageAppearanceChange, LoginRefusal, PendingDeviceLogin, Preview, PreviewRequest,
-            Redeemed, SamlError, SignedLogoutNotice, SiteUpdate, Sso, SsoApp, SsoAppListItem,
-            SsoAvailability, SsoConfigurationOverview, SsoUpdate, SsoUpdateError, VerifiedCode,
+            Redeemed, SamlError, SamlLogout, SignedLogoutNotice, SiteUpdate, Sso, SsoApp,
+            SsoAppListItem, SsoAvailability, SsoConfigurationOverview, SsoUpdate, SsoUpdateError,
+            VerifiedCode,
         },
     },
     authentication::{

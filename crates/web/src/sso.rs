@@ -10,11 +10,13 @@ mod consent;
 mod devices;
 mod errors;
 mod forward_auth;
+mod keycloak;
 mod login;
 mod logout;
 mod pages;
 mod providers;
 mod saml;
+mod saml_logout;
 
 use std::{
     borrow::Cow,
@@ -30,6 +32,7 @@ use axum::{
     routing::any,
 };
 use http::{HeaderMap, HeaderValue, Method, StatusCode, header};
+use percent_encoding::percent_decode_str;
 use quorid_directory::DirectoryObject;
 use quorid_frontend::{
     envelope::{EnvelopeError, RequestEnvelope},
@@ -102,6 +105,13 @@ enum SsoEndpoint {
     SamlLogin,
     /// A login by SAML that the person begins.
     SamlStart,
+    SamlLogout,
+    /// The frame by which keycloak-js learns whether frames get cookies.
+    CookieCheck,
+    /// The frame by which keycloak-js watches the session.
+    SessionCheck,
+    /// Keycloak's account page and profile API.
+    KeycloakAccount,
 }
 
 /// Single sign-on endpoints by URL path and HTTP method.
@@ -177,6 +187,25 @@ const ROUTES: HttpRouteTable<SsoEndpoint> = HttpRouteTable(&[
         ],
     ),
     ("saml/start", &[("GET", SsoEndpoint::SamlStart)]),
+    (
+        "saml/slo",
+        &[
+            ("GET", SsoEndpoint::SamlLogout),
+            ("POST", SsoEndpoint::SamlLogout),
+        ],
+    ),
+    (
+        "realms/{realm}/protocol/openid-connect/3p-cookies/step1.html",
+        &[("GET", SsoEndpoint::CookieCheck)],
+    ),
+    (
+        "realms/{realm}/protocol/openid-connect/login-status-iframe.html",
+        &[("GET", SsoEndpoint::SessionCheck)],
+    ),
+    (
+        "realms/{realm}/account",
+        &[("GET", SsoEndpoint::KeycloakAccount)],
+    ),
 ]);
 
 impl SsoEndpoint {
@@ -192,23 +221,28 @@ impl SsoEndpoint {
             Self::ProviderLogin | Self::ProviderCallback => "sso/provider",
             Self::Push => "sso/push",
             Self::Token => "sso/token",
-            Self::UserInfo => "sso/userinfo",
+            Self::UserInfo | Self::KeycloakAccount => "sso/userinfo",
             Self::Introspect => "sso/introspect",
             Self::Revoke => "sso/revoke",
             Self::Register => "sso/register",
-            Self::LogOut => "sso/logout",
+            Self::LogOut | Self::SamlLogout => "sso/logout",
             Self::Device | Self::DevicePage => "sso/device",
             Self::ForwardAuth => "sso/forward_auth",
-            Self::LogIn | Self::Logo | Self::Icon | Self::Color => "sso/login",
+            Self::LogIn
+            | Self::Logo
+            | Self::Icon
+            | Self::Color
+            | Self::CookieCheck
+            | Self::SessionCheck => "sso/login",
         }
     }
 
     const fn freshness(self) -> Freshness {
         match self {
             // These succeed if they find nothing to end.
-            Self::Revoke | Self::LogOut => Freshness::Settled,
+            Self::Revoke | Self::LogOut | Self::SamlLogout => Freshness::Settled,
             // These act on the absence of a session or a grant.
-            Self::ProviderCallback | Self::DevicePage => Freshness::Committed,
+            Self::ProviderCallback | Self::DevicePage | Self::SessionCheck => Freshness::Committed,
             Self::Discovery
             | Self::Keys
             | Self::Authorize
@@ -229,6 +263,8 @@ impl SsoEndpoint {
             | Self::SamlMetadata
             | Self::SamlCertificate
             | Self::SamlLogin
+            | Self::CookieCheck
+            | Self::KeycloakAccount
             | Self::SamlStart => Freshness::Leased,
         }
     }
@@ -243,6 +279,7 @@ impl SsoEndpoint {
             | Self::Token
             | Self::UserInfo
             | Self::Revoke
+            | Self::KeycloakAccount
             | Self::Register => true,
             Self::Authorize
             | Self::Resume
@@ -261,6 +298,9 @@ impl SsoEndpoint {
             | Self::SamlLogin
             | Self::ProviderLogin
             | Self::ProviderCallback
+            | Self::SamlLogout
+            | Self::CookieCheck
+            | Self::SessionCheck
             | Self::SamlStart => false,
         }
     }
@@ -269,7 +309,8 @@ impl SsoEndpoint {
 /// Creates the HTTP routes of single sign-on.
 pub(super) fn router(web: &Arc<Web>) -> Router {
     let paths = ROUTES.0.iter().map(|(path, _)| format!("/{path}"));
-    let router = paths.fold(Router::new(), |router, path| {
+    let aliases = keycloak::ALIASES.map(|(alias, _)| format!("/realms/{{realm}}/{alias}"));
+    let router = paths.chain(aliases).fold(Router::new(), |router, path| {
         router.route(&path, any(answer))
     });
     router.with_state(Arc::clone(web))
@@ -363,6 +404,9 @@ impl SsoHttpRequest {
 /// Handles a request of single sign-on: applies the limits, and records metrics and a trace.
 async fn answer(State(web): State<Arc<Web>>, request: Request) -> Response {
     let steps: Vec<_> = request.uri().path().trim_matches('/').split('/').collect();
+    let realm = keycloak::realm(&steps)
+        .map(|realm| percent_decode_str(realm).decode_utf8_lossy().into_owned());
+    let steps = keycloak::resolve(&steps).unwrap_or(steps);
     let method = match *request.method() {
         Method::HEAD => Method::GET.as_str(),
         _ => request.method().as_str(),
@@ -370,7 +414,11 @@ async fn answer(State(web): State<Arc<Web>>, request: Request) -> Response {
     let endpoint = match ROUTES.find(method, &steps) {
         Ok((endpoint, _)) => endpoint,
         Err(HttpRouteError::Method(allowed)) if request.method() == Method::OPTIONS => {
-            return preflight(&allowed);
+            let mut response = preflight(&allowed);
+            if realm.is_some() {
+                keycloak::allow_preflight(&mut response, request.headers());
+            }
+            return response;
         }
         Err(HttpRouteError::Method(allowed)) => {
             let text = format!("This address supports only {allowed}.\n");
@@ -405,13 +453,15 @@ async fn answer(State(web): State<Arc<Web>>, request: Request) -> Response {
             (StatusCode::GATEWAY_TIMEOUT, "The request timed out.\n").into_response()
         }
     };
-    let answer = Box::pin(respond(&web, remote.as_ref(), endpoint, request));
+    let answer = Box::pin(respond(&web, remote.as_ref(), (endpoint, realm), request));
     let code = |response: &Response| http_status::code(response.status());
     let (mut response, permit) = envelope.run(answer, unanswered, code).await;
     let headers = response.headers_mut();
     if endpoint.is_for_scripts() {
         let anywhere = HeaderValue::from_static("*");
-        headers.insert(header::ACCESS_CONTROL_ALLOW_ORIGIN, anywhere);
+        headers
+            .entry(header::ACCESS_CONTROL_ALLOW_ORIGIN)
+            .or_insert(anywhere);
         let exposed = HeaderValue::from_static("www-authenticate, retry-after");
         headers.insert(header::ACCESS_CONTROL_EXPOSE_HEADERS, exposed);
     }
@@ -443,7 +493,7 @@ fn preflight(allowed: &str) -> Response {
 async fn respond(
     web: &Arc<Web>,
     remote: Option<&Remote>,
-    endpoint: SsoEndpoint,
+    (endpoint, realm): (SsoEndpoint, Option<String>),
     request: Request,
 ) -> Response {
     let (parts, body) = request.into_parts();
@@ -477,6 +527,20 @@ async fn respond(
         }
         Err(error) => return pages::failed(&error, web, web.language(&parts.headers)),
     };
+    match realm
+        .as_deref()
+        .map(|realm| web.service.sso().has_realm(realm))
+    {
+        None | Some(Ok(true)) => {}
+        Some(Ok(false)) => {
+            return (
+                StatusCode::NOT_FOUND,
+                "No realm with this name was migrated.\n",
+            )
+                .into_response();
+        }
+        Some(Err(fault)) => return pages::failed(&fault.into(), web, web.language(&parts.headers)),
+    }
     caller.freshness = endpoint.freshness();
     let request = SsoHttpRequest {
         web: Arc::clone(web),
@@ -510,7 +574,22 @@ async fn respond(
             return pages::image(icon.map_or(&[], Vec::as_slice));
         }
         SsoEndpoint::Color => return pages::color(&request.sso.appearance.color),
-        SsoEndpoint::Token => return for_app(Box::pin(apps::token(&request)).await),
+        SsoEndpoint::Token => {
+            let response = for_app(Box::pin(apps::token(&request)).await);
+            return keycloak::with_credentials(response, &request);
+        }
+        SsoEndpoint::LogOut
+            if realm.is_some() && is_post && !request.parameter("refresh_token").is_empty() =>
+        {
+            return Box::pin(keycloak::revoke(request)).await;
+        }
+        SsoEndpoint::CookieCheck => return keycloak::cookie_check(&request.headers),
+        SsoEndpoint::SessionCheck => match Box::pin(keycloak::session_check(&request)).await {
+            Ok(response) => return response,
+            Err(error) => Err(error),
+        },
+        SsoEndpoint::KeycloakAccount => return Box::pin(keycloak::account(&request)).await,
+        SsoEndpoint::SamlLogout => Box::pin(saml_logout::answer(&request)).await,
         SsoEndpoint::UserInfo => return for_app(apps::user_info(&request).await),
         SsoEndpoint::Introspect => return for_app(apps::introspect(&request).await),
         SsoEndpoint::Revoke => return for_app(Box::pin(apps::revoke(&request)).await),

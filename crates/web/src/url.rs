@@ -201,6 +201,8 @@ urls! {
         Consent = "/oauth2/consent",
         /// Logout that an app begins.
         Logout = "{LOGOUT_PATH}",
+        /// Logout messages of SAML apps.
+        SamlLogout = "/saml/slo",
         /// Page on which a person allows the login of a device.
         Device = "{DEVICE_PAGE_PATH}",
     }

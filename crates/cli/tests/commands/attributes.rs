@@ -92,6 +92,7 @@ pub(crate) fn samples(attribute: &SchemaAttribute) -> Vec<String> {
             OauthSyntax::Workload => ["k8s:system:serviceaccount:a:b", "ci:repo:Acme/web"],
             OauthSyntax::TokenFormat => ["keycloak", "keycloak"],
             OauthSyntax::Verbatim => ["Orders, All", "a=b"],
+            OauthSyntax::AcrLevel => ["gold=mfa:300", "urn:level:3=phr"],
             OauthSyntax::Link => panic!("no client sets a link"),
         },
     };

@@ -1,6 +1,7 @@
 //! Tests of `quorid migrate keycloak`, with a small export in Keycloak's form.
 
 mod apps;
+mod browser_apps;
 mod export;
 mod later_runs;
 mod logins;

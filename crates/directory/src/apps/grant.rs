@@ -87,6 +87,10 @@ pub struct OauthAppGrant {
     pub subject: Option<String>,
     /// The APIs of the login beside that of the token. The login goes on without any of them.
     pub further_apis: Vec<ApiAccess>,
+    /// Name of the level that the app has asked for and got; empty for none.
+    pub acr: String,
+    /// Whether a SAML app has got a transient `NameID`.
+    pub is_transient: bool,
 }
 
 impl OauthAppGrant {
@@ -110,6 +114,8 @@ impl OauthAppGrant {
             device: None,
             subject: None,
             further_apis: Vec::new(),
+            acr: String::new(),
+            is_transient: false,
         }
     }
 

@@ -9,14 +9,16 @@
 
 use super::app::{Kind, Protocol};
 use crate::model::schema::{
-    ACCESS_TOKEN_LIFETIME, ALLOWS_ENDPOINT_AUDIENCE, ALLOWS_REGISTRATION, API_ADDRESS, API_SCOPE,
-    APP_ADDRESS, APP_NAME, ASKS_CONSENT, AttributeNumber, CALLS_API, CLAIM, CLIENT_ALIAS,
-    CLIENT_FLOW, CLIENT_KEY, CLIENT_KEYS_ADDRESS, DISABLED, GROUP_FILTER, ID_TOKEN_LIFETIME,
-    LOGIN_NAME, LOGOUT_NOTICE_ADDRESS, LOGOUT_URI, MAPPED_CLAIM, NEEDS_CONFIRMED_NAME, NEEDS_DPOP,
-    NEEDS_FRESH_LOGIN, NEEDS_PKCE, NEEDS_PUSHED_REQUESTS, NEEDS_SECOND_FACTOR, PUBLIC_CLIENT,
-    REDIRECT_URI, REFRESH_TOKEN_LIFETIME, SAML_ATTRIBUTE, SAML_CONSUMER_INDEX, SAML_ENTITY,
-    SAML_KEY, SAML_RELAY_STATE, SAML_REQUESTED_ATTRIBUTE, SAML_SCOPE, SAML_STRICT,
-    SIGNING_ALGORITHM, STAFF_CLAIM, SUBJECT, Schema, Section, WORKLOAD,
+    ACCESS_TOKEN_LIFETIME, ACR_LEVEL, ALLOWS_ENDPOINT_AUDIENCE, ALLOWS_PATH_WILDCARDS,
+    ALLOWS_REGISTRATION, API_ADDRESS, API_SCOPE, APP_ADDRESS, APP_NAME, ASKS_CONSENT,
+    AttributeNumber, CALLS_API, CLAIM, CLIENT_ALIAS, CLIENT_FLOW, CLIENT_KEY, CLIENT_KEYS_ADDRESS,
+    DISABLED, GROUP_FILTER, ID_TOKEN_LIFETIME, LOGIN_NAME, LOGOUT_NOTICE_ADDRESS, LOGOUT_URI,
+    MAPPED_CLAIM, NEEDS_CONFIRMED_NAME, NEEDS_DPOP, NEEDS_FRESH_LOGIN, NEEDS_PKCE,
+    NEEDS_PUSHED_REQUESTS, NEEDS_SECOND_FACTOR, PUBLIC_CLIENT, REDIRECT_URI,
+    REFRESH_TOKEN_LIFETIME, SAML_APP_KEY, SAML_ATTRIBUTE, SAML_CONSUMER_INDEX, SAML_ENTITY,
+    SAML_KEY, SAML_LOGOUT_POST, SAML_LOGOUT_URL, SAML_RELAY_STATE, SAML_REQUESTED_ATTRIBUTE,
+    SAML_SCOPE, SAML_STRICT, SIGNING_ALGORITHM, STAFF_CLAIM, SUBJECT, Schema, Section, WEB_ORIGIN,
+    WORKLOAD,
 };
 
 /// An attribute that admins set on an app, an API or a machine.
@@ -137,6 +139,37 @@ pub const OPTIONS: &[AppOption] = &[
         hint: "Where a login returns to the app. Its documentation may call this a \
             callback URL. One on each line.",
         ..option(REDIRECT_URI, APPS, Section::Login, "Redirect URIs")
+    },
+    AppOption {
+        hint: "For deep links in single-page apps. It applies to HTTPS URIs that end with a slash, \
+            and needs PKCE. Any page below them can then receive a login.",
+        protocols: Protocols::Oauth,
+        choices: Some(["match exactly", "also match the paths below them"]),
+        flag: Some(Flag {
+            key: "path_wildcards",
+            title: "path wildcards",
+            help: "Let HTTPS redirect URIs that end with a slash match the paths below them, for \
+                requests with PKCE",
+            heading: None,
+            takes_value: true,
+        }),
+        ..option(
+            ALLOWS_PATH_WILDCARDS,
+            APPS,
+            Section::Login,
+            "The redirect URIs",
+        )
+    },
+    AppOption {
+        hint: "Origins whose scripts may send token requests with credentials, besides those of \
+            the redirect URIs. One per line.",
+        protocols: Protocols::Oauth,
+        ..option(WEB_ORIGIN, APPS, Section::Login, "Web origins")
+    },
+    AppOption {
+        hint: "Names that the app can request for step-up, such as gold=mfa or gold=phr:300. One \
+            per line.",
+        ..option(ACR_LEVEL, APPS, Section::Login, "Authentication levels")
     },
     AppOption {
         protocols: Protocols::Oauth,
@@ -268,6 +301,21 @@ pub const OPTIONS: &[AppOption] = &[
         protocols: Protocols::Saml,
         hint: "Its id, while the key is replaced. If this is empty, the oldest key signs.",
         ..option(SAML_KEY, APPS, Section::Saml, "Signing key")
+    },
+    AppOption {
+        protocols: Protocols::Saml,
+        hint: "Its SingleLogoutService. A second line is the URL for responses, if that differs.",
+        ..option(SAML_LOGOUT_URL, APPS, Section::Saml, "Logout URL")
+    },
+    AppOption {
+        protocols: Protocols::Saml,
+        choices: Some(["HTTP-Redirect", "HTTP-POST"]),
+        ..option(SAML_LOGOUT_POST, APPS, Section::Saml, "Logout binding")
+    },
+    AppOption {
+        protocols: Protocols::Saml,
+        hint: "They verify its logout requests. Without one, users confirm each logout.",
+        ..option(SAML_APP_KEY, APPS, Section::Saml, "Public keys of the app")
     },
     AppOption {
         hint: "The audience of the API's tokens, such as https://billing.example.org.",

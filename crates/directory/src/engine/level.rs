@@ -189,6 +189,8 @@ impl FeatureLevel {
     pub const SOURCES: Self = Self(15);
     /// Evidence of remote accounts that outlasts renames.
     pub const KNOWN_ACCOUNTS: Self = Self(15);
+    /// Named `acr` levels, path wildcards, SAML logout, and the options for keycloak-js.
+    pub const STEP_UP: Self = Self(15);
     /// The highest feature level that this program version supports.
     pub const SUPPORTED: Self = Self(15);
 
@@ -298,6 +300,14 @@ impl Operation {
             // Every server can decode the command that raises the feature level. A server that does not support the new
             // level stops.
             Operation::RaiseLevel { to: _ } => FeatureLevel::BASE,
+            Operation::CreateToken { account: _, token }
+                if token
+                    .grant
+                    .as_ref()
+                    .is_some_and(|grant| !grant.acr.is_empty() || grant.is_transient) =>
+            {
+                FeatureLevel::STEP_UP
+            }
             Operation::CreateToken { account: _, token }
                 if token
                     .grant

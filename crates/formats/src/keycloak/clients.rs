@@ -6,11 +6,12 @@ mod saml;
 mod scopes;
 
 use quorid_directory::{
-    ACCESS_TOKEN_LIFETIME, ALLOWS_ENDPOINT_AUDIENCE, APP_NAME, ASKS_CONSENT, AttributeSyntax,
-    CLIENT_FLOW, CLIENT_KEYS_ADDRESS, ID_TOKEN_LIFETIME, MACHINE_SUBJECT, MAIL, NEEDS_DPOP,
-    NEEDS_PKCE, NEEDS_PUSHED_REQUESTS, NEEDS_SECOND_FACTOR, OFFLINE_TOKEN_LIFETIME, OauthSyntax,
-    PKCE_OPTIONAL, PUBLIC_CLIENT, PresentedToken, REDIRECT_PATTERN, REDIRECT_URI,
-    REFRESH_TOKEN_LIFETIME, SAML_ENTITY, SIGNING_ALGORITHM, SUBJECT, TOKEN_FORMAT,
+    ACCESS_TOKEN_LIFETIME, ACR_LEVEL, ALLOWS_ENDPOINT_AUDIENCE, APP_NAME, ASKS_CONSENT,
+    AttributeSyntax, CLIENT_FLOW, CLIENT_KEYS_ADDRESS, ID_TOKEN_LIFETIME, INTROSPECTS_OWN_AUDIENCE,
+    MACHINE_SUBJECT, MAIL, NEEDS_DPOP, NEEDS_FRESH_LOGIN, NEEDS_PKCE, NEEDS_PUSHED_REQUESTS,
+    NEEDS_SECOND_FACTOR, OFFLINE_TOKEN_LIFETIME, OauthSyntax, PKCE_OPTIONAL, PUBLIC_CLIENT,
+    PresentedToken, REDIRECT_PATTERN, REDIRECT_URI, REFRESH_TOKEN_LIFETIME, SAML_ENTITY,
+    SIGNING_ALGORITHM, SUBJECT, TOKEN_FORMAT,
     client::{Flow, KEYCLOAK},
 };
 
@@ -31,6 +32,8 @@ const OWN: [&str; 7] = [
     "realm-management",
     "security-admin-console",
 ];
+/// The version since which Keycloak introspects only tokens for the caller's audience.
+const AUDIENCE_CHECK_SINCE: [u32; 3] = [26, 6, 2];
 const DAY_S: u64 = 24 * 60 * 60;
 /// Longest lifetime of refresh tokens, which stands for none.
 const UNLIMITED_S: u64 = 3_650 * DAY_S;
@@ -222,6 +225,9 @@ impl Client {
         put_lifetimes(context.realm, source, has_logins, record);
         if !is_public {
             self.secret = credential(source, record);
+            let is_exempt = source.has("allow.token.introspection.without.audience.check");
+            let checks_audience = context.realm.version() >= AUDIENCE_CHECK_SINCE && !is_exempt;
+            record.put_flag(INTROSPECTS_OWN_AUDIENCE, checks_audience);
         }
         has_logins
     }
@@ -252,6 +258,13 @@ impl Client {
         if demand.needs_factor {
             record.put_flag(NEEDS_SECOND_FACTOR, true);
             record.note("needs a second factor, as in Keycloak");
+        }
+        if demand.needs_fresh_login {
+            record.put_flag(NEEDS_FRESH_LOGIN, true);
+            record.note("needs a recent login, because its flow in Keycloak accepts no session");
+        }
+        for level in &demand.levels {
+            record.put(ACR_LEVEL, level);
         }
         if let Some(why) = demand.unknown {
             self.restrictions.push(why);

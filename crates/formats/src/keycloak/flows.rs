@@ -1,5 +1,7 @@
 //! Runs the browser flow of a client for imagined people, to learn what it demands of a login.
 
+use std::collections::BTreeMap;
+
 use serde_json::{Value, json};
 
 use super::{
@@ -27,7 +29,7 @@ const OTHER_STEPS: [&str; 7] = [
     "auth-recovery-authn-code-form",
 ];
 const HAS_CONFIGURED: &str = "conditional-user-configured";
-pub(super) const LEVEL: &str = "conditional-level-of-authentication";
+const LEVEL: &str = "conditional-level-of-authentication";
 /// Skips the second factor after a passkey.
 const LACKS_PASSKEY: &str = "conditional-credential";
 /// Most steps of a flow with those within it. Only a damaged file has more.
@@ -38,6 +40,10 @@ const STEPS_MAX: usize = 256;
 pub(super) struct Demand {
     /// Whether a password is not enough, even if all unknown steps let the person pass.
     pub(super) needs_factor: bool,
+    /// Whether a session is not enough.
+    pub(super) needs_fresh_login: bool,
+    /// The levels that the client can request, as values of `acr_level`.
+    pub(super) levels: Vec<String>,
     /// Something that Quorid cannot ask for, or does not know.
     pub(super) unknown: Option<String>,
     /// A digest of all steps, with their settings.
@@ -77,22 +83,59 @@ pub(super) fn demand(realm: &Realm, client: &realm::Client) -> Demand {
             ..Demand::default()
         };
     }
-    let passes = |has_code| {
+    let passes_with = |level, proof| {
         Login {
             realm,
             level,
-            has_code,
+            proof,
             has_level: false,
         }
         .passes(flow)
     };
+    let passes = |proof| passes_with(level, proof);
+    // Each level of the flow, with the seconds for which a session keeps it.
+    let conditions = all.iter().filter(|step| authenticator(step) == LEVEL);
+    let max_ages = BTreeMap::from_iter(conditions.filter_map(|step| {
+        let settings = settings(realm, step)?;
+        Some((
+            number(&settings["loa-condition-level"])?,
+            number(&settings["loa-max-age"]),
+        ))
+    }));
+    let numbers = max_ages.keys().map(|level| (level.to_string(), *level));
+    let mut levels = BTreeMap::from_iter(numbers);
+    for map in level_maps(realm, client).iter().rev() {
+        let named = map.as_object().into_iter().flatten();
+        levels.extend(named.filter_map(|(name, level)| Some((name.clone(), number(level)?))));
+    }
+    let levels = levels.into_iter().map(|(name, level)| {
+        // Keycloak refuses a level above those of the flow.
+        let is_reachable = level <= max_ages.keys().copied().max().unwrap_or(1);
+        let strength = if is_reachable && passes_with(level, Proof::Password) {
+            "pwd"
+        } else if is_reachable && passes_with(level, Proof::Code) {
+            "mfa"
+        } else {
+            "phr"
+        };
+        match max_ages.get(&level).copied().flatten() {
+            Some(seconds) => format!("{name}={strength}:{seconds}"),
+            None => format!("{name}={strength}"),
+        }
+    });
+    // Without a level of its own, a client gets the flow's first.
+    let own_level = max_ages
+        .range(..=level)
+        .next_back()
+        .or(max_ages.first_key_value());
+    let is_expired = own_level.is_some_and(|(_, seconds)| *seconds == Some(0));
     let names = all
         .iter()
         .filter(|step| !step["flowAlias"].is_string())
         .map(|step| authenticator(step));
     let unknown = Vec::from_iter(names.filter(|name| !is_known(name)));
     let unknown = if unknown.is_empty() {
-        (!passes(true))
+        (!passes(Proof::Code))
             .then(|| format!("the flow `{alias}` let nobody in by a password and a code"))
     } else {
         Some(format!(
@@ -108,7 +151,9 @@ pub(super) fn demand(realm: &Realm, client: &realm::Client) -> Demand {
         ])
     });
     Demand {
-        needs_factor: !passes(false),
+        needs_factor: !passes(Proof::Password),
+        needs_fresh_login: unknown.is_none() && (is_expired || !passes(Proof::Session)),
+        levels: levels.collect(),
         unknown,
         digest: digest(&[&Value::from_iter(described).to_string()], 8),
     }
@@ -116,15 +161,7 @@ pub(super) fn demand(realm: &Realm, client: &realm::Client) -> Demand {
 
 /// The level of authentication that a client asks for by itself. A name without a level counts as the highest.
 fn level(realm: &Realm, client: &realm::Client) -> u64 {
-    let of_realm = realm
-        .rest
-        .get("attributes")
-        .and_then(|all| all["acr.loa.map"].as_str());
-    let maps = [
-        client.attribute("acr.loa.map"),
-        of_realm.unwrap_or_default().to_owned(),
-    ];
-    let maps = maps.map(|map| serde_json::from_str::<Value>(&map).unwrap_or_default());
+    let maps = level_maps(realm, client);
     let names = ["minimum.acr.value", "default.acr.values"].map(|key| client.attribute(key));
     let names = names
         .iter()
@@ -139,6 +176,19 @@ fn level(realm: &Realm, client: &realm::Client) -> u64 {
         .map(|level| level.unwrap_or(u64::MAX))
         .max()
         .unwrap_or_default()
+}
+
+/// The client's and the realm's numbers for the names of levels.
+fn level_maps(realm: &Realm, client: &realm::Client) -> [Value; 2] {
+    let of_realm = realm
+        .rest
+        .get("attributes")
+        .and_then(|all| all["acr.loa.map"].as_str());
+    let maps = [
+        &client.attribute("acr.loa.map"),
+        of_realm.unwrap_or_default(),
+    ];
+    maps.map(|map| serde_json::from_str(map).unwrap_or_default())
 }
 
 /// Collects the steps of a flow, and of those within it. Fails with a flow that is missing or occurs again.
@@ -169,13 +219,33 @@ fn settings<'a>(realm: &'a Realm, step: &Value) -> Option<&'a Value> {
         .get("config")
 }
 
-/// A person with a password who has no session.
+/// The things that a user can show.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Proof {
+    /// Only the cookie of a session.
+    Session,
+    /// Only a password.
+    Password,
+    /// A password and the code of an authenticator app.
+    Code,
+}
+
+impl Proof {
+    fn passes(self, authenticator: &str) -> bool {
+        match self {
+            Self::Session => ["auth-cookie", "allow-access-authenticator"].contains(&authenticator),
+            Self::Password => PASSWORD_STEPS.contains(&authenticator),
+            Self::Code => PASSWORD_STEPS.contains(&authenticator) || authenticator == CODE_STEP,
+        }
+    }
+}
+
+/// An attempt to pass a flow.
 struct Login<'a> {
     realm: &'a Realm,
     /// The level that the client asks for.
     level: u64,
-    /// Whether the person has an authenticator app.
-    has_code: bool,
+    proof: Proof,
     /// Whether the steps for a level have run.
     has_level: bool,
 }
@@ -211,9 +281,7 @@ impl Login<'_> {
             None => {
                 let name = authenticator(step);
                 // An unknown step closes the app. Here it must not hide what the other steps demand.
-                PASSWORD_STEPS.contains(&name)
-                    || self.has_code && name == CODE_STEP
-                    || !is_known(name) && step["requirement"] == "REQUIRED"
+                self.proof.passes(name) || !is_known(name) && step["requirement"] == "REQUIRED"
             }
         }
     }
@@ -229,7 +297,7 @@ impl Login<'_> {
             HAS_CONFIGURED => all
                 .iter()
                 .map(|step| authenticator(step))
-                .any(|name| PASSWORD_STEPS.contains(&name) || self.has_code && name == CODE_STEP),
+                .any(|name| self.proof.passes(name)),
             LEVEL => {
                 let level = settings(self.realm, condition)
                     .and_then(|all| number(&all["loa-condition-level"]));

@@ -83,7 +83,8 @@ pub(super) const CLIENT_ATTRIBUTES: &str = "pkce.code.challenge.method require.p
     saml.assertion.* saml.server.signature* saml.signature.algorithm saml_signature_canonicalization_method \
     saml.authnstatement saml.onetimeuse.condition saml.force.post.binding saml.multivalued.roles saml.signing.* \
     saml.encryption.* saml.artifact.binding.identifier saml_name_id_format saml_force_name_id_format \
-    saml_assertion_consumer_url_* saml_idp_initiated_sso_*";
+    saml_assertion_consumer_url_* saml_idp_initiated_sso_* \
+    saml_single_logout_service_url_redirect saml_single_logout_service_url_post";
 
 /// Attributes of a client that give or change something, and that keep nobody out.
 pub(super) const CLIENT_ATTRIBUTE_LOSSES: [(&str, &str); 18] = [
@@ -137,7 +138,7 @@ pub(super) const CLIENT_ATTRIBUTE_LOSSES: [(&str, &str); 18] = [
     ("saml.allow.ecp.flow", "logins by ECP"),
     ("saml.artifact.binding", "the artifact binding"),
     ("saml_artifact_*", "the artifact binding"),
-    ("saml_single_logout_*", "single logout"),
+    ("saml_single_logout_*", "single logout by SOAP or artifacts"),
 ];
 
 /// Whether a list, separated by spaces, has a key.

@@ -121,7 +121,6 @@ impl PersonRules {
                 .email
                 .as_ref()
                 .is_some_and(|address| !address.is_empty())
-            && !self.trusts_addresses
             && (self.site.verifies_mail || must("VERIFY_EMAIL"));
         account.left_out.extend(is_held.then(|| {
             "the account is disabled: Keycloak waited for its address to be verified".to_owned()

@@ -29,6 +29,12 @@ pub struct Realm {
 }
 
 impl Realm {
+    /// The version of Keycloak that wrote the export; zeros if it is not stated.
+    pub(super) fn version(&self) -> [u32; 3] {
+        let mut parts = text(&self.rest, "keycloakVersion").split(['.', '-']);
+        [(); 3].map(|()| parts.next().and_then(|part| part.parse().ok()).unwrap_or(0))
+    }
+
     /// Reads the value of one member.
     pub(super) fn read<'de, A: MapAccess<'de>>(
         &mut self,

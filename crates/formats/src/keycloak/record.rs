@@ -26,7 +26,7 @@ pub struct Note {
     /// The rest of a sentence about the object.
     pub text: String,
     /// The words of a command that helps, before and after the object's name.
-    pub command: Option<(&'static str, &'static str)>,
+    pub command: Option<(&'static str, String)>,
 }
 
 impl Record {
@@ -84,12 +84,12 @@ impl Record {
         &mut self,
         text: impl Into<String>,
         command: &'static str,
-        options: &'static str,
+        options: impl Into<String>,
     ) {
-        self.add_note(text.into(), Some((command, options)));
+        self.add_note(text.into(), Some((command, options.into())));
     }
 
-    fn add_note(&mut self, text: String, command: Option<(&'static str, &'static str)>) {
+    fn add_note(&mut self, text: String, command: Option<(&'static str, String)>) {
         let note = Note { text, command };
         if !self.notes.contains(&note) {
             self.notes.push(note);
@@ -101,7 +101,7 @@ impl Note {
     /// The text, with the command for an object of this name.
     #[must_use]
     pub fn to_text(&self, name: &str) -> String {
-        match self.command {
+        match &self.command {
             Some((command, options)) => format!("{}: quorid {command} {name} {options}", self.text)
                 .trim_end()
                 .to_owned(),

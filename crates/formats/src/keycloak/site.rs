@@ -17,6 +17,9 @@ use super::{
 };
 use crate::columns::{AccountField, ImportColumnRules};
 
+/// The newest version of Keycloak whose behaviour the translation follows.
+const NEWEST_KNOWN: [u32; 2] = [26, 7];
+
 /// The groups, clients and providers of a realm.
 pub struct Site {
     /// The clients of OpenID Connect and SAML.
@@ -227,15 +230,13 @@ fn note_rest(realm: &Realm, notes: &mut Vec<String>) {
         names.collect(),
         "`quorid migrate ldap` copies an LDAP server, after this migration",
     );
-    let has_levels = realm
-        .list("authenticationFlows")
-        .flat_map(|flow| list(flow.get("authenticationExecutions")))
-        .any(|step| step["authenticator"] == flows::LEVEL);
-    if has_levels {
-        notes.push(
-            "the realm's levels of authentication are left out: `acr` is `pwd` or `mfa` here"
-                .to_owned(),
-        );
+    let [major, minor, _] = realm.version();
+    if [major, minor] > NEWEST_KNOWN {
+        notes.push(format!(
+            "the export is from Keycloak {major}.{minor}, and restrictions that are defaults since \
+             {}.{} are not known here; read its upgrade notes",
+            NEWEST_KNOWN[0], NEWEST_KNOWN[1]
+        ));
     }
     if realm.rest.get("enabled") == Some(&false.into()) {
         notes.push("the realm is disabled in Keycloak, but its people can log in here".to_owned());

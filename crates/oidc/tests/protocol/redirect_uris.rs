@@ -1,6 +1,11 @@
 //! Tests of the comparison of redirect URIs.
 
-use quorid_oidc::{closest_redirect_uri, first_difference, redirect_uri_matches};
+use quorid_oidc::{
+    OauthAuthorizationError, OauthAuthorizationRequest, OidcAppRegistration, OidcLogoutRequest,
+    closest_redirect_uri, first_difference, redirect_uri_matches,
+};
+
+use crate::support::{app, pairs};
 
 #[test]
 fn only_the_port_of_a_loopback_address_may_differ() {
@@ -114,4 +119,63 @@ fn the_closest_address_is_the_one_with_the_most_in_common() {
         Some("http://localhost:8000/cb")
     );
     assert_eq!(closest_redirect_uri(&[], "https://a.example"), None);
+}
+
+#[test]
+fn a_path_wildcard_matches_only_pages_below_its_https_uri() {
+    let bases = [
+        "https://a.example/shop/",
+        "https://b.example/cb",
+        "http://c.example/",
+    ];
+    let app = OidcAppRegistration {
+        redirect_uris: bases.map(str::to_owned).to_vec(),
+        allows_path_wildcards: true,
+        ..app()
+    };
+    for (sent, matches) in [
+        ("https://a.example/shop/orders/17", true),
+        (
+            "https://a.example/shop/v1.2/caf%C3%A9?next=/../x#/a/b",
+            true,
+        ),
+        ("https://a.example/shopping", false),
+        ("https://a.example/shop/../admin", false),
+        ("https://a.example/shop/a/..", false),
+        ("https://a.example/shop/%2E%2e/admin", false),
+        ("https://a.example/shop/.%2e/admin", false),
+        ("https://a.example/shop/%252e%252e/admin", false),
+        ("https://a.example/shop/..%2Fadmin", false),
+        ("https://a.example/shop/..;/admin", false),
+        ("https://a.example/shop/..%20/admin", false),
+        ("https://a.example/shop/..\\admin", false),
+        ("https://a.example/shop/.\t./admin", false),
+        ("https://a.example/shop/%c0%ae%c0%ae/admin", false),
+        ("https://a.example/shop/\u{ff0e}\u{ff0e}/admin", false),
+        ("https://a.example/shop//evil.example", false),
+        ("https://a.example/shop/x?%63ode=1", false),
+        ("https://a.example/shop/x#a&state=1", false),
+        ("https://a.example.evil.example/shop/x", false),
+        ("https://a.example@evil.example/shop/x", false),
+        ("https://a.example:8443/shop/x", false),
+        ("http://a.example/shop/x", false),
+        ("https://b.example/cb/x", false),
+        ("http://c.example/x", false),
+    ] {
+        let login = [
+            ("client_id", app.client_id.as_str()),
+            ("redirect_uri", sent),
+        ];
+        let checked = OauthAuthorizationRequest::parse(pairs(&login))
+            .unwrap()
+            .check(&app);
+        let is_refused = matches!(checked, Err(OauthAuthorizationError::Page(_)));
+        let logout =
+            OidcLogoutRequest::parse(pairs(&[("post_logout_redirect_uri", sent)])).unwrap();
+        assert_eq!(
+            (!is_refused, logout.location(&app).is_some()),
+            (matches, matches),
+            "{sent}"
+        );
+    }
 }

@@ -38,6 +38,7 @@ pub(crate) fn app() -> OidcAppRegistration {
         client_id: "grafana".to_owned(),
         name: "Grafana".to_owned(),
         redirect_uris: vec![CALLBACK.to_owned()],
+        allows_path_wildcards: false,
         logout_uris: vec!["https://grafana.example.org/".to_owned()],
         is_public: false,
         needs_pkce: false,

@@ -18,7 +18,8 @@ use std::{collections::BTreeSet, time::SystemTime};
 
 use quorid_api::{ChangeSsoRequest, Client, MemberChanges};
 use quorid_directory::{
-    AttributeNumber, CLIENT_ALIAS, MACHINE_SUBJECT, MAIL, MIGRATED_VALUES, SAML_ENTITY, SOURCE_ID,
+    AttributeNumber, CLIENT_ALIAS, FeatureLevel, MACHINE_SUBJECT, MAIL, MIGRATED_VALUES,
+    SAML_ENTITY, SOURCE_ID,
 };
 use quorid_formats::keycloak::{self, Record, Site};
 
@@ -49,8 +50,9 @@ pub struct Options {
     pub deletes: bool,
     /// Whether client secrets below the usual length are kept.
     pub allows_short_secrets: bool,
-    /// Whether the cluster has feature level 14. Below it, a run sets only the older attributes, and matches by names.
-    pub has_level: bool,
+    /// The cluster's feature level, as far as it matters. A run sets no attribute of a higher one.
+    /// Below 14, it matches by names.
+    pub level: FeatureLevel,
     /// The present time.
     pub now: SystemTime,
 }

@@ -16,6 +16,7 @@ mod grants;
 mod introspection;
 mod issuer;
 mod keycloak;
+mod levels;
 mod logout_notices;
 mod mapped_claims;
 mod memo;
@@ -48,7 +49,7 @@ pub use self::{
         authorization_code::VerifiedCode,
         device::PendingDeviceLogin,
         error::{GrantError, GrantRefusal},
-        saml::SamlError,
+        saml::{SamlError, logout::SamlLogout},
     },
     issuer::{CurrentIssuer, Issuer, SsoAvailability},
     logout_notices::SignedLogoutNotice,
@@ -78,6 +79,11 @@ impl Sso<'_> {
     /// Whether all servers know DPoP, pushed requests and logins with several APIs.
     pub fn has_app_options(self) -> Result<bool, Fault> {
         Ok(self.service.node.read()?.level()? >= FeatureLevel::APP_OPTIONS)
+    }
+
+    /// Whether all servers know named levels, and refresh tokens in the form of a JWT.
+    fn has_step_up(self) -> Result<bool, Fault> {
+        Ok(self.service.node.read()?.level()? >= FeatureLevel::STEP_UP)
     }
 }
 

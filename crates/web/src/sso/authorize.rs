@@ -1,13 +1,16 @@
 //! Authorization endpoint: a browser comes from an app, and returns to it with a code or an error.
 
 use http::StatusCode;
-use quorid_directory::{LoginRequirement, MAIL, client::AddressKind, has_second_factor};
+use quorid_directory::{
+    LoginRequirement, MAIL, SECOND_FACTORS, client::AddressKind, has_second_factor,
+};
 use quorid_languages::Language;
 use quorid_oidc::{
     AuthorizationRequest, AuthorizationResponse, NonRedirectableError, OauthAuthorizationError,
     OauthAuthorizationRequest, OauthError, OauthErrorCode, OidcPromptParameter,
     PendingAuthorization,
 };
+use quorid_saml::Unmet;
 use quorid_service::{CurrentIssuer, GrantError, LoginApi, LoginFailure, ServiceError, SsoApp};
 
 use super::{
@@ -337,17 +340,30 @@ fn unmet_requirement(
     {
         return Ok(Some((LoginRequirement::FreshLogin, app.clone())));
     }
-    let lacks_factor = pending.request.wants_second_factor()
-        && !user.login.is_trusted()
-        && !(user.login.is_multi_factor()
-            && service.factors().count_as_mfa(app, &user.account.id)?);
-    let unmet = service.factors().unmet_login_requirement(app, user)?;
-    if let Some(unmet) = unmet.or(lacks_factor.then_some(LoginRequirement::SecondFactor)) {
-        return Ok(Some((unmet, app.clone())));
+    // A login with a passkey can follow one without, but only once for a request.
+    if app.needs_passkey(&pending.request)
+        && service.sso().met_level(app, pending, user).is_none()
+        && visitor.logged_in_ms() < pending.received_at_ms
+        && user
+            .account
+            .texts(SECOND_FACTORS)
+            .any(|kind| kind == "passkey")
+    {
+        return Ok(Some((LoginRequirement::FreshLogin, app.clone())));
     }
-    for LoginApi { api, .. } in apis {
-        if let Some(unmet) = service.factors().unmet_login_requirement(&api, user)? {
-            return Ok(Some((unmet, api)));
+    // An API decides for its own tokens whether a factor counts.
+    let apis = apis.into_iter().map(|admitted| admitted.api);
+    for receiver in [app.clone()].into_iter().chain(apis) {
+        let lacks_factor = pending.request.wants_second_factor()
+            && !app.needs_passkey(&pending.request)
+            && !user.login.is_trusted()
+            && !(user.login.is_multi_factor()
+                && service
+                    .factors()
+                    .count_as_mfa(&receiver, &user.account.id)?);
+        let unmet = service.factors().unmet_login_requirement(&receiver, user)?;
+        if let Some(unmet) = unmet.or(lacks_factor.then_some(LoginRequirement::SecondFactor)) {
+            return Ok(Some((unmet, receiver)));
         }
     }
     Ok(None)
@@ -486,19 +502,63 @@ async fn grant(
     visitor: &LoggedInBrowserUser,
     apis: Vec<LoginApi>,
 ) -> Result<BrowserReply, ServiceError> {
+    let (sso, user) = (request.service().sso(), &visitor.user);
+    let level = sso.met_level(app, pending, user);
+    let is_met_at = |receiver: &LoginApi| {
+        let counts = request
+            .service()
+            .factors()
+            .count_as_mfa(&receiver.api, &user.account.id);
+        !app.needs_passkey(&pending.request) || matches!(counts, Ok(true))
+    };
+    if !pending.request.levels.is_empty() && (level.is_none() || !apis.iter().all(is_met_at)) {
+        return Ok(unmet_level(request, pending, app));
+    }
     if let Some(login) = &pending.request.saml {
-        return Box::pin(saml::respond(request, (pending, login), app, &visitor.user)).await;
+        return Box::pin(saml::respond(request, (pending, login), app, user, level)).await;
     }
     let person = visitor.user.account.id;
     request
         .service()
         .logins()
         .app_visited(&request.caller, person, app, None);
-    let (sso, asked) = (request.service().sso(), &pending.request);
-    let code = sso.issue_code(request.keys().await?, asked, &visitor.user, apis);
+    let asked = &pending.request;
+    let code = sso.issue_code(
+        request.keys().await?,
+        asked,
+        user,
+        level.unwrap_or_default(),
+        apis,
+    );
     Ok(BrowserReply::response(
         asked.target.success(&request.sso.issuer, &code),
     ))
+}
+
+/// Tells the app that the login meets none of the levels that it has requested (RFC 9470).
+fn unmet_level(
+    request: &SsoHttpRequest,
+    pending: &PendingAuthorization,
+    app: &SsoApp,
+) -> BrowserReply {
+    let asked = &pending.request;
+    if asked.saml.is_some() {
+        return saml::unmet(
+            request,
+            app,
+            asked,
+            &Unmet::Context(asked.levels.join(", ")),
+        );
+    }
+    let text = "The login meets none of the requested levels.";
+    let audit = request.service().audit();
+    audit.client_refused(&request.caller, "issue_token", &asked.client_id, &text);
+    failure(
+        request,
+        pending,
+        OauthErrorCode::UnmetAuthenticationRequirements,
+        text,
+    )
 }
 
 /// Adds the links that leave a refusal: to a login with another account, and back to the app with `error`.

@@ -130,7 +130,9 @@ pub(super) async fn answer(request: &SsoHttpRequest) -> Result<BrowserReply, Ser
         hidden,
         next,
         lead: language.format("login-for-app", &[("app", &app.registration.name)]),
-        ignores_devices: app.needs_fresh_login || asked.wants_fresh_second_factor(),
+        ignores_devices: app.needs_fresh_login
+            || asked.wants_fresh_second_factor()
+            || app.needs_passkey(asked),
         is_fresh: app.needs_fresh_login
             || asked.wants_recent_login()
             || parameters.find(AGAIN).is_some(),

@@ -3,9 +3,9 @@
 use quorid_directory::{TokenId, client::AddressKind};
 use quorid_languages::Language;
 use quorid_oidc::OidcLogoutRequest;
-use quorid_service::{ServiceError, SsoApp};
+use quorid_service::{SamlLogout, ServiceError, SsoApp};
 
-use super::{SsoHttpRequest, login, pages::BrowserReply};
+use super::{SsoHttpRequest, login, pages::BrowserReply, saml_logout};
 use crate::{
     html::{
         forms,
@@ -53,7 +53,7 @@ pub(super) async fn answer(request: &SsoHttpRequest) -> Result<BrowserReply, Ser
         sso.list_address(&request.caller, &client_id, AddressKind::Logout, address)
             .await?;
     }
-    let finish = |page| {
+    let audit = || {
         if let Err(refusal) = &next {
             let reason = refusal.text(Language::ENGLISH);
             let service = request.service();
@@ -61,7 +61,6 @@ pub(super) async fn answer(request: &SsoHttpRequest) -> Result<BrowserReply, Ser
                 .audit()
                 .client_refused(&request.caller, "logout_request", &client_id, &reason);
         }
-        logged_out_response(page, next, app.as_ref())
     };
     if request.is_post && session::token(&request.headers).is_none() {
         // Browsers send no session cookie with a cross-site POST, so the logout request continues
@@ -75,13 +74,16 @@ pub(super) async fn answer(request: &SsoHttpRequest) -> Result<BrowserReply, Ser
     let cookie = session::token(&request.headers);
     if cookie.is_none() && hinted.is_none() {
         let page = Page::translated(request.language(None), "logout-no-session");
-        return Ok(finish(page));
+        audit();
+        return Ok(logged_out_response(page, next, app.as_ref()));
     }
     let (service, caller) = (request.service(), &request.caller);
     request.barrier().await?;
     let user = cookie.map(|(cookie, _)| service.sessions().visitor_by_own_state(&cookie));
     let user = user.transpose()?.flatten();
     let language = request.language(user.as_ref().map(|user| &user.account));
+    let mut logout = SamlLogout::default();
+    logout.next = next.as_ref().ok().cloned().flatten();
     if let Some((cookie, text)) = cookie
         && let Some(session) = service.sessions().cookie_session(&cookie)?
     {
@@ -97,18 +99,36 @@ pub(super) async fn answer(request: &SsoHttpRequest) -> Result<BrowserReply, Ser
                 (None, None) => language.text("logout-apps-remain").to_owned(),
             };
             return Ok(BrowserReply::Page(question(
-                request, language, lead, form_token,
+                request,
+                (Url::Logout, &KEPT),
+                language,
+                lead,
+                form_token,
             )));
         }
-        service.sso().end_login(caller, &session).await?;
+        service
+            .sso()
+            .end_session(caller, &session, &mut logout)
+            .await?;
     }
     if let Some(id) = hinted
         && let Some(session) = service.sessions().stored_session(&id)?
     {
-        service.sso().end_login(caller, &session).await?;
+        service
+            .sso()
+            .end_session(caller, &session, &mut logout)
+            .await?;
     }
     service.await_settled().await;
-    Ok(finish(Page::translated(language, "logout-done")))
+    audit();
+    if logout.has_apps() {
+        return saml_logout::proceed(request, logout).await;
+    }
+    Ok(logged_out_response(
+        Page::translated(language, "logout-done"),
+        next,
+        app.as_ref(),
+    ))
 }
 
 /// A parameter that has failed its check. The person can still log out, but the browser must not return to the app
@@ -149,23 +169,27 @@ fn return_address<'a>(
     Ok(Some(location))
 }
 
-fn question(
+/// The parameters that the confirmation passes on.
+const KEPT: [&str; 5] = [
+    "id_token_hint",
+    "client_id",
+    "post_logout_redirect_uri",
+    "state",
+    "ui_locales",
+];
+
+/// The page on which a user confirms a logout. Its form repeats the `kept` parameters.
+pub(super) fn question(
     request: &SsoHttpRequest,
+    (to, kept): (Url<'_>, &[&'static str]),
     language: Language,
     lead: String,
     form_token: String,
 ) -> Page {
-    let kept = [
-        "id_token_hint",
-        "client_id",
-        "post_logout_redirect_uri",
-        "state",
-        "ui_locales",
-    ];
-    let kept = kept.map(|name| (name, request.parameter(name)));
-    let kept = kept.into_iter().filter(|(_, value)| !value.is_empty());
+    let kept = kept.iter().map(|name| (*name, request.parameter(name)));
+    let kept = kept.filter(|(_, value)| !value.is_empty());
     let form = PageForm {
-        to: Url::Logout.into(),
+        to: to.into(),
         hidden: [("seal", form_token)].into_iter().chain(kept).collect(),
         submit: language.text("logout-submit"),
         ..PageForm::default()

@@ -12,12 +12,10 @@ use quorid_oidc::{
     AuthorizationRequest, NonRedirectableError, OidcPromptParameter, PendingAuthorization,
     STATE_BYTES_MAX, SamlLogin, closest_redirect_uri,
 };
-use quorid_saml::{
-    AuthnRequest, Certificate, Status, Unmet, identity_provider, wants_second_factor,
-};
+use quorid_saml::{AuthnRequest, Certificate, LogoutRequest, Status, Unmet, identity_provider};
 use quorid_service::{GrantError, SamlError, ServiceError, SessionUser, SsoApp};
 
-use super::{SsoHttpRequest, apps, authorize, pages::BrowserReply};
+use super::{SsoHttpRequest, apps, authorize, pages::BrowserReply, saml_logout};
 use crate::html::{
     page::{Page, PageForm, PageSection, non_empty},
     problem,
@@ -94,6 +92,10 @@ fn document(kind: &'static str, text: Option<String>) -> Response {
 pub(super) async fn begin(request: &SsoHttpRequest) -> Result<BrowserReply, ServiceError> {
     let asked = match AuthnRequest::decode(&request.parameter("SAMLRequest")) {
         Ok(asked) => asked,
+        // Some apps have one setting for both endpoints.
+        Err(_) if LogoutRequest::decode(&request.parameter("SAMLRequest")).is_ok() => {
+            return Box::pin(saml_logout::answer(request)).await;
+        }
         Err(why) => {
             return Ok(refused(
                 request,
@@ -193,10 +195,9 @@ async fn log_in(
 ) -> Result<BrowserReply, ServiceError> {
     let met = app.saml().meet(asked);
     let demands = met.clone().unwrap_or_default();
-    let needs_factor = wants_second_factor(&demands.contexts);
     let saml = SamlLogin {
         request_id: non_empty(asked.id.clone()),
-        contexts: demands.contexts,
+        contexts: demands.contexts.clone(),
         is_transient: demands.is_transient,
         subject: demands.subject,
     };
@@ -211,9 +212,9 @@ async fn log_in(
     if let Err(why) = met {
         return Ok(unmet(request, app, &valid, &why));
     }
-    if needs_factor {
-        valid.require_second_factor();
-    }
+    valid.acr_values = demands.contexts;
+    app.apply_levels(&mut valid)
+        .expect("only an essential request fails");
     authorize::accept(request, valid, app).await
 }
 
@@ -223,6 +224,7 @@ pub(super) async fn respond(
     (pending, saml): (&PendingAuthorization, &SamlLogin),
     app: &SsoApp,
     user: &SessionUser,
+    level: Option<&str>,
 ) -> Result<BrowserReply, ServiceError> {
     let (sso, asked) = (request.service().sso(), &pending.request);
     let xml = match sso
@@ -232,6 +234,7 @@ pub(super) async fn respond(
             app,
             (asked, saml),
             user,
+            level,
         )
         .await
     {
@@ -300,7 +303,7 @@ pub(super) fn denied(
 }
 
 /// The answer to a request that cannot be met. Few apps show the cause, so a page does, with a button that tells the app.
-fn unmet(
+pub(super) fn unmet(
     request: &SsoHttpRequest,
     app: &SsoApp,
     asked: &AuthorizationRequest,
@@ -324,8 +327,13 @@ fn unmet(
         let command = format!("quorid app modify {name} --subject id|mail");
         advice = advice.setting("To give it another NameID", command);
     }
-    let command = format!("quorid app modify {name} --saml-strict=false");
-    advice = advice.setting("To ignore this part of its requests", command);
+    // A level that is known is never ignored.
+    if asked.levels.is_empty() {
+        let command = format!("quorid app modify {name} --saml-strict=false");
+        advice = advice.setting("To ignore this part of its requests", command);
+    } else {
+        advice = advice.lead("The user has no sign-in method for this level, or has not used it.");
+    }
     let language = request.language(None);
     let form = PageForm {
         to: asked.target.redirect_uri.clone(),
@@ -348,7 +356,7 @@ fn audit(request: &SsoHttpRequest, app: &SsoApp, why: &dyn Display) {
         .client_refused(&request.caller, "issue_token", &app.login_name, why);
 }
 
-fn refused(request: &SsoHttpRequest, why: &str) -> BrowserReply {
+pub(super) fn refused(request: &SsoHttpRequest, why: &str) -> BrowserReply {
     let page = Page::translated(request.language(None), "refusal-invalid-request");
     BrowserReply::Page(page.error(
         StatusCode::BAD_REQUEST,

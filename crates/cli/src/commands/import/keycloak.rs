@@ -13,7 +13,10 @@ use std::{
 
 use clap::Args;
 use quorid_api::{Attribute, AttributeDefinition, NewAccount, NewAttribute, Reason};
-use quorid_directory::{DirectorySetting, KEYCLOAK_SOURCE, Schema, TOKEN_FORMAT, client::KEYCLOAK};
+use quorid_directory::{
+    DirectorySetting, FeatureLevel, INTROSPECTS_OWN_AUDIENCE, KEYCLOAK_SOURCE, Schema,
+    TOKEN_FORMAT, client::KEYCLOAK,
+};
 use quorid_formats::{
     entries::IgnoredLdifItemCounts,
     keycloak::{CLAIMED_VALUES_MAX, PersonRules, Site, Survey},
@@ -78,7 +81,7 @@ pub(crate) struct KeycloakArgs {
     /// Host at which people opened Keycloak. Its passkeys work only if that is the host of Quorid's issuer
     #[arg(long, value_name = "HOST")]
     keycloak_host: Option<String>,
-    /// Take the mail addresses that Keycloak has not verified; only if people could not choose them
+    /// Take the mail addresses that Keycloak has not verified; only if people could not choose them. It enables nobody
     #[arg(long)]
     trust_addresses: bool,
     /// Leave out this identity provider and its links, such as one that no longer answers; may be given more than once
@@ -182,7 +185,7 @@ async fn migrate(
     let options = Options {
         deletes: args.delete,
         allows_short_secrets: args.short_secrets,
-        has_level: has_level(rules.columns.schema, context).await?,
+        level: feature_level(rules.columns.schema, context).await?,
         now: SystemTime::now(),
     };
     let site = Arc::clone(&rules.site);
@@ -321,30 +324,43 @@ impl Progress for Results<'_> {
     }
 }
 
-/// Whether the cluster has feature level 14. Only a dry run tells every operator that.
-async fn has_level(schema: &Schema, context: &Context) -> CommandResult<bool> {
-    let sample = NewAccount {
-        login_name: "keycloak".to_owned(),
-        service: true,
-        attributes: vec![Attribute {
-            name: schema.name(TOKEN_FORMAT).name.into_owned(),
-            values: vec![KEYCLOAK.to_owned()],
-        }],
-        ..NewAccount::default()
-    };
-    match context.client.dry_run().create_account(sample).await {
-        Err(quorid_api::Error::Rejected(why))
-            if [Reason::FeatureLevel, Reason::UnknownAttribute].contains(&why.reason) =>
-        {
-            context.out.warn(
-                "below feature level 14, clients get neither Keycloak's claims nor most of its restrictions; \
-                 repeat the migration after: quorid cluster raise-level",
-            );
-            Ok(false)
+/// The cluster's feature level, as far as it matters here. Only a dry run tells every admin.
+async fn feature_level(schema: &Schema, context: &Context) -> CommandResult<FeatureLevel> {
+    let mut level = FeatureLevel::STEP_UP;
+    for (attribute, value, lost) in [
+        (
+            INTROSPECTS_OWN_AUDIENCE,
+            "true",
+            "clients get no named levels, web origins, SAML logout or audience check at introspection",
+        ),
+        (
+            TOKEN_FORMAT,
+            KEYCLOAK,
+            "clients get neither Keycloak's claims nor most of its restrictions",
+        ),
+    ] {
+        let sample = NewAccount {
+            login_name: "keycloak".to_owned(),
+            service: true,
+            attributes: vec![Attribute {
+                name: schema.name(attribute).name.into_owned(),
+                values: vec![value.to_owned()],
+            }],
+            ..NewAccount::default()
+        };
+        match context.client.dry_run().create_account(sample).await {
+            Err(quorid_api::Error::Rejected(why))
+                if [Reason::FeatureLevel, Reason::UnknownAttribute].contains(&why.reason) => {}
+            Ok(_) | Err(quorid_api::Error::Rejected(_)) => break,
+            Err(error) => return Err(error.into()),
         }
-        Ok(_) | Err(quorid_api::Error::Rejected(_)) => Ok(true),
-        Err(error) => Err(error.into()),
+        context.out.warn(&format!(
+            "below feature level {}, {lost}; repeat the migration after: quorid cluster raise-level",
+            level.0
+        ));
+        level = FeatureLevel(level.0 - 1);
     }
+    Ok(level)
 }
 
 /// An export without people may lack their files. It must not pass for a realm that all have left.

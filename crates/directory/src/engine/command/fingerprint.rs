@@ -371,6 +371,10 @@ impl RequestFieldHasher {
             if let Some(device) = grant.device {
                 hash.bytes(device.as_bytes());
             }
+            // Older fingerprints must stay as they are.
+            if !grant.acr.is_empty() || grant.is_transient {
+                hash.text(&grant.acr).flag(grant.is_transient);
+            }
             hash.text(&grant.scopes).number(grant.logged_in.0)
         });
         let further = grant.iter().flat_map(|grant| &grant.further_apis);

@@ -474,7 +474,27 @@ pub(super) fn rows() -> Vec<SchemaAttribute> {
                 AttributeSyntax::Line { bytes_max: 256 },
             )
         },
+        step_up_option(127, "allows_path_wildcards", AttributeSyntax::Flag, 1),
+        step_up_option(128, "web_origin", AttributeSyntax::RedirectUri, 32),
+        step_up_option(129, "acr_level", Oauth(OauthSyntax::AcrLevel), 32),
+        step_up_option(130, "saml_logout_url", AttributeSyntax::RedirectUri, 2),
+        step_up_option(131, "saml_logout_post", AttributeSyntax::Flag, 1),
+        step_up_option(132, "saml_app_key", Oauth(OauthSyntax::PublicKey), 4),
+        step_up_option(133, "introspects_own_audience", AttributeSyntax::Flag, 1),
     ]
+}
+
+/// An option of apps that needs feature level 15.
+fn step_up_option(
+    number: u32,
+    name: &'static str,
+    syntax: AttributeSyntax,
+    values_max: usize,
+) -> SchemaAttribute {
+    SchemaAttribute {
+        level: FeatureLevel::STEP_UP,
+        ..app_option(number, name, syntax, values_max)
+    }
 }
 
 /// An attribute by which a service behaves as it did at another identity server.

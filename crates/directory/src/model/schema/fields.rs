@@ -225,6 +225,11 @@ const FIELDS: &[Field] = {
         field(Migration, "former_subject", "Former subject")
             .hint("The user's ID at the previous identity server."),
         field(Migration, "token_format", "Token format"),
+        field(
+            Migration,
+            "introspects_own_audience",
+            "Introspects only its own audience",
+        ),
         field(Migration, "role_filter", "Role filter")
             .hint("Shared roles that appear in its tokens, or * for all. One per line."),
         field(Migration, "fixed_role", "Fixed roles")

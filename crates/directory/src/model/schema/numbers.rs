@@ -78,7 +78,7 @@ pub const SECOND_FACTORS: AttributeNumber = AttributeNumber(36);
 /// Number of the attribute of apps and groups that require a second factor.
 pub const NEEDS_SECOND_FACTOR: AttributeNumber = AttributeNumber(37);
 /// Number of the attribute of apps and groups that require a fresh login.
-pub(crate) const NEEDS_FRESH_LOGIN: AttributeNumber = AttributeNumber(38);
+pub const NEEDS_FRESH_LOGIN: AttributeNumber = AttributeNumber(38);
 /// Number of the attribute for the audience of an API. A service account with one is an API.
 pub const API_ADDRESS: AttributeNumber = AttributeNumber(39);
 /// Number of the attribute for the scopes that an API has.
@@ -255,3 +255,17 @@ pub const NEVER_DORMANT: AttributeNumber = AttributeNumber(124);
 pub const HOLDS: AttributeNumber = AttributeNumber(125);
 /// Number of the attribute that links a user to the entry which checks the password: `SOURCE:ID`.
 pub const PASSWORD_SOURCE: AttributeNumber = AttributeNumber(126);
+/// Number of the attribute that lets an app's redirect URIs match the paths below them.
+pub const ALLOWS_PATH_WILDCARDS: AttributeNumber = AttributeNumber(127);
+/// Number of the attribute that lists further origins whose scripts may send credentials for an app.
+pub const WEB_ORIGIN: AttributeNumber = AttributeNumber(128);
+/// Number of the attribute that names the levels of authentication that an app can request.
+pub const ACR_LEVEL: AttributeNumber = AttributeNumber(129);
+/// Number of the attribute that has a SAML app's logout endpoint, and then its endpoint for responses.
+pub const SAML_LOGOUT_URL: AttributeNumber = AttributeNumber(130);
+/// Number of the attribute that says that a SAML app's logout endpoint has the binding HTTP-POST.
+pub const SAML_LOGOUT_POST: AttributeNumber = AttributeNumber(131);
+/// Number of the attribute that has the public keys that verify a SAML app's logout requests.
+pub const SAML_APP_KEY: AttributeNumber = AttributeNumber(132);
+/// Number of the attribute that limits a Keycloak client's introspection to tokens for its audience.
+pub const INTROSPECTS_OWN_AUDIENCE: AttributeNumber = AttributeNumber(133);

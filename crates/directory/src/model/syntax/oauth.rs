@@ -5,6 +5,7 @@ use strum::IntoStaticStr;
 
 use super::{AttributeSyntax, ValueError, all, app_tokens, provider, shape, uri, within};
 use crate::{
+    apps::levels::Level,
     apps::{
         access::{EVERYBODY, GROUPS, entitlements::split_condition},
         claim::{Subject, claim_path},
@@ -28,6 +29,8 @@ const FLOW: &str =
     "authorization_code, refresh_token, device_code, client_credentials or token_exchange";
 const SCIM_FEATURE: &str = "groups, patch, put, read, external_id_filter, name_filter, mail_filter, active_path, \
     user_paths, group_path, pathless_patch, member_filter or member_list";
+const ACR_LEVEL: &str = "a name, `=`, and pwd, mfa or phr, optionally with the maximum age of the login in seconds, \
+    such as gold=mfa:300. The name must not be a built-in one";
 const CLIENT_ID: &str = "a client id of ASCII characters without spaces";
 const PUBLIC_KEY: &str = "a public key of RSA (2,048 to 8,192 bits) or P-256 in PEM form, \
     as `openssl pkey -in key.pem -pubout` prints it";
@@ -127,10 +130,12 @@ pub enum OauthSyntax {
     TokenFormat,
     /// A line whose case and spelling matter.
     Verbatim,
+    /// A [`Level`] of authentication.
+    AcrLevel,
 }
 
 impl OauthSyntax {
-    pub(super) const ALL: [Self; 26] = [
+    pub(super) const ALL: [Self; 27] = [
         Self::ApiAddress,
         Self::Scope,
         Self::Grant,
@@ -157,6 +162,7 @@ impl OauthSyntax {
         Self::SecureAddress,
         Self::TokenFormat,
         Self::Verbatim,
+        Self::AcrLevel,
     ];
 
     pub(super) fn name(self) -> &'static str {
@@ -183,6 +189,7 @@ impl OauthSyntax {
             | Self::ProviderClaim
             | Self::Workload
             | Self::Verbatim
+            | Self::AcrLevel
             | Self::Link => 512,
             Self::SamlScope => 127,
             Self::PublicKey | Self::SamlConsumer | Self::SecureAddress => 2048,
@@ -278,6 +285,10 @@ impl OauthSyntax {
             }
             Self::TokenFormat => {
                 shape(text == KEYCLOAK, KEYCLOAK)?;
+                Ok(text.to_owned())
+            }
+            Self::AcrLevel => {
+                shape(Level::parse(text).is_some(), ACR_LEVEL)?;
                 Ok(text.to_owned())
             }
             Self::Verbatim => {

@@ -2,7 +2,7 @@
 
 use quorid_directory::{
     APP_ADDRESS, AttributeNumber, LOGOUT_NOTICE_ADDRESS, LOGOUT_PATTERN, LOGOUT_URI,
-    REDIRECT_PATTERN, REDIRECT_URI,
+    REDIRECT_PATTERN, REDIRECT_URI, WEB_ORIGIN,
 };
 
 use crate::keycloak::{
@@ -35,6 +35,13 @@ pub(super) fn translate(source: &Client, has_logins: bool, record: &mut Record) 
             LOGOUT_NOTICE_ADDRESS,
             &absolute(source, &source.attribute("backchannel.logout.url")),
         );
+        // A wildcard would let any web site read the answers.
+        for origin in origins(source)
+            .iter()
+            .filter(|origin| !origin.contains('*'))
+        {
+            record.put(WEB_ORIGIN, origin);
+        }
         let logouts = source.attribute("post.logout.redirect.uris");
         for address in logouts.split("##").take_while(|address| *address != "-") {
             match address {
@@ -61,6 +68,22 @@ pub(super) fn translate(source: &Client, has_logins: bool, record: &mut Record) 
             patterns.join("`, `")
         );
         record.advise(text, "app show", "");
+    }
+    let bases = record.values(REDIRECT_PATTERN).iter();
+    let bases = bases.filter_map(|pattern| pattern.strip_suffix('*'));
+    // The command is pasted into a shell.
+    let is_plain = |c: char| c.is_ascii_alphanumeric() || "/:.-_~".contains(c);
+    let bases = bases.filter(|base| {
+        base.starts_with("https://") && base.ends_with('/') && base.chars().all(is_plain)
+    });
+    let options = Vec::from_iter(bases.map(|base| format!("--redirect-uri {base}")));
+    if !options.is_empty() && source.protocol() != SAML {
+        let options = format!("{} --path-wildcards", options.join(" "));
+        record.advise(
+            "can keep its deep links, if it uses PKCE",
+            "app add",
+            options,
+        );
     }
 }
 

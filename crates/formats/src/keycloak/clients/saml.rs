@@ -1,6 +1,6 @@
-//! The entity id and the `NameID` of a client that uses SAML.
+//! The entity id, the `NameID` and the logout endpoint of a client that uses SAML.
 
-use quorid_directory::{SAML_ENTITY, SUBJECT};
+use quorid_directory::{SAML_ENTITY, SAML_LOGOUT_POST, SAML_LOGOUT_URL, SAML_STRICT, SUBJECT};
 
 use crate::keycloak::{Record, realm::Client};
 
@@ -11,6 +11,19 @@ pub(super) fn translate(source: &Client, record: &mut Record) {
         "app show",
         "",
     );
+    // Keycloak gives the requested format. Here such a request must fail, not get another name.
+    record.put_flag(SAML_STRICT, !source.has("saml_force_name_id_format"));
+    let [redirect, post] = ["redirect", "post"]
+        .map(|binding| source.attribute(&format!("saml_single_logout_service_url_{binding}")));
+    record.put(
+        SAML_LOGOUT_URL,
+        if redirect.is_empty() {
+            &post
+        } else {
+            &redirect
+        },
+    );
+    record.put_flag(SAML_LOGOUT_POST, redirect.is_empty() && !post.is_empty());
     match source.attribute("saml_name_id_format").as_str() {
         "email" => record.put(SUBJECT, "mail"),
         format @ ("persistent" | "transient") => record.note(format!(

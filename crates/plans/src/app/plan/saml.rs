@@ -1,22 +1,28 @@
-//! The parts of a SAML app that need feature level 14: strictness, and the indexes and attributes of its metadata.
+//! The parts of a SAML app that need a newer feature level: strictness, and the indexes, attributes
+//! and logout endpoint of its metadata.
 
 use quorid_api::{Attribute, Client, Error as ApiError, NewAccount, Reason};
 use quorid_directory::{AttributeSyntax, OauthSyntax, STANDARD_CLAIMS};
-use quorid_saml::{RequestedAttribute, SCOPED_ATTRIBUTES, ServiceProvider, usual_value};
+use quorid_saml::{
+    Binding, LogoutEndpoint, RequestedAttribute, SCOPED_ATTRIBUTES, ServiceProvider, usual_value,
+};
 
 use super::{Mode, attributes::Stored};
 use crate::{
     Result,
     app::{
         attribute::{
-            SAML_ATTRIBUTE, SAML_CONSUMER_INDEX, SAML_ENTITY, SAML_REQUESTED_ATTRIBUTE, SAML_SCOPE,
-            SAML_STRICT,
+            SAML_APP_KEY, SAML_ATTRIBUTE, SAML_CONSUMER_INDEX, SAML_ENTITY, SAML_LOGOUT_POST,
+            SAML_LOGOUT_URL, SAML_REQUESTED_ATTRIBUTE, SAML_SCOPE, SAML_STRICT,
         },
         spec::{CheckedSpec, claim_name, distinct, valid},
         stored::values,
     },
     names::{Names, is_set},
 };
+
+/// Maximum number of values of `saml_app_key`.
+const KEYS_MAX: usize = 4;
 
 /// Adds these parts to a spec. Returns the warnings of what the app will not get.
 pub(super) async fn complete(
@@ -31,7 +37,7 @@ pub(super) async fn complete(
         spec.requested(SAML_ENTITY).is_some() && stored.account.id.is_empty() && !may_be_exported;
     if is_new
         && spec.requested(SAML_STRICT).is_none()
-        && can_be_strict(&spec.name, names, client).await?
+        && supports(SAML_STRICT, &spec.name, names, client).await?
     {
         spec.set_default(SAML_STRICT, Some("true"));
     }
@@ -39,6 +45,11 @@ pub(super) async fn complete(
     let Some(app) = spec.saml.metadata.take() else {
         return Ok(warnings);
     };
+    if let Some(logout) = &app.logout
+        && supports(SAML_LOGOUT_POST, &spec.name, names, client).await?
+    {
+        warnings.extend(set_logout(spec, logout, &app.signing_keys));
+    }
     if is_set(&stored.after(spec, SAML_STRICT)) {
         let syntax = AttributeSyntax::Oauth(OauthSyntax::SamlConsumer);
         let indexes = app
@@ -65,18 +76,41 @@ pub(super) async fn complete(
     Ok(warnings)
 }
 
-/// Whether the directory has the feature level. Only a dry run tells every operator.
-async fn can_be_strict(name: &str, names: &Names, client: &Client) -> Result<bool> {
-    let strict = NewAccount {
+/// Takes the logout endpoint of metadata. Returns a warning if it is unusable, which must not keep
+/// the app from logins.
+fn set_logout(spec: &mut CheckedSpec, logout: &LogoutEndpoint, keys: &[String]) -> Option<String> {
+    let urls = logout.urls.iter();
+    let urls = urls.map(|url| valid(AttributeSyntax::RedirectUri, url, "logout URL"));
+    let urls = match urls.collect::<Result<_>>() {
+        Ok(urls) => urls,
+        Err(error) => return Some(format!("single logout is left out: {error}")),
+    };
+    spec.set(SAML_LOGOUT_URL, urls);
+    let is_post = logout.binding == Binding::Post;
+    spec.set(
+        SAML_LOGOUT_POST,
+        Vec::from_iter(is_post.then(|| "true".to_owned())),
+    );
+    let syntax = AttributeSyntax::Oauth(OauthSyntax::PublicKey);
+    let keys = keys.iter().filter_map(|key| valid(syntax, key, "key").ok());
+    let mut keys = distinct(keys.collect());
+    keys.truncate(KEYS_MAX);
+    spec.set(SAML_APP_KEY, keys);
+    None
+}
+
+/// Whether the directory has the feature level of a flag. Only a dry run tells every admin.
+async fn supports(flag: &str, name: &str, names: &Names, client: &Client) -> Result<bool> {
+    let sample = NewAccount {
         login_name: name.to_owned(),
         service: true,
         attributes: vec![Attribute {
-            name: names.actual(SAML_STRICT).to_owned(),
+            name: names.actual(flag).to_owned(),
             values: vec!["true".to_owned()],
         }],
         ..NewAccount::default()
     };
-    match client.dry_run().create_account(strict).await {
+    match client.dry_run().create_account(sample).await {
         // The plan meets other refusals again, and explains them.
         Err(ApiError::Rejected(why)) => {
             Ok(![Reason::FeatureLevel, Reason::UnknownAttribute].contains(&why.reason))

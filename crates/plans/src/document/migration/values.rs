@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 
 use quorid_directory::{
-    ASKS_CONSENT, AttributeNumber, CLIENT_FLOW, DISABLED, FeatureLevel, GRANTS, GROUP_NAME,
-    MANAGED_BY, MIGRATED_VALUES, NEEDS_SECOND_FACTOR, PUBLIC_CLIENT, REDIRECT_PATTERN,
-    REDIRECT_URI, SOURCE_ID, Schema,
+    ASKS_CONSENT, AttributeNumber, CLIENT_FLOW, DISABLED, GRANTS, GROUP_NAME, MANAGED_BY,
+    MIGRATED_VALUES, NEEDS_SECOND_FACTOR, PUBLIC_CLIENT, REDIRECT_PATTERN, REDIRECT_URI, SOURCE_ID,
+    Schema,
 };
 use quorid_formats::keycloak::{Client, Record};
 
@@ -198,12 +198,12 @@ impl Migration<'_> {
             MIGRATED_VALUES,
             Vec::from_iter(Some(next.text()).filter(|text| !text.is_empty())),
         );
-        let is_older = |attribute| {
+        let is_supported = |attribute| {
             Schema::builtin()
                 .by_number(attribute)
-                .is_some_and(|row| row.level < FeatureLevel::MIGRATIONS)
+                .is_some_and(|row| row.level <= self.options.level)
         };
-        values.retain(|attribute, _| self.options.has_level || is_older(*attribute));
+        values.retain(|attribute, _| is_supported(*attribute));
         let mut object = Object::new(kind, name, "");
         for (attribute, values) in values {
             let row = self

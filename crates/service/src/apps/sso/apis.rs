@@ -139,6 +139,7 @@ impl Sso<'_> {
     ) -> Result<(), GrantError> {
         let flow = Flow::AuthorizationCode;
         flow.check(&app.account)?;
+        app.apply_levels(request)?;
         let requested = Requested::new(app, &sent.api());
         requested.check_length()?;
         request.scopes = requested.identity;

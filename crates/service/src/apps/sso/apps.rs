@@ -3,11 +3,11 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use quorid_directory::{
-    API_ADDRESS, APP_ADDRESS, APP_NAME, ASKS_CONSENT, AttributeNumber, AttributeValue, CALLS_API,
-    DEFAULT_ID_TOKEN_LIFETIME_MS, DirectoryObject, GRANTS, ID_TOKEN_LIFETIME, LOGOUT_URI,
-    LoginRequirement, OPEN_TO, OPENS_APP, ObjectId, ObjectKind, ObjectView as _, PUBLIC_CLIENT,
-    REDIRECT_URI, SAML_ENTITY, SIGNING_ALGORITHM, SearchFilter, Subject, TOKEN_FORMAT,
-    WildcardTextPattern,
+    ALLOWS_PATH_WILDCARDS, API_ADDRESS, APP_ADDRESS, APP_NAME, ASKS_CONSENT, AttributeNumber,
+    AttributeValue, CALLS_API, DEFAULT_ID_TOKEN_LIFETIME_MS, DirectoryObject, GRANTS,
+    ID_TOKEN_LIFETIME, LOGOUT_URI, LoginRequirement, OPEN_TO, OPENS_APP, ObjectId, ObjectKind,
+    ObjectView as _, PUBLIC_CLIENT, REDIRECT_URI, SAML_ENTITY, SIGNING_ALGORITHM, SearchFilter,
+    Subject, TOKEN_FORMAT, WildcardTextPattern,
     access::{self, Admission, OpenTo, Refusal, STRONGEST_LOGIN, Target},
     app::uses_saml,
     client::{Flow, is_agent, needs_pkce, usual_id},
@@ -302,6 +302,7 @@ pub(crate) fn to_sso_app(app: DirectoryObject) -> SsoApp {
                 .to_owned(),
             redirect_uris: all(REDIRECT_URI),
             logout_uris: all(LOGOUT_URI),
+            allows_path_wildcards: app.is_set(ALLOWS_PATH_WILDCARDS) && !is_agent(&app),
             is_public: app.is_set(PUBLIC_CLIENT),
             needs_pkce: needs_pkce(&app),
             may_refresh: Flow::RefreshToken.check(&app).is_ok(),

@@ -33,8 +33,10 @@ impl Sso<'_> {
         let Some(access) = self.access_of(&claims).await? else {
             return Ok(Err(GrantRefusal::Ended));
         };
-        let is_shared = claims.keycloak.is_some()
-            && keycloak::may_introspect(&client.app.account, client.credential.is_some());
+        let is_shared = claims
+            .keycloak
+            .as_ref()
+            .is_some_and(|signed| keycloak::may_introspect(client, &signed.audiences));
         if !access.is_held_by(&client.app.id) && !access.is_addressed_to(client) && !is_shared {
             return Ok(Err(GrantRefusal::OtherAudience));
         }

@@ -1,18 +1,21 @@
-//! The scopes and audiences of a client whose tokens have Keycloak's format.
+//! The scopes, audiences and origins of a client whose tokens have Keycloak's format.
 
 use quorid_directory::{
-    API_ADDRESS, DEFAULT_SCOPE, DirectoryObject, OPTIONAL_SCOPE, OauthAppGrant, ObjectId,
-    ObjectView as _,
+    API_ADDRESS, DEFAULT_SCOPE, DirectoryObject, INTROSPECTS_OWN_AUDIENCE, KEYCLOAK_SOURCE,
+    MANAGED_BY, OPTIONAL_SCOPE, OauthAppGrant, ObjectId, ObjectView as _, TOKEN_FORMAT, WEB_ORIGIN,
     access::entitlements::{Entitlements, split_condition},
     client::has_keycloak_format,
 };
 use quorid_oidc::{
-    ApiRequest, KeycloakClaims, OauthError, OauthErrorCode, OauthScope, OauthScopeSet,
+    ApiRequest, KeycloakClaims, OauthError, OauthErrorCode, OauthScope, OauthScopeSet, origin_of,
 };
 use quorid_state::ReadView;
 use quorid_storage::Fault;
 
-use super::{GrantError, Sso, SsoApp, access::Access, profile::Profile};
+use super::{AuthenticatedClient, GrantError, Sso, SsoApp, access::Access, profile::Profile};
+
+/// Maximum number of clients that are read to find a realm.
+const CLIENTS_MAX: usize = 1_000;
 
 /// The scopes of a request, sorted by what they mean for its client.
 pub(super) struct Requested {
@@ -79,7 +82,39 @@ impl Requested {
     }
 }
 
+impl SsoApp {
+    /// Whether scripts of this origin may send token requests with credentials, as keycloak-js does.
+    #[must_use]
+    pub fn has_web_origin(&self, origin: &str) -> bool {
+        let listed = || self.account.texts(WEB_ORIGIN);
+        let own = self.registration.redirect_uris.iter().map(String::as_str);
+        (has_keycloak_format(&self.account) || listed().next().is_some())
+            && own
+                .chain(listed())
+                .any(|url| origin_of(url).as_deref() == Some(origin))
+    }
+}
+
 impl Sso<'_> {
+    /// Whether Keycloak's paths exist for a realm: it was migrated, or a client has got Keycloak's
+    /// format without a migration.
+    pub fn has_realm(self, realm: &str) -> Result<bool, Fault> {
+        let view = self.service.node.read()?;
+        let is_in_realm = |client: &DirectoryObject| {
+            let owner = client.text(MANAGED_BY).strip_prefix(KEYCLOAK_SOURCE);
+            owner.is_none_or(|name| name == realm)
+        };
+        // The first client nearly always decides.
+        for limit in [1, CLIENTS_MAX] {
+            for id in view.holders_with_prefix(TOKEN_FORMAT, "", limit)? {
+                if view.object(&id)?.is_some_and(|client| is_in_realm(&client)) {
+                    return Ok(true);
+                }
+            }
+        }
+        Ok(false)
+    }
+
     /// The scopes that a new grant stores. In Keycloak's format, `offline_access` must be one of the client's scopes.
     pub(super) fn scopes_of_grant(
         self,
@@ -150,9 +185,13 @@ pub(super) fn words(scopes: &str) -> Vec<String> {
     scopes.split_whitespace().map(str::to_owned).collect()
 }
 
-/// Whether a client may introspect any token in Keycloak's format, as every client with a secret could there.
-pub(super) fn may_introspect(client: &DirectoryObject, has_credential: bool) -> bool {
-    has_credential && has_keycloak_format(client)
+/// Whether a client may introspect a token in Keycloak's format that has these audiences. Before
+/// Keycloak 26.6.2, every client with a secret could.
+pub(super) fn may_introspect(client: &AuthenticatedClient, audiences: &[String]) -> bool {
+    let (account, client_id) = (&client.app.account, &client.app.registration.client_id);
+    client.credential.is_some()
+        && has_keycloak_format(account)
+        && (!account.is_set(INTROSPECTS_OWN_AUDIENCE) || audiences.contains(client_id))
 }
 
 fn joined(identity: OauthScopeSet, optional: &[String]) -> String {

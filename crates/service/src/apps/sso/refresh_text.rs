@@ -3,23 +3,28 @@
 //! A replaced token revokes its grant, but only the last two are stored, and every API knows the grant's id. So a token
 //! ends with a tag that the cluster secret keys (RFC 9700, section 4.14.2).
 //!
+//! Keycloak's libraries decode a refresh token, so their clients get it inside a JWT.
+//!
 //! A token that is bound to a key is encrypted together with the key's thumbprint, so that nobody can take the binding off.
 
 use std::iter::successors;
 
-use data_encoding::HEXLOWER;
+use data_encoding::{BASE64URL_NOPAD, HEXLOWER};
 use quorid_directory::{
     AccountToken, FeatureLevel, PresentedToken, TokenId, TokenSecret, TokenSecretDigest,
 };
 use quorid_oidc::{ProofKey, SecretFromOauthClient};
 use quorid_storage::Fault;
+use serde_json::{Value, json};
 use subtle::ConstantTimeEq as _;
 use zeroize::Zeroizing;
 
-use super::{CurrentIssuer, Sso};
+use super::{CurrentIssuer, Sso, grants::ActiveGrant};
 
 /// Beginning of a bound token, and the purpose of its encryption.
 const BOUND: &str = "bound_";
+/// The encoded `{"alg":"HS256","typ":"JWT"}`, with the dot that follows.
+const JWT_HEADER: &str = "eyJhbGciOiJIUzI1NiIsInR5cCI6IkpXVCJ9.";
 const TAG_BYTES: usize = 12;
 /// Number of rotations through which a token without a tag is followed. Anybody can cause that work.
 const UNTAGGED_ROTATIONS_MAX: usize = 1_000;
@@ -35,6 +40,9 @@ pub(super) struct RefreshToken {
 impl RefreshToken {
     /// Returns `None` if the text is no token, or has a wrong tag.
     pub(super) fn parse(sso: &CurrentIssuer, text: &str) -> Option<Self> {
+        if text.starts_with(JWT_HEADER) {
+            return Self::parse(sso, &unwrap(sso, text)?);
+        }
         if let Some(sealed) = text.strip_prefix(BOUND) {
             let content = sso.secret.open(BOUND, sealed)?;
             let (key, token) = std::str::from_utf8(&content).ok()?.split_once(' ')?;
@@ -113,6 +121,47 @@ pub(super) fn bind(
         "{BOUND}{}",
         sso.secret.seal(BOUND, [0; 32], content.as_bytes())
     ))
+}
+
+/// Puts a refresh token into a JWT with Keycloak's claims. Only this cluster can verify it.
+pub(super) fn wrap(
+    sso: &CurrentIssuer,
+    token: &SecretFromOauthClient,
+    client_id: &str,
+    active: &ActiveGrant,
+) -> SecretFromOauthClient {
+    let mut claims = json!({
+        "typ": "Refresh",
+        "iss": sso.issuer.as_str(),
+        "aud": sso.issuer.as_str(),
+        "azp": client_id,
+        "sub": active.user.sub,
+        "iat": active.token.created.time.0 / 1_000,
+        "token": token.expose(),
+    });
+    if let Some(end) = active.token.expires {
+        claims["exp"] = json!(end.0 / 1_000);
+    }
+    let content = Zeroizing::new(BASE64URL_NOPAD.encode(claims.to_string().as_bytes()));
+    let signature = jwt_signature(sso, &content);
+    SecretFromOauthClient::new(format!("{JWT_HEADER}{}.{signature}", *content))
+}
+
+fn unwrap(sso: &CurrentIssuer, jwt: &str) -> Option<Zeroizing<String>> {
+    let (content, sent) = jwt.strip_prefix(JWT_HEADER)?.split_once('.')?;
+    let is_ours = jwt_signature(sso, content)
+        .as_bytes()
+        .ct_eq(sent.as_bytes());
+    let json = BASE64URL_NOPAD
+        .decode(content.as_bytes())
+        .ok()
+        .filter(|_| is_ours.into())?;
+    let claims: Value = serde_json::from_slice(&json).ok()?;
+    Some(Zeroizing::new(claims["token"].as_str()?.to_owned()))
+}
+
+fn jwt_signature(sso: &CurrentIssuer, content: &str) -> String {
+    BASE64URL_NOPAD.encode(&*sso.secret.derive("refresh token JWT", content.as_bytes()))
 }
 
 /// The secret that replaces one with this digest. It is derived, so that a retry gets the same.

@@ -4,10 +4,13 @@ use std::{collections::HashMap, sync::Arc};
 
 use data_encoding::HEXLOWER;
 use parking_lot::Mutex;
-use quorid_directory::{LoginMethod, SecondFactorKind, Time, client::Flow, lifetime};
+use quorid_directory::{
+    LoginMethod, ObjectId, SecondFactorKind, Time, client::Flow, client::has_keycloak_format,
+    lifetime,
+};
 use quorid_oidc::{
     Authentication, ID_TOKEN_TYPE, IdTokenClaims, IdTokenHintClaims, OauthAccessTokenClaims,
-    OauthError, OauthScope, OauthScopeSet, OauthTokenResponse, SecretFromOauthClient, acr,
+    OauthError, OauthScope, OauthScopeSet, OauthTokenResponse, SecretFromOauthClient,
 };
 use sha2::{Digest as _, Sha256};
 
@@ -16,7 +19,7 @@ use super::{
     access::Access,
     apis::ScopedApi,
     apps::{signing_algorithm, to_sso_app},
-    refresh_text,
+    levels, refresh_text,
 };
 use crate::Caller;
 
@@ -54,21 +57,23 @@ impl Sso<'_> {
             refresh_token,
         } = redeemed;
         let app = &client.app;
-        let amr = self.authentication_methods(app, &active);
+        let methods = |receiver: &SsoApp| {
+            self.authentication_methods(receiver, active.token.login, &active.token.account)
+        };
+        let acr = |amr: &[&str]| levels::acr(app, &active.grant.acr, amr);
+        let amr = methods(app);
         // Whether a factor that is not confirmed counts is each receiver's own choice.
-        let acr = match api
+        let access_acr = match api
             .as_ref()
             .filter(|_| active.token.login.is_multi_factor())
         {
-            Some(scoped) => {
-                acr(&self.authentication_methods(&to_sso_app(scoped.api.clone()), &active))
-            }
+            Some(scoped) => acr(&methods(&to_sso_app(scoped.api.clone()))),
             None => acr(&amr),
         };
         let access = Access {
             api,
             authentication: Some(Authentication {
-                acr: acr.to_owned(),
+                acr: access_acr.to_owned(),
                 time_ms: active.grant.logged_in.0,
             }),
             ..Access::of_grant(&active, scopes)
@@ -92,12 +97,14 @@ impl Sso<'_> {
                 issued_at_ms: claims.issued_at_ms,
                 expires_at_ms: until_ms.min(claims.issued_at_ms + app.id_token_lifetime_ms),
             };
+            let mut id_claims = id_token.claims(&sso.issuer);
+            id_claims.insert("acr".to_owned(), acr(&amr).into());
             let key = sso.signing_key(app.signing_algorithm);
             let token = self.service.signer.sign_token(
                 caller.source(),
                 key,
                 ID_TOKEN_TYPE,
-                id_token.claims(&sso.issuer).into(),
+                id_claims.into(),
             );
             Some(SecretFromOauthClient::new(token.await?))
         } else {
@@ -107,6 +114,11 @@ impl Sso<'_> {
         let refresh_token = match &client.proof_key {
             Some(key) if app.registration.is_public => refresh_text::bind(sso, &refresh_token, key),
             Some(_) | None => refresh_token,
+        };
+        let refresh_token = if has_keycloak_format(&app.account) && self.has_step_up()? {
+            refresh_text::wrap(sso, &refresh_token, &claims.client_id, &active)
+        } else {
+            refresh_token
         };
         Ok(OauthTokenResponse {
             refresh_token: Flow::RefreshToken
@@ -170,9 +182,9 @@ impl Sso<'_> {
     pub(super) fn authentication_methods(
         self,
         app: &SsoApp,
-        active: &ActiveGrant,
+        login: LoginMethod,
+        account: &ObjectId,
     ) -> Vec<&'static str> {
-        let login = active.token.login;
         let mut methods = match login {
             LoginMethod::Password | LoginMethod::RememberedDevice => vec!["pwd"],
             LoginMethod::PasswordAnd(SecondFactorKind::Totp | SecondFactorKind::RecoveryCode) => {
@@ -189,12 +201,7 @@ impl Sso<'_> {
         };
         if login.is_trusted()
             || login.is_multi_factor()
-                && matches!(
-                    self.service
-                        .factors()
-                        .count_as_mfa(app, &active.token.account),
-                    Ok(true)
-                )
+                && matches!(self.service.factors().count_as_mfa(app, account), Ok(true))
         {
             methods.push("mfa");
         }

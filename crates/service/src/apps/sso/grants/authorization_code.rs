@@ -63,6 +63,7 @@ impl Sso<'_> {
         sso: &CurrentIssuer,
         request: &AuthorizationRequest,
         user: &SessionUser,
+        level: &str,
         apis: Vec<LoginApi>,
     ) -> String {
         let mut code = AuthorizationCode::new(
@@ -78,6 +79,10 @@ impl Sso<'_> {
             scopes: admitted.scopes,
             is_optional: admitted.is_optional,
         });
+        // These two names describe the login itself, whichever was requested.
+        if !["pwd", "mfa"].contains(&level) {
+            level.clone_into(&mut code.acr);
+        }
         code.api = apis.next();
         code.further_apis = apis.collect();
         code.seal(&sso.secret, self.service.random_bytes())
@@ -131,6 +136,9 @@ impl Sso<'_> {
         let logged_in = Time(code.authenticated_at_ms);
         let scopes = self.scopes_of_grant(app, &account, code.scopes, &code.optional_scopes)?;
         let mut grant = OauthAppGrant::new(app.id, session, scopes, logged_in);
+        if self.has_step_up()? {
+            grant.acr.clone_from(&code.acr);
+        }
         let api = code.api.as_ref().and_then(stored_access);
         grant.further_apis = code.further_apis.iter().filter_map(stored_access).collect();
         let lifetime_ms =

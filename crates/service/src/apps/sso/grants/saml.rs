@@ -1,11 +1,13 @@
 //! Logins to apps by SAML. Each stores a grant, as a login by OpenID Connect does, so the same rules admit the person.
 
 mod attributes;
+pub(in crate::apps::sso) mod logout;
 
+use data_encoding::HEXLOWER;
 use quorid_directory::{
     DirectoryObject, ID_TOKEN_LIFETIME, OauthAppGrant, ObjectSelector, Principal,
     SAML_CONSUMER_INDEX, SAML_ENTITY, SAML_KEY, SAML_RELAY_STATE, SAML_SCOPE, SAML_STRICT, SUBJECT,
-    Subject, is_app,
+    Subject, TokenId, is_app, levels::Level,
 };
 use quorid_oidc::{AuthorizationRequest, SamlLogin};
 use quorid_saml::{
@@ -63,6 +65,7 @@ impl SsoApp {
             relay_state: app.text(SAML_RELAY_STATE),
             scope: app.text(SAML_SCOPE),
             key: app.text(SAML_KEY),
+            levels: Level::all(app).map(|level| level.name).collect(),
         }
     }
 }
@@ -121,6 +124,7 @@ impl Sso<'_> {
         app: &SsoApp,
         (request, saml): (&AuthorizationRequest, &SamlLogin),
         user: &SessionUser,
+        level: Option<&str>,
     ) -> Result<String, SamlError> {
         let (certificate, key) = sso
             .saml_signing_key(app.account.text(SAML_KEY))
@@ -128,12 +132,13 @@ impl Sso<'_> {
             .ok_or(SamlError::NoKey)?;
         let (account, seed) = (user.account.id, self.service.random_bytes::<16>());
         let id = sso.derive_id("grant id", &seed);
-        let grant = OauthAppGrant::new(
+        let mut grant = OauthAppGrant::new(
             app.id,
             user.session,
             request.scopes.to_string(),
             user.logged_in,
         );
+        grant.is_transient = saml.is_transient && self.has_step_up().map_err(ServiceError::from)?;
         // Nobody gets the secret, so the grant gives no tokens.
         let operation = create_grant(
             account,
@@ -167,7 +172,7 @@ impl Sso<'_> {
             .next()
             .map(|_| now_ms + app.id_token_lifetime_ms);
         let (format, name) = if saml.is_transient {
-            (NameFormat::Transient, format!("_{}", self.new_token_id()))
+            (NameFormat::Transient, transient_name(sso, id))
         } else {
             (app.saml().format, active.user.sub.clone())
         };
@@ -179,10 +184,10 @@ impl Sso<'_> {
             request: saml.request_id.as_deref(),
             name: (format, &name),
             attributes: &attributes.values,
-            context: authn_context(
-                &saml.contexts,
-                self.authentication_methods(app, &active).contains(&"mfa"),
-            ),
+            context: level.unwrap_or_else(|| {
+                let amr = self.authentication_methods(app, active.token.login, &account);
+                authn_context(amr.contains(&"mfa"))
+            }),
             session: &format!("_{id}"),
             authenticated_at_ms: user.logged_in.0,
             issued_at_ms: now_ms,
@@ -197,4 +202,10 @@ impl Sso<'_> {
         let signed = self.service.signer.run(caller.source(), sign).await;
         Ok(signed.map_err(GrantError::from)??)
     }
+}
+
+/// The transient `NameID` of a grant. It is derived, so that a logout request can repeat it.
+fn transient_name(sso: &CurrentIssuer, grant: TokenId) -> String {
+    let name = sso.secret.derive("transient NameID", grant.as_bytes());
+    format!("_{}", HEXLOWER.encode(&name[..16]))
 }

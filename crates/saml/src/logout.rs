@@ -1,0 +1,311 @@
+//! The messages of the Single Logout profile (SAML Core, section 3.7), and the signature of a query
+//! (SAML Bindings, section 3.4.4.1).
+
+use base64::{Engine as _, prelude::BASE64_STANDARD};
+use form_urlencoded::Serializer;
+use jiff::Timestamp;
+use miniz_oxide::deflate::compress_to_vec;
+
+use crate::{
+    Certificate, ForbiddenCharacter, NameFormat, PROTOCOL,
+    reader::{Error, children, parse, text},
+    request::{KIB_MAX, decode, identify},
+    response::{RSA_SHA256, signed, time},
+    writer::{Element, SAML, SAMLP},
+};
+
+/// Time for which a logout request is valid, and by which an app's clock may differ.
+const LIFETIME_MS: u64 = 5 * 60 * 1_000;
+/// Maximum number of sessions that a request can end.
+const SESSIONS_MAX: usize = 16;
+const COMPRESSION_LEVEL: u8 = 6;
+
+/// An app's `LogoutRequest`. Without a [`QuerySignature`], anybody can have written it.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct LogoutRequest {
+    /// Its id, which the response repeats.
+    pub id: String,
+    /// Entity id of the app.
+    pub issuer: String,
+    /// The values of `SessionIndex`.
+    pub sessions: Vec<String>,
+    destination: Option<String>,
+    issued_at_ms: Option<u64>,
+    expires_at_ms: Option<u64>,
+}
+
+impl LogoutRequest {
+    /// Reads the parameter `SAMLRequest` of either binding.
+    pub fn decode(parameter: &str) -> Result<Self, Error> {
+        Self::parse(&decode(parameter)?)
+    }
+
+    pub(crate) fn parse(xml: &str) -> Result<Self, Error> {
+        let document = parse(xml, KIB_MAX)?;
+        let request = document.root_element();
+        if !request.has_tag_name((PROTOCOL, "LogoutRequest"))
+            || request.attribute("Version") != Some("2.0")
+        {
+            return Err(Error::Content("it is not a LogoutRequest of SAML 2.0"));
+        }
+        let (id, issuer) = identify(request)?;
+        let time_ms = |name| {
+            let time: Timestamp = request.attribute(name)?.trim().parse().ok()?;
+            u64::try_from(time.as_millisecond()).ok()
+        };
+        let sessions = children(request, (PROTOCOL, "SessionIndex")).take(SESSIONS_MAX);
+        Ok(Self {
+            id,
+            issuer,
+            sessions: sessions.map(text).collect(),
+            destination: request.attribute("Destination").map(str::to_owned),
+            issued_at_ms: time_ms("IssueInstant"),
+            expires_at_ms: time_ms("NotOnOrAfter"),
+        })
+    }
+
+    /// Checks that a signed request is recent, and was meant for this URL.
+    pub fn check(&self, url: &str, now_ms: u64) -> Result<(), &'static str> {
+        let is_recent = |issued_ms: u64| issued_ms.abs_diff(now_ms) <= LIFETIME_MS;
+        if self.destination.as_deref() != Some(url) {
+            Err("its Destination is not this endpoint")
+        } else if !self.issued_at_ms.is_some_and(is_recent)
+            || self.expires_at_ms.is_some_and(|end_ms| end_ms <= now_ms)
+        {
+            Err("it has expired, or the app's clock is wrong")
+        } else {
+            Ok(())
+        }
+    }
+}
+
+/// The signature of a request with the binding HTTP-Redirect.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct QuerySignature {
+    /// The signed parameters, encoded as the app has sent them.
+    pub message: String,
+    /// The RSA-SHA256 signature.
+    pub signature: Vec<u8>,
+}
+
+impl QuerySignature {
+    /// Returns `None` if the query is not signed, or uses another algorithm. Fails if a parameter
+    /// is repeated, because the signed value might then not be the one that is read.
+    pub fn find(query: &str) -> Result<Option<Self>, Error> {
+        let [request, relay_state, algorithm, signature] =
+            ["SAMLRequest", "RelayState", "SigAlg", "Signature"].map(|name| {
+                let mut found = query.split('&').filter_map(|pair| {
+                    let (key, value) = form_urlencoded::parse(pair.as_bytes()).next()?;
+                    (key == name).then_some((pair, value))
+                });
+                match (found.next(), found.next()) {
+                    (first, None) => Ok(first),
+                    (_, Some(_)) => Err(Error::Content("it has a parameter twice")),
+                }
+            });
+        let relay_state = relay_state?;
+        let (Some(request), Some(algorithm), Some(signature)) = (request?, algorithm?, signature?)
+        else {
+            return Ok(None);
+        };
+        if algorithm.1 != RSA_SHA256 {
+            return Ok(None);
+        }
+        let signature = signature.1.replace(['\r', '\n'], "").replace(' ', "+");
+        let parts = [Some(request), relay_state, Some(algorithm)].into_iter();
+        Ok(Some(Self {
+            message: Vec::from_iter(parts.flatten().map(|(pair, _)| pair)).join("&"),
+            signature: BASE64_STANDARD.decode(signature).unwrap_or_default(),
+        }))
+    }
+}
+
+/// The way in which a browser carries a message.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Binding {
+    /// In the query of a URL.
+    Redirect,
+    /// In a form.
+    Post,
+}
+
+/// A logout message for an app.
+#[derive(Debug, Clone)]
+pub struct LogoutMessage {
+    /// Random letters and digits, from which the id of the message is made.
+    pub id: String,
+    /// Entity id of the identity provider.
+    pub issuer: String,
+    /// The app's endpoint.
+    pub destination: String,
+    /// The binding of that endpoint.
+    pub binding: Binding,
+    /// The present time, in ms since 1970.
+    pub issued_at_ms: u64,
+    /// The request or the response.
+    pub content: Content,
+}
+
+/// The content of a [`LogoutMessage`].
+#[derive(Debug, Clone)]
+pub enum Content {
+    /// Asks the app to end its session.
+    Request {
+        /// The `NameID` that the app has got.
+        name: (NameFormat, String),
+        /// The `SessionIndex` that it has got.
+        session: String,
+    },
+    /// Tells the app that the session here has ended.
+    Response {
+        /// Id of the app's request.
+        request: String,
+        /// The `RelayState` of that request; empty for none.
+        relay_state: String,
+    },
+}
+
+/// A signed message, ready for the browser.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Signed {
+    /// A URL to open.
+    Url(String),
+    /// The action and the fields of a form to post.
+    Form(String, Vec<(&'static str, String)>),
+}
+
+impl LogoutMessage {
+    /// Encodes the message for its binding. `sign` makes an RSA-SHA256 signature.
+    pub fn sign(
+        self,
+        certificate: &Certificate,
+        sign: impl Fn(&[u8]) -> Vec<u8>,
+    ) -> Result<Signed, ForbiddenCharacter> {
+        let id = format!("_l{}", self.id);
+        let element = self.element(&id);
+        let (parameter, relay_state) = match self.content {
+            Content::Request { .. } => ("SAMLRequest", String::new()),
+            Content::Response { relay_state, .. } => ("SAMLResponse", relay_state),
+        };
+        let encoded = match self.binding {
+            Binding::Post => signed(element, &id, certificate, &sign)?
+                .canonical()?
+                .into_bytes(),
+            Binding::Redirect => {
+                compress_to_vec(element.canonical()?.as_bytes(), COMPRESSION_LEVEL)
+            }
+        };
+        let mut fields = vec![(parameter, BASE64_STANDARD.encode(encoded))];
+        fields.extend((!relay_state.is_empty()).then_some(("RelayState", relay_state)));
+        if self.binding == Binding::Post {
+            return Ok(Signed::Form(self.destination, fields));
+        }
+        fields.push(("SigAlg", RSA_SHA256.to_owned()));
+        let query = Serializer::new(String::new()).extend_pairs(fields).finish();
+        let signature = BASE64_STANDARD.encode(sign(query.as_bytes()));
+        let query = Serializer::for_suffix(query, 0)
+            .append_pair("Signature", &signature)
+            .finish();
+        let separator = if self.destination.contains('?') {
+            '&'
+        } else {
+            '?'
+        };
+        Ok(Signed::Url(format!(
+            "{}{separator}{query}",
+            self.destination
+        )))
+    }
+
+    fn element(&self, id: &str) -> Element {
+        let message = |name| {
+            Element::new(SAMLP, name)
+                .attribute("ID", id)
+                .attribute("Version", "2.0")
+                .attribute("IssueInstant", &time(self.issued_at_ms))
+                .attribute("Destination", &self.destination)
+                .child(Element::new(SAML, "Issuer").text(&self.issuer))
+        };
+        match &self.content {
+            Content::Request {
+                name: (format, name),
+                session,
+            } => message("LogoutRequest")
+                .attribute("NotOnOrAfter", &time(self.issued_at_ms + LIFETIME_MS))
+                .children([
+                    Element::new(SAML, "NameID")
+                        .attribute("Format", format.uri())
+                        .text(name),
+                    Element::new(SAMLP, "SessionIndex").text(session),
+                ]),
+            Content::Response { request, .. } => {
+                let success = Element::new(SAMLP, "StatusCode")
+                    .attribute("Value", "urn:oasis:names:tc:SAML:2.0:status:Success");
+                message("LogoutResponse")
+                    .attribute("InResponseTo", request)
+                    .child(Element::new(SAMLP, "Status").child(success))
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const ALGORITHM: &str =
+        "SigAlg=http%3a%2f%2fwww.w3.org%2f2001%2f04%2fxmldsig-more%23rsa-sha256";
+
+    #[test]
+    fn the_signed_text_has_the_parameters_as_sent_in_their_fixed_order() {
+        let query = format!("Signature=AQID&{ALGORITHM}&x=1&RelayState=%2f&SAMLRequest=a%2Bb");
+        let expected = QuerySignature {
+            message: format!("SAMLRequest=a%2Bb&RelayState=%2f&{ALGORITHM}"),
+            signature: vec![1, 2, 3],
+        };
+        assert_eq!(QuerySignature::find(&query), Ok(Some(expected)));
+        assert!(QuerySignature::find(&format!("SAML%52equest=other&{query}")).is_err());
+        assert_eq!(
+            QuerySignature::find(&query.replace("sha256", "sha1")),
+            Ok(None)
+        );
+    }
+
+    #[test]
+    fn a_signed_request_must_be_recent_and_for_this_endpoint() {
+        let url = "https://id.example.org/saml/slo";
+        for (attributes, is_valid) in [
+            (
+                format!(r#"Destination="{url}" IssueInstant="1970-01-01T01:00:00Z""#),
+                true,
+            ),
+            (
+                format!(r#"Destination="{url}" IssueInstant="1970-01-01T00:54:00Z""#),
+                false,
+            ),
+            (
+                format!(r#"Destination="{url}" IssueInstant="1970-01-01T01:06:00Z""#),
+                false,
+            ),
+            (format!(r#"Destination="{url}""#), false),
+            (r#"IssueInstant="1970-01-01T01:00:00Z""#.to_owned(), false),
+            (
+                format!(
+                    r#"Destination="{url}" IssueInstant="1970-01-01T01:00:00Z" NotOnOrAfter="1970-01-01T01:00:00Z""#
+                ),
+                false,
+            ),
+        ] {
+            let xml = format!(
+                r#"<LogoutRequest xmlns="{PROTOCOL}" ID="_1" Version="2.0" {attributes}><Issuer xmlns="{}">urn:wiki</Issuer></LogoutRequest>"#,
+                crate::ASSERTION
+            );
+            let request = LogoutRequest::parse(&xml).unwrap();
+            assert_eq!(
+                request.check(url, 3_600_000).is_ok(),
+                is_valid,
+                "{attributes}"
+            );
+        }
+    }
+}

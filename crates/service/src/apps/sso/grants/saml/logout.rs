@@ -1,0 +1,272 @@
+//! SAML single logout: verifies the request of one app, and tells the session's other apps in turn.
+//!
+//! No server stores a logout in progress. The browser carries it, encrypted, from app to app.
+
+use std::collections::BTreeMap;
+
+use quorid_directory::{
+    AccountToken, ObjectSelector, ObjectView as _, SAML_APP_KEY, SAML_KEY, SAML_LOGOUT_POST,
+    SAML_LOGOUT_URL, StateView as _, TokenId,
+};
+use quorid_oidc::JwtVerificationKey;
+use quorid_saml::{
+    Binding, Content, LOGOUT_PATH, LogoutMessage, LogoutRequest, METADATA_PATH, NameFormat,
+    QuerySignature, Signed,
+};
+use serde::{Deserialize, Serialize};
+
+use super::transient_name;
+use crate::{
+    Caller, ServiceError,
+    apps::sso::{CurrentIssuer, Sso, SsoApp},
+};
+
+const PURPOSE: &str = "SAML logout";
+/// Maximum size of a logout as JSON. Encrypted, it must fit into a cookie.
+const BYTES_MAX: usize = 2_800;
+
+/// The steps that remain after a session has ended.
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub struct SamlLogout {
+    /// The apps that are still to be told.
+    apps: Vec<Participant>,
+    /// The request to answer at the end.
+    origin: Option<Origin>,
+    /// The URL to return to at the end, if no SAML app has begun the logout.
+    pub next: Option<String>,
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+struct Participant {
+    app: String,
+    grant: String,
+    /// The `NameID`; `None` for a transient one.
+    name: Option<String>,
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+struct Origin {
+    app: String,
+    request: String,
+    relay_state: String,
+}
+
+impl SamlLogout {
+    /// A logout that ends with the response to an app's request.
+    #[must_use]
+    pub fn answering(app: &SsoApp, request: &LogoutRequest, relay_state: String) -> Self {
+        Self {
+            origin: Some(Origin {
+                app: app.id.to_string(),
+                request: request.id.clone(),
+                relay_state,
+            }),
+            ..Self::default()
+        }
+    }
+
+    /// Whether an app is still to be told.
+    #[must_use]
+    pub fn has_apps(&self) -> bool {
+        !self.apps.is_empty()
+    }
+
+    fn to_json(&self) -> Vec<u8> {
+        serde_json::to_vec(self).expect("strings and lists are JSON")
+    }
+}
+
+impl Sso<'_> {
+    /// Returns the sessions that an app has provably asked to end: none without a signature that
+    /// can be checked. The inner error says why a signed request is rejected.
+    ///
+    /// A session is named only by the app's own grant, which ends with it. So a replay ends nothing.
+    pub fn sessions_to_end(
+        self,
+        sso: &CurrentIssuer,
+        app: &SsoApp,
+        request: &LogoutRequest,
+        signature: Option<&QuerySignature>,
+    ) -> Result<Result<Vec<AccountToken>, &'static str>, ServiceError> {
+        let keys = app.account.texts(SAML_APP_KEY);
+        let keys = Vec::from_iter(keys.filter_map(JwtVerificationKey::from_spki));
+        let Some(QuerySignature { message, signature }) = signature.filter(|_| !keys.is_empty())
+        else {
+            return Ok(Ok(Vec::new()));
+        };
+        if !keys
+            .iter()
+            .any(|key| key.verifies(message.as_bytes(), signature))
+        {
+            return Ok(Err("its signature is not that of the app's keys"));
+        }
+        if let Err(why) = request.check(&sso.issuer.url(LOGOUT_PATH), self.service.clock.now().0) {
+            return Ok(Err(why));
+        }
+        let view = self.service.node.read()?;
+        let mut sessions = Vec::new();
+        for index in &request.sessions {
+            let Some(id) = index.strip_prefix('_').and_then(|id| id.parse().ok()) else {
+                continue;
+            };
+            let grant = view.token(&id)?.and_then(|token| token.grant);
+            if let Some(grant) = grant.filter(|grant| grant.app == app.id) {
+                sessions.extend(view.token(&grant.session)?);
+            }
+        }
+        Ok(Ok(sessions))
+    }
+
+    /// Ends a session, and adds its SAML apps to those that a logout tells.
+    pub async fn end_session(
+        self,
+        caller: &Caller,
+        session: &AccountToken,
+        logout: &mut SamlLogout,
+    ) -> Result<(), ServiceError> {
+        self.add_participants(session, logout)?;
+        self.end_login(caller, session).await
+    }
+
+    fn add_participants(
+        self,
+        session: &AccountToken,
+        logout: &mut SamlLogout,
+    ) -> Result<(), ServiceError> {
+        let view = self.service.node.read()?;
+        let user = view.object(&session.account)?;
+        let mut tokens = view.tokens_of(&session.account)?;
+        tokens.sort_by_key(|token| token.created.time);
+        // An app's session comes from its latest login.
+        let latest = BTreeMap::from_iter(tokens.into_iter().filter_map(|token| {
+            let grant = token.grant.filter(|grant| grant.session == session.id)?;
+            Some((grant.app, (token.id, grant)))
+        }));
+        for (id, grant) in latest.into_values() {
+            let app = self.saml_app_named(&ObjectSelector::AccountId(grant.app))?;
+            let Some(app) = app.filter(|app| !app.account.values(SAML_LOGOUT_URL).is_empty())
+            else {
+                continue;
+            };
+            let app_id = app.id.to_string();
+            if logout
+                .origin
+                .as_ref()
+                .is_some_and(|origin| origin.app == app_id)
+            {
+                continue;
+            }
+            let name = grant.subject.or_else(|| app.subject(user.as_ref()?));
+            logout.apps.push(Participant {
+                app: app_id,
+                grant: id.to_string(),
+                name: name.filter(|_| !grant.is_transient),
+            });
+            if logout.to_json().len() > BYTES_MAX {
+                logout.apps.pop();
+            }
+        }
+        Ok(())
+    }
+
+    /// Takes the request for the next app from a logout.
+    pub async fn next_logout_request(
+        self,
+        caller: &Caller,
+        sso: &CurrentIssuer,
+        logout: &mut SamlLogout,
+    ) -> Result<Option<Signed>, ServiceError> {
+        while let Some(Participant { app, grant, name }) = logout.apps.pop() {
+            let (Some(app), Ok(id)) = (self.saml_app_by_id(&app)?, grant.parse::<TokenId>()) else {
+                continue;
+            };
+            let name = match name {
+                Some(name) => (app.saml().format, name),
+                None => (NameFormat::Transient, transient_name(sso, id)),
+            };
+            let session = format!("_{id}");
+            let content = Content::Request { name, session };
+            if let Some(signed) = self.sign_logout(caller, sso, &app, content).await? {
+                return Ok(Some(signed));
+            }
+        }
+        Ok(None)
+    }
+
+    /// The response for the app that has begun a logout; `None` if there is no such app, or it has
+    /// no logout URL.
+    pub async fn logout_response(
+        self,
+        caller: &Caller,
+        sso: &CurrentIssuer,
+        logout: &mut SamlLogout,
+    ) -> Result<Option<Signed>, ServiceError> {
+        let Some(Origin {
+            app,
+            request,
+            relay_state,
+        }) = logout.origin.take()
+        else {
+            return Ok(None);
+        };
+        let content = Content::Response {
+            request,
+            relay_state,
+        };
+        match self.saml_app_by_id(&app)? {
+            Some(app) => self.sign_logout(caller, sso, &app, content).await,
+            None => Ok(None),
+        }
+    }
+
+    /// Encrypts a logout for a cookie.
+    #[must_use]
+    pub fn seal_logout(self, sso: &CurrentIssuer, logout: &SamlLogout) -> String {
+        sso.secret
+            .seal(PURPOSE, self.service.random_bytes(), &logout.to_json())
+    }
+
+    /// Decrypts the logout in a cookie.
+    #[must_use]
+    pub fn open_logout(self, sso: &CurrentIssuer, sealed: &str) -> Option<SamlLogout> {
+        serde_json::from_slice(&sso.secret.open(PURPOSE, sealed)?).ok()
+    }
+
+    fn saml_app_by_id(self, id: &str) -> Result<Option<SsoApp>, ServiceError> {
+        let id = id.parse().ok().map(ObjectSelector::AccountId);
+        id.map_or(Ok(None), |id| self.saml_app_named(&id))
+    }
+
+    /// Returns `None` if the app cannot get the message.
+    async fn sign_logout(
+        self,
+        caller: &Caller,
+        sso: &CurrentIssuer,
+        app: &SsoApp,
+        content: Content,
+    ) -> Result<Option<Signed>, ServiceError> {
+        let mut urls = app.account.texts(SAML_LOGOUT_URL);
+        let url = match content {
+            Content::Request { .. } => urls.next(),
+            Content::Response { .. } => urls.last(),
+        };
+        let key = sso.saml_signing_key(app.account.text(SAML_KEY)).cloned();
+        let (Some(url), Some((certificate, key))) = (url, key) else {
+            return Ok(None);
+        };
+        let message = LogoutMessage {
+            id: self.new_token_id(),
+            issuer: sso.issuer.url(METADATA_PATH),
+            destination: url.to_owned(),
+            binding: if app.account.is_set(SAML_LOGOUT_POST) {
+                Binding::Post
+            } else {
+                Binding::Redirect
+            },
+            issued_at_ms: self.service.clock.now().0,
+            content,
+        };
+        let sign = move || message.sign(&certificate, |message| key.signature(message));
+        Ok(self.service.signer.run(caller.source(), sign).await?.ok())
+    }
+}

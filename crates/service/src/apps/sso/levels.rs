@@ -1,0 +1,68 @@
+//! Applies the levels of authentication that a request names.
+
+use quorid_directory::levels::{Level, Strength};
+use quorid_oidc::{AuthorizationRequest, OauthError, OauthErrorCode, PendingAuthorization};
+
+use super::{Sso, SsoApp};
+use crate::SessionUser;
+
+impl SsoApp {
+    /// Makes a request need the weakest of the levels that it names. Unknown names are ignored,
+    /// unless the request is essential and has no other.
+    pub fn apply_levels(&self, request: &mut AuthorizationRequest) -> Result<(), OauthError> {
+        let Some(weakest) = Level::weakest(&self.account, &request.acr_values) else {
+            if request.is_acr_essential {
+                let text = "None of the essential acr values is known.";
+                let code = OauthErrorCode::UnmetAuthenticationRequirements;
+                return Err(OauthError::new(code, text));
+            }
+            request.acr_values.clear();
+            return Ok(());
+        };
+        request.levels = std::mem::take(&mut request.acr_values);
+        request
+            .levels
+            .retain(|name| Level::find(&self.account, name).is_some());
+        if weakest.strength > Strength::Password {
+            request.require_second_factor();
+        }
+        request.max_age_s = request.max_age_s.into_iter().chain(weakest.max_age_s).min();
+        Ok(())
+    }
+
+    /// Whether only a passkey meets the levels of a request.
+    pub fn needs_passkey(&self, request: &AuthorizationRequest) -> bool {
+        let weakest = Level::weakest(&self.account, &request.levels);
+        weakest.is_some_and(|level| level.strength == Strength::Passkey)
+    }
+}
+
+impl Sso<'_> {
+    /// The name of the first requested level that a user's login meets.
+    pub fn met_level<'a>(
+        self,
+        app: &'a SsoApp,
+        pending: &PendingAuthorization,
+        user: &SessionUser,
+    ) -> Option<&'a str> {
+        let amr = self.authentication_methods(app, user.login, &user.account.id);
+        // A login that was made for this request is new, however long the consent took.
+        let age_ms = if user.logged_in.0 >= pending.received_at_ms {
+            0
+        } else {
+            self.service.clock.now().0.saturating_sub(user.logged_in.0)
+        };
+        let (names, strength) = (&pending.request.levels, Strength::of_methods(&amr));
+        let level = Level::first_met(&app.account, names, strength, age_ms.div_ceil(1_000));
+        level.map(|level| level.name)
+    }
+}
+
+/// The claim `acr` for a login with these methods: the level that the app has got at the login, as
+/// long as the methods meet it.
+pub(super) fn acr<'a>(app: &SsoApp, granted: &'a str, amr: &[&str]) -> &'a str {
+    match Level::find(&app.account, granted) {
+        Some(level) if level.strength <= Strength::of_methods(amr) => granted,
+        Some(_) | None => quorid_oidc::acr(amr),
+    }
+}

@@ -1,0 +1,189 @@
+//! Keycloak's paths for a migrated realm, and the pages and headers that keycloak-js needs.
+
+use axum::response::{IntoResponse as _, Response};
+use http::{HeaderMap, HeaderValue, StatusCode, header};
+use quorid_oidc::origin_of;
+use quorid_service::{GrantError, ServiceError, SsoApp};
+use serde_json::{Value as Json, json};
+
+use super::{SsoHttpRequest, apps, errors::for_app, login, pages};
+use crate::url::Url;
+
+/// Keycloak's paths below a realm that stand for endpoints here.
+pub(super) const ALIASES: [(&str, &str); 10] = [
+    (
+        ".well-known/openid-configuration",
+        ".well-known/openid-configuration",
+    ),
+    ("protocol/openid-connect/auth", "oauth2/authorize"),
+    ("protocol/openid-connect/auth/device", "oauth2/device"),
+    ("protocol/openid-connect/certs", "oauth2/jwks"),
+    ("protocol/openid-connect/ext/par/request", "oauth2/par"),
+    ("protocol/openid-connect/logout", "oauth2/logout"),
+    ("protocol/openid-connect/revoke", "oauth2/revoke"),
+    ("protocol/openid-connect/token", "oauth2/token"),
+    (
+        "protocol/openid-connect/token/introspect",
+        "oauth2/introspect",
+    ),
+    ("protocol/openid-connect/userinfo", "oauth2/userinfo"),
+];
+
+/// The script of the frame that reports changes of the session. It asks at most every 15 s, while
+/// the library asks every 5 s.
+const SESSION_SCRIPT: &str = r#"
+let last = {};
+addEventListener("message", async ({ source, origin, data }) => {
+  if (source !== parent || typeof data !== "string") return;
+  const [client_id, session = ""] = data.split(" ");
+  const query = String(new URLSearchParams({ client_id, session, origin }));
+  if (last.query !== query || last.until < Date.now()) {
+    const answer = await fetch(`${location.pathname}?${query}`).catch(() => null);
+    last = { query, until: Date.now() + 15000, state: answer?.ok ? await answer.text() : "unchanged" };
+  }
+  source.postMessage(last.state, origin);
+});"#;
+
+/// The realm in a path, if it is one of Keycloak's.
+pub(super) fn realm<'a>(steps: &[&'a str]) -> Option<&'a str> {
+    match steps {
+        ["realms", realm, ..] => Some(realm),
+        _ => None,
+    }
+}
+
+/// The steps of the endpoint for which a path is an alias.
+pub(super) fn resolve(steps: &[&str]) -> Option<Vec<&'static str>> {
+    let rest = steps.get(2..).filter(|_| realm(steps).is_some())?;
+    let is_alias = |(alias, _): &&(&str, &str)| alias.split('/').eq(rest.iter().copied());
+    Some(ALIASES.iter().find(is_alias)?.1.split('/').collect())
+}
+
+/// Tells the library whether frames get the session's cookie, which browsers send only within a
+/// site. If they do not, it checks for a session by a redirect instead.
+pub(super) fn cookie_check(headers: &HeaderMap) -> Response {
+    let site = headers.get("sec-fetch-site");
+    let is_same_site = site.is_some_and(|site| site == "same-site" || site == "same-origin");
+    let answer = if is_same_site {
+        "supported"
+    } else {
+        "unsupported"
+    };
+    frame(&format!(r#"parent.postMessage("{answer}", "*");"#))
+}
+
+/// The frame that watches the session, or the answer to its script.
+pub(super) async fn session_check(request: &SsoHttpRequest) -> Result<Response, ServiceError> {
+    if request.uri.query().is_none() {
+        return Ok(frame(SESSION_SCRIPT));
+    }
+    let app = request
+        .service()
+        .sso()
+        .app(&request.parameter("client_id"))?;
+    if !app.is_some_and(|app| app.has_web_origin(&request.parameter("origin"))) {
+        return Ok("error".into_response());
+    }
+    let session = login::visitor(request)
+        .await?
+        .map(|visitor| visitor.user.session.to_string());
+    let is_same = session == Some(request.parameter("session"));
+    Ok(if is_same { "unchanged" } else { "changed" }.into_response())
+}
+
+/// A page that any site may embed. It shows nothing, and has no input in it.
+fn frame(script: &str) -> Response {
+    let policy = "default-src 'none'; script-src 'unsafe-inline'; connect-src 'self'";
+    let headers = [
+        (header::CONTENT_TYPE, "text/html; charset=utf-8"),
+        (header::CONTENT_SECURITY_POLICY, policy),
+    ];
+    (
+        headers,
+        format!("<!doctype html><title>Quorid</title><script>{script}</script>"),
+    )
+        .into_response()
+}
+
+/// The user's profile for a script with an access token, or else the account page.
+pub(super) async fn account(request: &SsoHttpRequest) -> Response {
+    if request.authorization().is_none() {
+        return pages::redirect(&String::from(Url::Profile));
+    }
+    let profile = |claims: Json| {
+        let mut profile = json!({
+            "id": claims["sub"],
+            "username": claims["preferred_username"],
+            "firstName": claims["given_name"],
+            "lastName": claims["family_name"],
+            "email": claims["email"],
+            "emailVerified": claims["email_verified"],
+        });
+        if let Some(fields) = profile.as_object_mut() {
+            fields.retain(|_, value| !value.is_null());
+        }
+        profile
+    };
+    for_app(apps::user_info(request).await.map(profile))
+}
+
+/// Keycloak's logout without a browser: a client posts its refresh token, which is revoked.
+pub(super) async fn revoke(mut request: SsoHttpRequest) -> Response {
+    let pairs = request.parameters().map(|(name, value)| {
+        let name = if name == "refresh_token" {
+            "token".into()
+        } else {
+            name
+        };
+        (name, value)
+    });
+    let form = form_urlencoded::Serializer::new(String::new())
+        .extend_pairs(pairs)
+        .finish();
+    request.parameters = form.into_bytes();
+    let revoked: Result<Json, GrantError> = apps::revoke(&request).await;
+    match revoked {
+        Ok(_) => StatusCode::NO_CONTENT.into_response(),
+        refused => for_app(refused),
+    }
+}
+
+/// Lets a script read the answer to a request with credentials, if it runs at an origin of the
+/// request's client. A browser does not accept `*` for such a request.
+pub(super) fn with_credentials(mut response: Response, request: &SsoHttpRequest) -> Response {
+    let Some(origin) = request.headers.get(header::ORIGIN) else {
+        return response;
+    };
+    let app = request.service().sso().app(&request.parameter("client_id"));
+    let is_own = |app: SsoApp| {
+        origin
+            .to_str()
+            .is_ok_and(|origin| app.has_web_origin(origin))
+    };
+    if app.ok().flatten().is_some_and(is_own) {
+        allow_origin(response.headers_mut(), origin);
+    }
+    response
+}
+
+/// Lets a request with credentials follow its preflight, which names no client. The origin is
+/// checked with the request itself.
+pub(super) fn allow_preflight(response: &mut Response, headers: &HeaderMap) {
+    let is_web = |origin: &&HeaderValue| origin.to_str().ok().and_then(origin_of).is_some();
+    if let Some(origin) = headers.get(header::ORIGIN).filter(is_web) {
+        let names = HeaderValue::from_static("authorization, content-type, dpop, *");
+        response
+            .headers_mut()
+            .insert(header::ACCESS_CONTROL_ALLOW_HEADERS, names);
+        allow_origin(response.headers_mut(), origin);
+    }
+}
+
+fn allow_origin(headers: &mut HeaderMap, origin: &HeaderValue) {
+    headers.insert(header::ACCESS_CONTROL_ALLOW_ORIGIN, origin.clone());
+    headers.insert(
+        header::ACCESS_CONTROL_ALLOW_CREDENTIALS,
+        HeaderValue::from_static("true"),
+    );
+    headers.append(header::VARY, HeaderValue::from_static("origin"));
+}
