@@ -125,7 +125,9 @@ class Misleading(Mock):
 
     def active_accounts(self, owner: int) -> list[Json]:
         with self._lock:
-            return [copy.deepcopy(user) for key, user in self.users.items() if self.owners[key] == owner and user["active"]]
+            return [
+                copy.deepcopy(user) for key, user in self.users.items() if self.owners[key] == owner and user["active"]
+            ]
 
     def active_admins(self) -> set[int]:
         with self._lock:
@@ -165,7 +167,17 @@ class Trial:
         for name, app in self.apps.items():
             for user in self.chance.sample(self.users, 2):
                 app.add_local(user.number, self.chance.choice([user.login, f"old{user.number}"]), user.mail)
-            self.run("app", "add", name, "--redirect-uri", f"https://{name}.example.org/", "--group", STAFF, "--group", ADMINS)
+            self.run(
+                "app",
+                "add",
+                name,
+                "--redirect-uri",
+                f"https://{name}.example.org/",
+                "--group",
+                STAFF,
+                "--group",
+                ADMINS,
+            )
             self.sender.add_scim(name, app.url)
         self.settle()
 

@@ -68,8 +68,6 @@ def main() -> None:
         return
     if sys.version_info >= (3, 13):
         environment.fail(f"Open WebUI does not support Python {sys.version.split()[0]}", "Python 3.11 or 3.12", code=77)
-    # Open WebUI pins its dependencies, so it cannot share an environment.
-    environment.SEPARATE_GROUPS.add(DEPENDENCY_GROUP)
     environment.enter(DEPENDENCY_GROUP, install_only=arguments.can)
     program = find_program()
     # Stop the child processes on SIGTERM, too.

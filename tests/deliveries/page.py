@@ -103,7 +103,9 @@ def adoption(sender: Sender) -> None:
     sender.add_app("chat", "guests")
     sender.add_scim("chat", chat.url, "--delete")
     status = sender.wait_until("chat", lambda it: it["failed"], "a failed object")
-    expect_in("an equal name is not taken over", status["failures"][0]["error"], "already has this username", "scim_adopts")
+    expect_in(
+        "an equal name is not taken over", status["failures"][0]["error"], "already has this username", "scim_adopts"
+    )
     sender.run("disable", "gus")
     sender.wait_until("chat", lambda it: "has an active user" in str(it["failures"]), "a failed deactivation")
     expect("nor confirmed as deactivated", sender.attempt("delivery", "receipt", "gus")[0], 7)

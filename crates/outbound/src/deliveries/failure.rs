@@ -129,9 +129,10 @@ fn detail(body: &[u8], error: Option<&Value>) -> String {
     match error {
         Some(error) => ["detail", "message", "error"]
             .iter()
-            .find_map(|it| error[it].as_str())
-            .unwrap_or_default()
-            .to_owned(),
+            .find_map(|it| error[it].as_str().map(str::to_owned))
+            // FastAPI lists the invalid fields.
+            .or_else(|| error["detail"].is_array().then(|| error["detail"].to_string()))
+            .unwrap_or_default(),
         None if body.trim_ascii_start().starts_with(b"<") => String::new(),
         None => String::from_utf8_lossy(body).trim().to_owned(),
     }
@@ -164,6 +165,12 @@ mod tests {
                 400,
                 r#"{"detail": "no\nname"}"#,
                 "it answered 400 Bad Request: no name",
+                Blame::Object,
+            ),
+            (
+                422,
+                r#"{"detail": [{"loc": "emails"}]}"#,
+                r#"it answered 422 Unprocessable Entity: [{"loc":"emails"}]"#,
                 Blame::Object,
             ),
             (

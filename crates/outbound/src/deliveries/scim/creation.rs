@@ -370,7 +370,7 @@ impl Sender<'_> {
         if self.remote.options.adopts {
             "; what is inactive there or somebody else's is not adopted, so rename or delete it there"
         } else {
-            "; to take over what has this name there, set scim_adopts"
+            "; to take over what has this name there, set scim_adopts, which works if its searches find it"
         }
     }
 }

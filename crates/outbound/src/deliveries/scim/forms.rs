@@ -316,7 +316,7 @@ impl Remote {
         Ok(
             match self.lookup(update.kind, update.id, update.filters).await? {
                 Lookup::Unreadable => answer.map_or(Lookup::Unreadable, Lookup::Found),
-                read => read,
+                read @ (Lookup::Found(_) | Lookup::Absent) => read,
             },
         )
     }

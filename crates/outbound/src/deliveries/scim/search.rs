@@ -192,7 +192,7 @@ impl Remote {
     ) -> Result<Lookup, Failure> {
         match self.lookup(Kind::User, id, filters).await? {
             Lookup::Unreadable => self.listed(id).await,
-            read => Ok(read),
+            read @ (Lookup::Found(_) | Lookup::Absent) => Ok(read),
         }
     }
 
