@@ -59,12 +59,19 @@ def serve(cluster: Cluster, library: Path) -> int:
 
 def migrate(cluster: Cluster, origins: list[str]) -> None:
     """Migrates the realm, and runs the printed command for deep links."""
-    shop = {"clientId": "shop", "publicClient": True, "redirectUris": [f"{origin}/*" for origin in origins], "webOrigins": ["+"]}
+    shop = {
+        "clientId": "shop",
+        "publicClient": True,
+        "redirectUris": [f"{origin}/*" for origin in origins],
+        "webOrigins": ["+"],
+    }
     password = {"type": "password", "value": console.PASSWORD}
     ana = {"id": "6f1d2c3b-4a59-4e68-9b77-000000000001", "username": "ana", "enabled": True, "credentials": [password]}
     file = cluster.processes.folder / "realm.json"
     roles = {"realm": [{"name": "buyer"}]}
-    file.write_text(json.dumps({"realm": "office", "roles": roles, "clients": [shop], "users": [ana | {"realmRoles": ["buyer"]}]}))
+    file.write_text(
+        json.dumps({"realm": "office", "roles": roles, "clients": [shop], "users": [ana | {"realmRoles": ["buyer"]}]})
+    )
     cluster.run("sso", "init", cluster.issuer)
     command = [cluster.program, "migrate", "keycloak", file]
     report = subprocess.run(command, env=cluster.environment, capture_output=True, text=True, check=False)
@@ -93,16 +100,27 @@ def test(chromium: Any, origin: str, *, is_same_site: bool) -> None:
 
     tab = context.new_page()
     loads: list[str] = []
-    tab.on("request", lambda request: loads.append(request.url) if request.frame == tab.main_frame and request.is_navigation_request() else None)
+    tab.on(
+        "request",
+        lambda request: (
+            loads.append(request.url) if request.frame == tab.main_frame and request.is_navigation_request() else None
+        ),
+    )
     tab.goto(f"{origin}/cart")
-    expect("another tab is logged in, within a site without a redirect", (state(tab), len(loads) == 1), ("in", is_same_site))
+    expect(
+        "another tab is logged in, within a site without a redirect",
+        (state(tab), len(loads) == 1),
+        ("in", is_same_site),
+    )
 
     page.evaluate("document.title = ''; void keycloak.logout()")
     expect("a logout returns to the page", (state(page), page.url), ("out", deep_link))
     if is_same_site:
         tab.wait_for_function("!keycloak.authenticated")
     else:
-        expect("the other tab cannot refresh", tab.evaluate("keycloak.updateToken(-1).catch(() => 'refused')"), "refused")
+        expect(
+            "the other tab cannot refresh", tab.evaluate("keycloak.updateToken(-1).catch(() => 'refused')"), "refused"
+        )
     context.close()
 
 

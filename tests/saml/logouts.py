@@ -75,7 +75,10 @@ def test(site: Site) -> None:
     url = mail.logout_url()
     told = chat.receive(ana, url)
     expect("another app is told of its session", chat.session["session_index"] in told.get_last_request_xml(), True)
-    expect("the first app gets its answer", mail.receive(ana, told.answer).fields["RelayState"], "/bye?a=1&b=2")
+    answered = mail.receive(ana, told.answer)
+    expect(
+        "the first app gets its answer", (answered.fields["RelayState"], is_partial(answered)), ("/bye?a=1&b=2", False)
+    )
     expect("only that session has ended", (has_session(site, ana), has_session(site, elsewhere)), (False, True))
 
     ana = site.browser("ana")
@@ -85,6 +88,7 @@ def test(site: Site) -> None:
     arrival = ana.follow_until(mail.url, ana.filled("seal"))
     expect("a logout by OpenID Connect tells SAML apps", bool(arrival and "SAMLRequest=" in arrival.url), True)
 
+    test_partial_logouts(site, mail, chat)
     test_post_binding(site)
     if Mellon.MODULE.exists():
         mellon = Mellon(site, "portal")
@@ -107,7 +111,9 @@ def test_requests_that_end_nothing(site: Site, mail: Signing, chat: Signing) -> 
         ("no signature", url.split("&Signature=")[0], 200),
         ("the session of another app", mail.logout_url(session_index=chat.session["session_index"]), 200),
     ]:
-        expect(f"a request with {what} ends no session", (ana.open(request).status, has_session(site, ana)), (status, True))
+        expect(
+            f"a request with {what} ends no session", (ana.open(request).status, has_session(site, ana)), (status, True)
+        )
     unsigned = url.split("&Signature=")[0]
     site.browser().follow_until(mail.url, Navigation(unsigned))
     ana.open(f"{unsigned}&seal=guess")
@@ -115,6 +121,26 @@ def test_requests_that_end_nothing(site: Site, mail: Signing, chat: Signing) -> 
     ana.open(unsigned)
     ana.follow_until(chat.url, ana.filled("seal"))
     expect("the user can confirm it", has_session(site, ana), False)
+
+
+def is_partial(library: Any) -> bool:
+    return "status:PartialLogout" in library.get_last_response_xml()
+
+
+def test_partial_logouts(site: Site, mail: Signing, chat: Signing) -> None:
+    endpoint = f"{site.cluster.issuer}/saml/slo"
+    for is_in_own_browser in (True, False):
+        ana = site.browser("ana")
+        chat.log_in(ana)
+        mail.log_in(ana)
+        if is_in_own_browser:
+            chat.receive(ana, mail.logout_url())
+            expect("a link to the endpoint resumes no logout", "/oauth2/logout" in ana.open(endpoint).url, True)
+            answered = mail.receive(ana, f"{endpoint}?SAMLResponse=failure")
+        else:
+            answered = mail.receive(site.browser(), mail.logout_url())
+        what = "an app's failure" if is_in_own_browser else "another browser, which learns of no other app,"
+        expect(f"{what} makes the logout partial", (is_partial(answered), has_session(site, ana)), (True, False))
 
 
 def test_post_binding(site: Site) -> None:
@@ -131,7 +157,9 @@ def test_post_binding(site: Site) -> None:
     root = validate(response, "protocol")
     is_signed = OneLogin_Saml2_Utils.validate_sign(response, app.settings["idp"]["x509cert"], xpath="/*/ds:Signature")
     answer = (form.action, root.get("InResponseTo"), is_signed, has_session(site, ana))
-    expect("a posted request is confirmed and answered by POST", answer, (f"{app.url}/slo", app.request_id, True, False))
+    expect(
+        "a posted request is confirmed and answered by POST", answer, (f"{app.url}/slo", app.request_id, True, False)
+    )
 
 
 def test_program(site: Site, app: App, logout_url: str, other: Signing) -> None:
@@ -148,7 +176,7 @@ def test_program(site: Site, app: App, logout_url: str, other: Signing) -> None:
         expect(f"{app.name} has a session", has_app_session(ana), True)
         if begins:
             page = ana.open(logout_url)
-            expect("its logout returns to it", (page.status, page.url.startswith(app.url)) , (200, True))
+            expect("its logout returns to it", (page.status, page.url.startswith(app.url)), (200, True))
         else:
             other.log_in(ana)
             other.receive(ana, other.logout_url())

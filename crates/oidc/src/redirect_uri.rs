@@ -30,13 +30,29 @@ pub(crate) fn is_below(base: &str, url: &str) -> bool {
     let path = path.to_ascii_lowercase();
     // Encoded dots, separators, percent signs and control characters.
     let tricks = [
-        "\\", ";", "//", "%2e", "%2f", "%5c", "%3b", "%25", "%0", "%1", "%c0", "%c1", "%u",
+        "\\",
+        ";",
+        "//",
+        "%2e",
+        "%2f",
+        "%5c",
+        "%3b",
+        "%25",
+        "%0",
+        "%1",
+        "%c0",
+        "%c1",
+        "%u",
+        "%e0%8",
+        "%f0%8",
+        "%ef%bc%8e",
+        "%ef%bc%8f",
     ];
     let is_dots = |segment: &str| {
         let segment = segment.replace("%20", "");
-        !segment.is_empty() && segment.bytes().all(|byte| byte == b'.')
+        segment == "." || segment.starts_with("..")
     };
-    let has_response = parameters.split(['?', '#', '&']).any(|pair| {
+    let has_response = parameters.split(['?', '#', '&', ';']).any(|pair| {
         let mut parsed = form_urlencoded::parse(pair.as_bytes());
         parsed.any(|(name, _)| RESPONSE_PARAMETERS.contains(&&*name))
     });

@@ -22,7 +22,9 @@ pub use self::{
     attributes::{SCOPED_ATTRIBUTES, usual_value},
     certificate::Certificate,
     context::{Comparison, authn_context},
-    logout::{Binding, Content, LogoutMessage, LogoutRequest, QuerySignature, Signed},
+    logout::{
+        Binding, Content, LogoutMessage, LogoutRequest, QuerySignature, Signed, reports_logout,
+    },
     metadata::{LogoutEndpoint, RequestedAttribute, ServiceProvider, identity_provider},
     reader::Error,
     registration::{Demands, Registration, UnknownIndex, Unmet},

@@ -19,6 +19,8 @@ const LIFETIME_MS: u64 = 5 * 60 * 1_000;
 /// Maximum number of sessions that a request can end.
 const SESSIONS_MAX: usize = 16;
 const COMPRESSION_LEVEL: u8 = 6;
+const SUCCESS: &str = "urn:oasis:names:tc:SAML:2.0:status:Success";
+const PARTIAL: &str = "urn:oasis:names:tc:SAML:2.0:status:PartialLogout";
 
 /// An app's `LogoutRequest`. Without a [`QuerySignature`], anybody can have written it.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -77,6 +79,19 @@ impl LogoutRequest {
             Ok(())
         }
     }
+}
+
+/// Whether the parameter `SAMLResponse` says that an app has logged the user out. It is not verified.
+pub fn reports_logout(parameter: &str) -> bool {
+    let xml = decode(parameter).unwrap_or_default();
+    parse(&xml, KIB_MAX).is_ok_and(|document| {
+        let codes = document
+            .descendants()
+            .filter(|node| node.has_tag_name((PROTOCOL, "StatusCode")));
+        codes
+            .map(|code| code.attribute("Value"))
+            .eq([Some(SUCCESS)])
+    })
 }
 
 /// The signature of a request with the binding HTTP-Redirect.
@@ -162,6 +177,8 @@ pub enum Content {
         request: String,
         /// The `RelayState` of that request; empty for none.
         relay_state: String,
+        /// Whether another app may still have a session.
+        is_partial: bool,
     },
 }
 
@@ -238,9 +255,13 @@ impl LogoutMessage {
                         .text(name),
                     Element::new(SAMLP, "SessionIndex").text(session),
                 ]),
-            Content::Response { request, .. } => {
-                let success = Element::new(SAMLP, "StatusCode")
-                    .attribute("Value", "urn:oasis:names:tc:SAML:2.0:status:Success");
+            Content::Response {
+                request,
+                is_partial,
+                ..
+            } => {
+                let code = |value| Element::new(SAMLP, "StatusCode").attribute("Value", value);
+                let success = code(SUCCESS).children(is_partial.then(|| code(PARTIAL)));
                 message("LogoutResponse")
                     .attribute("InResponseTo", request)
                     .child(Element::new(SAMLP, "Status").child(success))

@@ -108,16 +108,29 @@ impl<'a> Level<'a> {
         known.min_by_key(Self::rank)
     }
 
-    /// The first level among `names` that a login of this strength and age meets.
+    /// The first level among `names` that a login of this strength meets. `age_s` gives the time since
+    /// the user has proved a strength.
     pub fn first_met(
         app: &'a DirectoryObject,
         names: &[String],
         strength: Strength,
-        age_s: u64,
+        age_s: impl Fn(Strength) -> u64,
     ) -> Option<Self> {
         let mut known = names.iter().filter_map(|name| Self::find(app, name));
         known.find(|level| {
-            level.strength <= strength && level.max_age_s.is_none_or(|max_age_s| age_s <= max_age_s)
+            level.strength <= strength
+                && level
+                    .max_age_s
+                    .is_none_or(|max_age_s| age_s(level.strength) <= max_age_s)
+        })
+    }
+
+    /// Whether `acr` describes the login as `pwd` or `mfa`, although it meets this requested level.
+    /// APIs compare with these two, so only a request that needs another name gets one.
+    pub fn has_plain_acr(name: &str, requested: &[String]) -> bool {
+        let accepts_plain = requested.iter().any(|name| name == "pwd" || name == "mfa");
+        BUILT_IN.into_iter().any(|(built_in, strength)| {
+            built_in == name && (accepts_plain || strength == Strength::Password)
         })
     }
 

@@ -144,7 +144,7 @@ pub const OPTIONS: &[AppOption] = &[
         hint: "For deep links in single-page apps. It applies to HTTPS URIs that end with a slash, \
             and needs PKCE. Any page below them can then receive a login.",
         protocols: Protocols::Oauth,
-        choices: Some(["match exactly", "also match the paths below them"]),
+        choices: Some(["exact", "also the paths below them"]),
         flag: Some(Flag {
             key: "path_wildcards",
             title: "path wildcards",
@@ -157,7 +157,7 @@ pub const OPTIONS: &[AppOption] = &[
             ALLOWS_PATH_WILDCARDS,
             APPS,
             Section::Login,
-            "The redirect URIs",
+            "Redirect URI matching",
         )
     },
     AppOption {

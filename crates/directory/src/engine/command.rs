@@ -55,6 +55,10 @@ pub struct Command {
 
 /// A change of the directory that a command can ask for.
 #[derive(Debug, Clone, PartialEq, Eq)]
+#[expect(
+    clippy::large_enum_variant,
+    reason = "every login creates a token, so a box would cost an allocation each time"
+)]
 pub enum Operation {
     /// Creates an account or a group.
     Create {

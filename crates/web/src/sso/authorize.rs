@@ -348,14 +348,16 @@ fn unmet_requirement(
             .account
             .texts(SECOND_FACTORS)
             .any(|kind| kind == "passkey")
+        && service.factors().are_confirmed(&user.account.id)?
     {
         return Ok(Some((LoginRequirement::FreshLogin, app.clone())));
     }
+    let needs_any_factor =
+        pending.request.wants_second_factor() && !app.needs_passkey(&pending.request);
     // An API decides for its own tokens whether a factor counts.
     let apis = apis.into_iter().map(|admitted| admitted.api);
     for receiver in [app.clone()].into_iter().chain(apis) {
-        let lacks_factor = pending.request.wants_second_factor()
-            && !app.needs_passkey(&pending.request)
+        let lacks_factor = needs_any_factor
             && !user.login.is_trusted()
             && !(user.login.is_multi_factor()
                 && service
@@ -504,14 +506,7 @@ async fn grant(
 ) -> Result<BrowserReply, ServiceError> {
     let (sso, user) = (request.service().sso(), &visitor.user);
     let level = sso.met_level(app, pending, user);
-    let is_met_at = |receiver: &LoginApi| {
-        let counts = request
-            .service()
-            .factors()
-            .count_as_mfa(&receiver.api, &user.account.id);
-        !app.needs_passkey(&pending.request) || matches!(counts, Ok(true))
-    };
-    if !pending.request.levels.is_empty() && (level.is_none() || !apis.iter().all(is_met_at)) {
+    if !pending.request.levels.is_empty() && level.is_none() {
         return Ok(unmet_level(request, pending, app));
     }
     if let Some(login) = &pending.request.saml {

@@ -6,8 +6,8 @@ use quorid_oidc::origin_of;
 use quorid_service::{GrantError, ServiceError, SsoApp};
 use serde_json::{Value as Json, json};
 
-use super::{SsoHttpRequest, apps, errors::for_app, login, pages};
-use crate::url::Url;
+use super::{SsoHttpRequest, apps, errors::for_app, pages};
+use crate::{login::session, url::Url};
 
 /// Keycloak's paths below a realm that stand for endpoints here.
 pub(super) const ALIASES: [(&str, &str); 10] = [
@@ -84,9 +84,15 @@ pub(super) async fn session_check(request: &SsoHttpRequest) -> Result<Response, 
     if !app.is_some_and(|app| app.has_web_origin(&request.parameter("origin"))) {
         return Ok("error".into_response());
     }
-    let session = login::visitor(request)
-        .await?
-        .map(|visitor| visitor.user.session.to_string());
+    request.barrier().await?;
+    // An open tab must not keep the session from its idle timeout.
+    let sessions = request.service().sessions();
+    let user =
+        session::token(&request.headers).map(|(cookie, _)| sessions.visitor_by_own_state(&cookie));
+    let session = user
+        .transpose()?
+        .flatten()
+        .map(|user| user.session.to_string());
     let is_same = session == Some(request.parameter("session"));
     Ok(if is_same { "unchanged" } else { "changed" }.into_response())
 }

@@ -108,16 +108,13 @@ pub(super) async fn answer(request: &SsoHttpRequest) -> Result<BrowserReply, Ser
         }
         service
             .sso()
-            .end_session(caller, &session, &mut logout)
+            .end_session(caller, &session, true, &mut logout)
             .await?;
     }
     if let Some(id) = hinted
         && let Some(session) = service.sessions().stored_session(&id)?
     {
-        service
-            .sso()
-            .end_session(caller, &session, &mut logout)
-            .await?;
+        service.sso().end_login(caller, &session).await?;
     }
     service.await_settled().await;
     audit();

@@ -2,7 +2,7 @@
 //! to the app that has begun the logout.
 
 use quorid_oidc::STATE_BYTES_MAX;
-use quorid_saml::{LogoutRequest, QuerySignature, Signed};
+use quorid_saml::{LogoutRequest, QuerySignature, Signed, reports_logout};
 use quorid_service::{SamlLogout, ServiceError};
 
 use super::{SsoHttpRequest, login, logout::question, pages::BrowserReply, saml::refused};
@@ -23,18 +23,32 @@ pub(super) async fn answer(request: &SsoHttpRequest) -> Result<BrowserReply, Ser
     if !request.parameter("SAMLRequest").is_empty() {
         return begin(request).await;
     }
-    // Whatever an app has answered, the next one is told. Browsers send no cookie with a cross-site
-    // POST, so that continues by GET.
+    let response = request.parameter("SAMLResponse");
     if request.is_post {
-        return Ok(BrowserReply::Next(Url::SamlLogout.into()));
+        return Ok(continue_by_get(request, &["SAMLResponse"]));
     }
     let keys = request.keys().await?;
-    let sealed = cookies::get(&request.headers, COOKIE);
+    let sealed = cookies::get(&request.headers, COOKIE).filter(|_| !response.is_empty());
     match sealed.and_then(|sealed| request.service().sso().open_logout(keys, sealed)) {
-        Some(logout) => proceed(request, logout).await,
+        // Whatever an app has answered, the next one is notified.
+        Some(mut logout) => {
+            logout.is_partial |= !reports_logout(&response);
+            proceed(request, logout).await
+        }
         // Apps without SAML logout link here.
         None => Ok(BrowserReply::To(Url::Logout.into())),
     }
+}
+
+/// Browsers send no cookie with a cross-site POST.
+fn continue_by_get(request: &SsoHttpRequest, parameters: &[&str]) -> BrowserReply {
+    let mut query = form_urlencoded::Serializer::new(String::new());
+    query.extend_pairs(
+        parameters
+            .iter()
+            .map(|name| (name, request.parameter(name))),
+    );
+    BrowserReply::Next(Url::SamlLogout.with_query(query.finish()))
 }
 
 /// Ends the sessions that a verified request names. Otherwise the user confirms, because any web
@@ -73,14 +87,14 @@ async fn begin(request: &SsoHttpRequest) -> Result<BrowserReply, ServiceError> {
         };
     let cookie = session::token(&request.headers);
     if request.is_post && cookie.is_none() {
-        let mut query = form_urlencoded::Serializer::new(String::new());
-        let query = query.extend_pairs(KEPT.map(|name| (name, request.parameter(name))));
-        return Ok(BrowserReply::Next(
-            Url::SamlLogout.with_query(query.finish()),
-        ));
+        return Ok(continue_by_get(request, &KEPT));
     }
-    if let Some((cookie, text)) = cookie
-        && let Some(own) = service.sessions().cookie_session(&cookie)?
+    let own = cookie
+        .as_ref()
+        .map(|(cookie, _)| service.sessions().cookie_session(cookie));
+    let own = own.transpose()?.flatten();
+    let own_id = own.as_ref().map(|own| own.id);
+    if let Some(((cookie, text), own)) = cookie.zip(own)
         && sessions.iter().all(|session| session.id != own.id)
     {
         let form_token = forms::form_token(text);
@@ -103,7 +117,12 @@ async fn begin(request: &SsoHttpRequest) -> Result<BrowserReply, ServiceError> {
     for session in &sessions {
         service
             .sso()
-            .end_session(&request.caller, session, &mut logout)
+            .end_session(
+                &request.caller,
+                session,
+                Some(session.id) == own_id,
+                &mut logout,
+            )
             .await?;
     }
     service.await_settled().await;

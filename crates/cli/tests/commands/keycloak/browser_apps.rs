@@ -184,6 +184,17 @@ async fn deep_links_need_the_admins_choice_and_pkce() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn no_command_is_printed_that_would_widen_an_exact_redirect_uri() {
+    let uris = [format!("{ORIGIN}/"), format!("{ORIGIN}/shop/*")];
+    let spa = json!({"clientId": "spa", "publicClient": true, "redirectUris": uris});
+    let (_, report) = migrated(json!({"clients": [spa]})).await;
+    assert!(
+        report.contains("cannot keep its deep links") && !report.contains("--redirect-uri"),
+        "{report}"
+    );
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_level_of_the_realm_is_met_and_named_or_else_an_error() {
     let step = |name, config: &str| json!({"authenticator": name, "requirement": "REQUIRED", "authenticatorConfig": config});
     let inner = |alias, requirement| json!({"flowAlias": alias, "requirement": requirement});
@@ -237,7 +248,7 @@ async fn a_level_of_the_realm_is_met_and_named_or_else_an_error() {
     };
     let essential =
         |name| json!({"id_token": {"acr": {"values": [name], "essential": true}}}).to_string();
-    let (gold, unknown) = (essential("gold"), essential("unknown"));
+    let [gold, unknown, pwd] = ["gold", "unknown", "pwd"].map(essential);
     let unmet = "unmet_authentication_requirements";
     let refeds = "https://refeds.org/profile/mfa";
     let table = [
@@ -250,6 +261,11 @@ async fn a_level_of_the_realm_is_met_and_named_or_else_an_error() {
         (("acr_values", "platinum"), [unmet, unmet]),
         (("acr_values", "phr"), [unmet, unmet]),
         (("claims", &gold), ["login_required", "gold"]),
+        (("claims", &pwd), ["pwd", "pwd"]),
+        (
+            ("acr_values", "https://refeds.org/profile/mfa pwd"),
+            ["pwd", "mfa"],
+        ),
         (("claims", &unknown), [unmet, unmet]),
     ];
     let mut browser = Browser::default();

@@ -76,9 +76,24 @@ pub(super) fn translate(source: &Client, has_logins: bool, record: &mut Record) 
     let bases = bases.filter(|base| {
         base.starts_with("https://") && base.ends_with('/') && base.chars().all(is_plain)
     });
-    let options = Vec::from_iter(bases.map(|base| format!("--redirect-uri {base}")));
-    if !options.is_empty() && source.protocol() != SAML {
-        let options = format!("{} --path-wildcards", options.join(" "));
+    let bases = Vec::from_iter(bases);
+    if bases.is_empty() || source.protocol() == SAML {
+        return;
+    }
+    // The option applies to each URI that ends with a slash, also to one that Keycloak compared exactly.
+    let widened = record.values(REDIRECT_URI).iter().find(|uri| {
+        uri.starts_with("https://")
+            && uri.ends_with('/')
+            && !bases.iter().any(|base| uri.starts_with(base))
+    });
+    if let Some(uri) = widened {
+        let text = format!(
+            "cannot keep its deep links while it has the redirect URI `{uri}`, which --path-wildcards would widen too"
+        );
+        record.advise(text, "app show", "");
+    } else {
+        let options = bases.iter().map(|base| format!("--redirect-uri {base} "));
+        let options = format!("{}--path-wildcards", options.collect::<Vec<_>>().concat());
         record.advise(
             "can keep its deep links, if it uses PKCE",
             "app add",

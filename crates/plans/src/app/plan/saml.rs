@@ -45,6 +45,12 @@ pub(super) async fn complete(
     let Some(app) = spec.saml.metadata.take() else {
         return Ok(warnings);
     };
+    // Keys that the app has withdrawn must not end sessions.
+    if !values(stored.account, SAML_APP_KEY).is_empty() {
+        for attribute in [SAML_APP_KEY, SAML_LOGOUT_URL, SAML_LOGOUT_POST] {
+            spec.set(attribute, Vec::new());
+        }
+    }
     if let Some(logout) = &app.logout
         && supports(SAML_LOGOUT_POST, &spec.name, names, client).await?
     {

@@ -6,6 +6,9 @@ use quorid_oidc::{AuthorizationRequest, OauthError, OauthErrorCode, PendingAutho
 use super::{Sso, SsoApp};
 use crate::SessionUser;
 
+/// Time after a login for a request that does not count for a level's maximum age.
+const CONSENT_MS: u64 = 2 * 60 * 1_000;
+
 impl SsoApp {
     /// Makes a request need the weakest of the levels that it names. Unknown names are ignored,
     /// unless the request is essential and has no other.
@@ -46,14 +49,30 @@ impl Sso<'_> {
         user: &SessionUser,
     ) -> Option<&'a str> {
         let amr = self.authentication_methods(app, user.login, &user.account.id);
-        // A login that was made for this request is new, however long the consent took.
-        let age_ms = if user.logged_in.0 >= pending.received_at_ms {
-            0
-        } else {
-            self.service.clock.now().0.saturating_sub(user.logged_in.0)
+        let mut strength = Strength::of_methods(&amr);
+        // Whoever knows the password can add an unconfirmed passkey.
+        if strength == Strength::Passkey
+            && !matches!(
+                self.service.factors().are_confirmed(&user.account.id),
+                Ok(true)
+            )
+        {
+            strength = Strength::Mfa;
+        }
+        let mut age_ms = self.service.clock.now().0.saturating_sub(user.logged_in.0);
+        if user.logged_in.0 >= pending.received_at_ms {
+            age_ms = age_ms.saturating_sub(CONSENT_MS);
+        }
+        let age_s = |strength| {
+            let is_skipped = user.login.is_silent()
+                || user.login.is_remembered() && strength > Strength::Password;
+            if is_skipped {
+                u64::MAX
+            } else {
+                age_ms.div_ceil(1_000)
+            }
         };
-        let (names, strength) = (&pending.request.levels, Strength::of_methods(&amr));
-        let level = Level::first_met(&app.account, names, strength, age_ms.div_ceil(1_000));
+        let level = Level::first_met(&app.account, &pending.request.levels, strength, age_s);
         level.map(|level| level.name)
     }
 }

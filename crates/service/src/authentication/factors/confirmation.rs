@@ -23,8 +23,13 @@ impl Factors<'_> {
         let Some(app) = view.object(&app.id)? else {
             return Ok(false);
         };
-        Ok(LoginRequirement::SecondFactor.is_set_by(&app)
-            || has_confirmed_factor(&view.tokens_at(person, None)?))
+        Ok(LoginRequirement::SecondFactor.is_set_by(&app) || self.are_confirmed(person)?)
+    }
+
+    /// Whether a user's factors count as `mfa` at every app.
+    pub fn are_confirmed(self, user: &ObjectId) -> Result<bool, ServiceError> {
+        let view = self.service.node.read()?;
+        Ok(has_confirmed_factor(&view.tokens_at(user, None)?))
     }
 
     /// Returns the receipt for a link that has set the password at `revision`. There is none for a link that the account

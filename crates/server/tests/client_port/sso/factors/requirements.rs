@@ -221,6 +221,11 @@ async fn a_step_up_needs_the_factor_itself_and_keeps_the_logins_to_other_apps() 
         testbed.tokens(&testbed.cli, &mut browser, &[]).await,
     );
 
+    testbed.set("gitea", "acr_level", "fresh=mfa:300").await;
+    let either = testbed.gitea.authorization(&[("acr_values", "fresh mfa")]);
+    let code = browser.open(&either).await.code();
+    assert_eq!(login_claims(&testbed, &code).await[0], "mfa");
+
     let step_up = testbed
         .gitea
         .authorization(&[("acr_values", "mfa"), ("max_age", "600")]);

@@ -90,6 +90,29 @@ async fn the_password_alone_gives_no_step_up_however_factors_are_added() {
     }
 }
 
+#[tokio::test]
+async fn a_passkey_that_the_password_has_added_does_not_meet_phr() {
+    let testbed = SsoTestbed::start().await;
+    let mut browser = testbed.browser();
+    browser
+        .log_in(&testbed.gitea.authorization(&[]), "ana")
+        .await
+        .code();
+    add_passkey(&mut browser, &mut TestAuthenticator::new([1; 32])).await;
+    testbed.set("gitea", "needs_second_factor", "true").await;
+    assert_eq!(acr(&testbed, &mut browser).await, "mfa");
+
+    let answer = browser
+        .open(&testbed.gitea.authorization(&[("acr_values", "phr")]))
+        .await;
+
+    let answer = format!("{answer:?}");
+    assert!(
+        answer.contains("unmet_authentication_requirements"),
+        "{answer}"
+    );
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn an_exchange_does_not_make_an_unconfirmed_factor_count_at_another_api() {
     let apis = Apis::start().await;

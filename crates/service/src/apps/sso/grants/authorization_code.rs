@@ -6,7 +6,7 @@ use std::ops::Deref;
 
 use quorid_directory::{
     GrantState, OauthAppGrant, ObjectId, PlantedBug, Principal, RequestId, Time, TokenId,
-    is_planted,
+    is_planted, levels::Level,
 };
 use quorid_oidc::{
     AuthorizationCode, AuthorizationRequest, ChosenApi, OauthError, OauthScopeSet,
@@ -79,8 +79,7 @@ impl Sso<'_> {
             scopes: admitted.scopes,
             is_optional: admitted.is_optional,
         });
-        // These two names describe the login itself, whichever was requested.
-        if !["pwd", "mfa"].contains(&level) {
+        if request.is_acr_essential || !Level::has_plain_acr(level, &request.levels) {
             level.clone_into(&mut code.acr);
         }
         code.api = apis.next();

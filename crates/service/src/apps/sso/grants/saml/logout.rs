@@ -5,8 +5,8 @@
 use std::collections::BTreeMap;
 
 use quorid_directory::{
-    AccountToken, ObjectSelector, ObjectView as _, SAML_APP_KEY, SAML_KEY, SAML_LOGOUT_POST,
-    SAML_LOGOUT_URL, StateView as _, TokenId,
+    AccountToken, ObjectSelector, ObjectView as _, SAML_APP_KEY, SAML_ENTITY, SAML_KEY,
+    SAML_LOGOUT_POST, SAML_LOGOUT_URL, StateView as _, TokenId,
 };
 use quorid_oidc::JwtVerificationKey;
 use quorid_saml::{
@@ -34,6 +34,8 @@ pub struct SamlLogout {
     origin: Option<Origin>,
     /// The URL to return to at the end, if no SAML app has begun the logout.
     pub next: Option<String>,
+    /// Whether one of the session's SAML apps has not reported its logout.
+    pub is_partial: bool,
 }
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -117,14 +119,21 @@ impl Sso<'_> {
         Ok(Ok(sessions))
     }
 
-    /// Ends a session, and adds its SAML apps to those that a logout tells.
+    /// Ends a session, and adds its SAML apps to those that a logout notifies. That happens only in
+    /// the session's own browser: nobody else may learn the user's apps and names.
     pub async fn end_session(
         self,
         caller: &Caller,
         session: &AccountToken,
+        is_in_its_browser: bool,
         logout: &mut SamlLogout,
     ) -> Result<(), ServiceError> {
+        let earlier = logout.apps.len();
         self.add_participants(session, logout)?;
+        if !is_in_its_browser {
+            logout.is_partial |= logout.apps.len() > earlier;
+            logout.apps.truncate(earlier);
+        }
         self.end_login(caller, session).await
     }
 
@@ -143,19 +152,24 @@ impl Sso<'_> {
             Some((grant.app, (token.id, grant)))
         }));
         for (id, grant) in latest.into_values() {
-            let app = self.saml_app_named(&ObjectSelector::AccountId(grant.app))?;
-            let Some(app) = app.filter(|app| !app.account.values(SAML_LOGOUT_URL).is_empty())
-            else {
-                continue;
-            };
-            let app_id = app.id.to_string();
-            if logout
-                .origin
-                .as_ref()
-                .is_some_and(|origin| origin.app == app_id)
+            let app_id = grant.app.to_string();
+            let is_saml = view
+                .object(&grant.app)?
+                .is_some_and(|app| !app.values(SAML_ENTITY).is_empty());
+            if !is_saml
+                || logout
+                    .origin
+                    .as_ref()
+                    .is_some_and(|origin| origin.app == app_id)
             {
                 continue;
             }
+            let app = self.saml_app_named(&ObjectSelector::AccountId(grant.app))?;
+            let Some(app) = app.filter(|app| !app.account.values(SAML_LOGOUT_URL).is_empty())
+            else {
+                logout.is_partial = true;
+                continue;
+            };
             let name = grant.subject.or_else(|| app.subject(user.as_ref()?));
             logout.apps.push(Participant {
                 app: app_id,
@@ -164,6 +178,7 @@ impl Sso<'_> {
             });
             if logout.to_json().len() > BYTES_MAX {
                 logout.apps.pop();
+                logout.is_partial = true;
             }
         }
         Ok(())
@@ -178,6 +193,7 @@ impl Sso<'_> {
     ) -> Result<Option<Signed>, ServiceError> {
         while let Some(Participant { app, grant, name }) = logout.apps.pop() {
             let (Some(app), Ok(id)) = (self.saml_app_by_id(&app)?, grant.parse::<TokenId>()) else {
+                logout.is_partial = true;
                 continue;
             };
             let name = match name {
@@ -189,6 +205,7 @@ impl Sso<'_> {
             if let Some(signed) = self.sign_logout(caller, sso, &app, content).await? {
                 return Ok(Some(signed));
             }
+            logout.is_partial = true;
         }
         Ok(None)
     }
@@ -212,6 +229,7 @@ impl Sso<'_> {
         let content = Content::Response {
             request,
             relay_state,
+            is_partial: logout.is_partial,
         };
         match self.saml_app_by_id(&app)? {
             Some(app) => self.sign_logout(caller, sso, &app, content).await,
