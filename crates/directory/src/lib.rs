@@ -149,7 +149,7 @@ pub use model::{
         SAML_STRICT, SCIM_ADDRESS, SCIM_ADOPTS, SCIM_BRAKES_CREATION, SCIM_CLIENT_ID, SCIM_DELETES,
         SCIM_LACKS, SCIM_SCOPE, SCIM_TOKEN_ADDRESS, SCIM_USER_NAME, SECOND_FACTORS, SHARED_ROLE,
         SIGNING_ALGORITHM, SOURCE_ID, SSH_PUBLIC_KEY, STAFF_CLAIM, SUBJECT, Schema,
-        SchemaAttribute, Section, TOKEN_AUDIENCE, TOKEN_FORMAT, TRIED_LOGOUT_URI,
+        SchemaAttribute, Section, TITLE, TOKEN_AUDIENCE, TOKEN_FORMAT, TRIED_LOGOUT_URI,
         TRIED_REDIRECT_URI, UnknownAttributeError, WEB_ORIGIN, WEBHOOK_ADDRESS, WORKLOAD,
         WriteAccess, ZONE,
     },
@@ -174,5 +174,5 @@ pub use site::{
 };
 pub use sources::{
     LdapSource, PasswordSource, SourceRun, SourceSettings, SourceStep, SyncRequest, SyncSource,
-    lacks_stored_password,
+    is_source, lacks_stored_password,
 };

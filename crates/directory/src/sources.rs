@@ -169,7 +169,7 @@ impl SourceSettings {
 }
 
 /// Whether an admin name is one of [`SourceSettings::author`].
-pub(crate) fn is_source(author: &CommonName) -> bool {
+pub fn is_source(author: &CommonName) -> bool {
     author.as_str().starts_with(AUTHOR_PREFIX)
 }
 

@@ -6,7 +6,7 @@ use parking_lot::Mutex;
 use quorid_directory::{ObjectKind, Schema, SchemaAttribute};
 
 use super::{
-    COMPUTED_COLUMNS, KIND, LAST_LOGIN_DAY, ReadOptions,
+    COMPUTED_COLUMNS, EXPIRING_GROUPS, KIND, LAST_LOGIN_DAY, ReadOptions,
     account::ParsedAccount,
     attributes,
     column_names::{
@@ -471,6 +471,7 @@ impl<'s> ImportColumnRules<'s> {
         });
         let servers = COMPUTED_COLUMNS.iter().any(|it| same(it, column))
             || same(LAST_LOGIN_DAY, column)
+            || same(EXPIRING_GROUPS, column)
             || is_read_only_attribute(self.schema, column);
         match named {
             Some(field) => Some(vec![field]),

@@ -64,6 +64,8 @@ pub const COMPUTED_COLUMNS: [&str; 9] = [
 
 /// Column that an export has on request. An import ignores it.
 pub const LAST_LOGIN_DAY: &str = "last_login_day";
+/// Name of the exported column with the memberships that expire. An import skips it.
+pub const EXPIRING_GROUPS: &str = "expiring_groups";
 
 /// Name of the column with the kind of the account in import files. An empty value means a person.
 pub const KIND: &str = "kind";

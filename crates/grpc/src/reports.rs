@@ -1,5 +1,7 @@
 //! gRPC service `quorid.v1.Reports`: who has access, had it, or would get it.
 
+use std::collections::BTreeMap;
+
 use prost_types::Timestamp;
 use quorid_api::proto::{
     self, AccessEffects, ListAccessChangesRequest, ListAccessChangesResponse, ListAccessRequest,
@@ -10,7 +12,7 @@ use quorid_directory::{
     ChangeMetadata, ObjectKind, ObjectSelector, Revision, Schema, Time,
     access::{
         Refusal,
-        report::{Cause, Change, Entry, Holder, Query, Resource},
+        report::{Cause, Change, Direction, Entry, Holder, Query, Resource},
     },
 };
 use quorid_service::{
@@ -33,26 +35,35 @@ grpc_service!(Reports {
 impl GrpcCall<'_> {
     async fn list_access(self, message: ListAccessRequest) -> GrpcResult<ListAccessResponse> {
         let mut request = request(message.query.unwrap_or_default())?;
+        let reports = self.service.reports(&*self.frontend.threads);
+        let mut certificates = BTreeMap::new();
+        if message.with_certificates && request.cursor.is_none() {
+            certificates = reports.admin_certificates(self.caller).await?;
+        }
         request.query.with_refused = message.with_refused;
         request.query.only_privileged = message.only_privileged;
         request.query.unused_since = message.unused_since.map(time);
-        let listed = self
-            .service
-            .reports(&*self.frontend.threads)
-            .entries(self.caller, request)
+        let listed = reports.entries(self.caller, request).await?;
+        let mut response = self
+            .convert_page(listed, |listed| ListAccessResponse {
+                page: Some(page(&listed)),
+                entries: listed.rows.into_iter().map(entry).collect(),
+            })
             .await?;
-        self.convert_page(listed, |listed| ListAccessResponse {
-            page: Some(page(&listed)),
-            entries: listed.rows.into_iter().map(entry).collect(),
-        })
-        .await
+        response
+            .value
+            .entries
+            .extend(certificates.into_iter().map(certificate));
+        Ok(response)
     }
 
     async fn list_access_changes(
         self,
         message: ListAccessChangesRequest,
     ) -> GrpcResult<ListAccessChangesResponse> {
-        let request = request(message.query.unwrap_or_default())?;
+        let mut request = request(message.query.unwrap_or_default())?;
+        request.query.with_renewals = message.with_renewals;
+        request.query.only_privileged = message.only_privileged;
         let since = message
             .since
             .map(time)
@@ -164,6 +175,24 @@ fn step(schema: &Schema, planned: Option<Planned>) -> Result<Option<Step>, Reque
     }))
 }
 
+/// The entry of an admin certificate that has last changed something at this time.
+fn certificate((name, changed): (String, Time)) -> proto::AccessEntry {
+    proto::AccessEntry {
+        account: Some(proto::AccessHolder {
+            login_name: name,
+            kind: "certificate".to_owned(),
+            ..proto::AccessHolder::default()
+        }),
+        resource: Some(proto::AccessResource {
+            kind: "role".to_owned(),
+            name: "operator (admin certificate)".to_owned(),
+            ..proto::AccessResource::default()
+        }),
+        last_opened_day: Some(timestamp(changed.day())),
+        ..proto::AccessEntry::default()
+    }
+}
+
 fn page<T>(page: &Page<T>) -> proto::AccessPage {
     proto::AccessPage {
         time: Some(timestamp(page.point.time)),
@@ -178,6 +207,7 @@ fn entry(entry: Entry) -> proto::AccessEntry {
         account: Some(holder(entry.holder)),
         resource: Some(resource(entry.resource)),
         paths: paths(entry.paths),
+        owners: entry.owners.into_iter().collect(),
         clients: entry.clients.into_iter().collect(),
         last_opened_day: entry.last_opened.map(timestamp),
         ..proto::AccessEntry::default()
@@ -213,6 +243,9 @@ fn change(change: Change) -> proto::AccessChange {
         account: Some(holder(change.holder)),
         resource: Some(resource(change.resource)),
         change: <&str>::from(change.direction).to_owned(),
+        end_time: Some(change.until)
+            .filter(|until| *until != Time::NEVER && change.direction != Direction::Lost)
+            .map(timestamp),
         gained: change.gained,
         lost: change.lost,
         paths: paths(change.paths),

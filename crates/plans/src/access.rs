@@ -37,6 +37,7 @@ const ENTRY_COLUMNS: &Columns = &[
     ("account_id", None),
     ("resource_id", None),
     ("report_time", None),
+    ("owners", Some("Owners")),
 ];
 
 const CHANGE_COLUMNS: &Columns = &[
@@ -54,6 +55,7 @@ const CHANGE_COLUMNS: &Columns = &[
     ("revision", Some("Revision")),
     ("account_id", None),
     ("resource_id", None),
+    ("end_time", Some("Until")),
 ];
 
 /// The request for a report.
@@ -214,6 +216,7 @@ fn entry_cells(entry: AccessEntry, page: &AccessPage) -> Vec<String> {
         account.id,
         resource.id,
         text(page.time),
+        entry.owners.join("; "),
     ]
 }
 
@@ -235,6 +238,7 @@ fn change_cells(change: AccessChange) -> Vec<String> {
         text((change.revision > 0).then_some(change.revision)),
         account.id,
         resource.id,
+        text(change.end_time),
     ]
 }
 

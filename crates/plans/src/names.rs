@@ -70,6 +70,6 @@ pub fn values<'a>(attributes: &'a [Attribute], name: &str) -> &'a [String] {
 }
 
 /// Decodes the values of a boolean attribute. Without a value, it is not set.
-pub(crate) fn is_set(values: &[String]) -> bool {
+pub fn is_set(values: &[String]) -> bool {
     values.first().is_some_and(|value| is_true(value))
 }

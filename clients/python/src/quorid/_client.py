@@ -491,10 +491,17 @@ class Client:
             yield page
 
     async def access_changes(
-        self, since: datetime, account: str = "", *, resource: str = "", until: datetime | None = None
+        self,
+        since: datetime,
+        account: str = "",
+        *,
+        resource: str = "",
+        until: datetime | None = None,
+        with_renewals: bool = False,
     ) -> AsyncGenerator[ListAccessChangesResponse, None]:
         """Yields the pages of a report about who has gained and lost access. The rows are their `changes`."""
-        request = ListAccessChangesRequest(query=_access_query(account, resource, until), since=since)
+        query = _access_query(account, resource, until)
+        request = ListAccessChangesRequest(query=query, since=since, with_renewals=with_renewals)
         async for page in self._calls.report_pages("Reports/ListAccessChanges", request, ListAccessChangesResponse):
             yield page
 

@@ -49,12 +49,15 @@ pub(crate) struct AccessArgs {
     #[arg(long, value_name = "DATE", value_parser = end)]
     at: Option<Timestamp>,
     /// List who gained and lost access since this time or day (UTC), and who made each change
-    #[arg(long, value_name = "DATE", value_parser = beginning, conflicts_with_all = ["refused", "privileged"])]
+    #[arg(long, value_name = "DATE", value_parser = beginning, conflicts_with = "refused")]
     since: Option<Timestamp>,
+    /// With --since, also list each access that was extended
+    #[arg(long, requires = "since")]
+    renewals: bool,
     /// Also list refusals, with their reasons
     #[arg(long)]
     refused: bool,
-    /// Only accounts that have a role, or can give themselves one
+    /// Only accounts that have a role, or can give themselves one; and the admin certificates in use
     #[arg(long)]
     privileged: bool,
     /// Only apps that their person has not opened for this long, such as 90d
@@ -112,9 +115,15 @@ impl AccessArgs {
             return Question::Changes(ListAccessChangesRequest {
                 query,
                 since: self.since,
+                with_renewals: self.renewals,
+                only_privileged: self.privileged,
             });
         }
+        let is_about_all = [&self.account, &self.app, &self.group]
+            .iter()
+            .all(|name| name.is_none());
         Question::Entries(ListAccessRequest {
+            with_certificates: self.privileged && is_about_all && self.at.or(self.unused).is_none(),
             query,
             with_refused: self.refused,
             only_privileged: self.privileged,

@@ -3,6 +3,7 @@
 mod entries;
 mod extras;
 mod groups;
+mod report;
 
 use std::{
     collections::BTreeMap,
@@ -38,6 +39,7 @@ Examples:
   quorid export --out accounts.jsonl         the file appears when it is complete
   quorid export --for-spreadsheet            no value is run as a formula
   quorid export --with groups,factors,last-login
+  quorid export --report --out users.csv     for auditors
   quorid export --consistency stale          any server answers, not only the leader
   quorid export --out all.ldif --base dc=example,dc=org
   quorid export --format toml > quorid.toml  the configuration, for `quorid apply`
@@ -95,6 +97,9 @@ pub(crate) struct ExportAccountsArgs {
     /// Further columns of CSV, or fields of JSON, separated by commas
     #[arg(long, value_enum, value_delimiter = ',', value_name = "EXTRA")]
     with: Vec<Extra>,
+    /// Write a CSV report of the users for auditors, with status, MFA and all current memberships. It cannot be imported
+    #[arg(long, conflicts_with_all = ["with", "format"])]
+    report: bool,
     #[command(flatten)]
     file: ExportFileCliOptions,
 }
@@ -161,8 +166,19 @@ pub(crate) async fn run(args: ExportAccountsArgs, context: &Context) -> Result<(
     let ExportAccountsArgs {
         file: args,
         base,
-        with,
+        mut with,
+        report,
     } = args;
+    if report {
+        if args.is_toml() || args.format(AccountFileFormat::Csv)? != AccountFileFormat::Csv {
+            return Err(CommandFailure::usage("--report writes only CSV"));
+        }
+        return report::write(args.out.as_deref(), args.read.read(context)?, context).await;
+    }
+    // A reader of the spreadsheet would take `groups` for the whole list.
+    if args.for_spreadsheet && with.contains(&Extra::Groups) {
+        with.push(Extra::ExpiringGroups);
+    }
     if !with.is_empty()
         && (args.is_toml() || args.format(AccountFileFormat::Csv)? == AccountFileFormat::Ldif)
     {

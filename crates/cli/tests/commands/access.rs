@@ -99,8 +99,8 @@ async fn a_report_says_who_gets_in_why_and_since_when() {
         ["not_in_group"]
     );
     assert_eq!(
-        site.fields("access --privileged", "/account/login_name /resource/name"),
-        ["audrey auditor"]
+        site.fields("access --privileged", "/account/login_name /resource/name")[0],
+        "audrey auditor"
     );
     assert_eq!(who("--group staff"), ["ana"]);
     assert_eq!(who("--unused 30d"), ["ana"]);
@@ -157,6 +157,80 @@ async fn a_report_says_who_gets_in_why_and_since_when() {
             "{output:?}"
         );
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn reports_show_owners_renewals_admin_certificates_and_the_authors_of_rules() {
+    let site = Site::start().await;
+    site.run("group modify team --set owned_by=ben");
+    assert_eq!(site.fields("access ana", "/owners"), ["[ben owns team]"]);
+    assert_eq!(
+        site.fields("access --privileged", "/account/kind"),
+        ["person", "certificate"]
+    );
+
+    let then = site
+        .fields("modify ana --set title=Cook", "/update_time")
+        .remove(0);
+    site.run("group add staff ben --for 1d");
+    site.run("group add staff ben --for 9d --reason longer");
+    let period = format!("access ben --since {then}");
+    assert_eq!(site.fields(&period, "/change"), ["gained"]);
+    assert_eq!(
+        site.fields(&format!("{period} --renewals"), "/change /reason"),
+        ["gained ", "renewed longer"]
+    );
+    let privileged = site.fields(
+        "access --privileged --since 2001-01-01",
+        "/account/login_name",
+    );
+    assert_eq!(privileged, ["audrey"]);
+
+    site.run("group create cooks");
+    site.run("group add auditors --group cooks");
+    site.run("group rule cooks title=Cook");
+    let authors = site.fields(
+        &format!("access --since {then}"),
+        "/account/login_name /actor",
+    );
+    let author_of = |name| authors.iter().find_map(|line| line.strip_prefix(name));
+    assert_eq!(author_of("ana "), Some(author_of("ben ").expect("a gain")));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_user_report_has_status_roles_and_all_current_memberships() {
+    let site = Site::start().await;
+    site.run("group add auditors ben --for 1d");
+    site.run("disable ben");
+
+    let report = site
+        .directory
+        .run_as("audrey", PASSWORD, &words("export --report"));
+
+    let report = String::from_utf8_lossy(&report.stdout);
+    let row = |name| {
+        report
+            .lines()
+            .find(|line| line.starts_with(name))
+            .expect(name)
+    };
+    assert!(
+        row("ana,").starts_with("ana,'=1+<b>Ana,,active,,,team,staff,,,,"),
+        "{report}"
+    );
+    let ben = row("ben,");
+    assert!(
+        ben.starts_with("ben,Ben,,disabled (manual),,,auditors (until 2")
+            && ben.contains("),,auditor,"),
+        "{report}"
+    );
+    assert_eq!(report.lines().count(), 4, "{report}");
+    let sheet = site.run("export --with groups --for-spreadsheet");
+    assert!(sheet.contains("auditors (until 2"), "{sheet}");
+    site.run(&format!(
+        "import {} --update",
+        site.directory.write_file("users.csv", &sheet)
+    ));
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -257,6 +331,8 @@ async fn an_auditor_reads_reports_apps_and_exports_without_a_secret() {
     for (path, expected) in [
         ("report?app=payroll", "clerk"),
         ("report?app=payroll&since=2001-01-01T00:00", "gained"),
+        ("report?since=2001-01-01T00:00&show=renewals", "gained"),
+        ("report?show=privileged", "admin certificate"),
         ("logins", "Logged in"),
         ("apps/all", "staff"),
         (&format!("accounts/{payroll}"), "hooks.example.org"),

@@ -307,6 +307,8 @@ pub enum StateChangeEvent {
     },
     /// Removes names and values from a history record because the object in it was erased.
     ChangeRedacted {
+        /// The argument of `ChangeRecord::redacted`.
+        keeps_permissions: bool,
         /// Revision of the history record.
         revision: Revision,
     },

@@ -36,7 +36,7 @@ use crate::{
         suspended::is_large_group,
     },
     history::{
-        change_record::ChangeRecord,
+        change_record::{ChangeRecord, GroupMemberChange},
         deleted::{
             Ownership, Tombstone, end_own_reservation, find_owner, free_or_reserve,
             free_unique_values, tombstone,
@@ -377,7 +377,21 @@ impl<V: StateView> OperationExecution<'_, V> {
         events.extend(logout_notices(view, stamp.time, &id, &tokens)?);
         let tokens = tokens.into_iter();
         events.extend(tokens.map(|token| StateChangeEvent::TokenRemoved { id: token.id }));
-        let record = ChangeRecord::of_deletion(self.stamp, &object, left.groups);
+        let mut record = ChangeRecord::of_deletion(self.stamp, &object, left.groups);
+        if object.kind == ObjectKind::Group
+            && !is_large
+            && view.level()? >= FeatureLevel::LASTING_REPORTS
+        {
+            let own = memberships
+                .iter()
+                .filter(|membership| membership.group == id);
+            let members = own.map(|membership| GroupMemberChange {
+                kind: membership.kind,
+                member: membership.member,
+                added: false,
+            });
+            record.last_members = Some(members.collect());
+        }
         Ok(Execution::object(object, record, events))
     }
 

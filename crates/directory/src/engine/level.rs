@@ -191,6 +191,8 @@ impl FeatureLevel {
     pub const KNOWN_ACCOUNTS: Self = Self(15);
     /// Named `acr` levels, path wildcards, SAML logout, and the options for keycloak-js.
     pub const STEP_UP: Self = Self(15);
+    /// Records of deleted and purged groups that keep their members and permissions.
+    pub const LASTING_REPORTS: Self = Self(15);
     /// The highest feature level that this program version supports.
     pub const SUPPORTED: Self = Self(15);
 

@@ -276,12 +276,15 @@ impl MemoryState {
             }
             StateChangeEvent::AttributeDefined(row) => self.schema = self.schema.with(row.clone()),
             StateChangeEvent::ChangeRecorded { revision, record } => self.record(*revision, record),
-            StateChangeEvent::ChangeRedacted { revision } => {
+            StateChangeEvent::ChangeRedacted {
+                revision,
+                keeps_permissions,
+            } => {
                 let recorded = self.changes.get_mut(revision);
                 let recorded = recorded.expect("a change to redact");
                 self.changes_bytes -= recorded.bytes();
                 let record = recorded.object().expect("it is of an object");
-                *recorded = HistoryRecord::Object(record.redacted());
+                *recorded = HistoryRecord::Object(record.redacted(*keeps_permissions));
                 self.changes_bytes += recorded.bytes();
             }
             StateChangeEvent::ChangeForgotten { revision } => self.forget(*revision),
@@ -580,7 +583,7 @@ impl DirectoryHistoryReader for MemoryState {
             .get(&revision)
             .map(|stored| match stored.object() {
                 Some(record) if self.deferred_redactions.contains_key(&record.id) => {
-                    HistoryRecord::Object(record.redacted())
+                    HistoryRecord::Object(record.redacted(true))
                 }
                 Some(_) | None => stored.clone(),
             }))

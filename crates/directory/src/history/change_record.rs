@@ -11,10 +11,14 @@ use crate::{
         ChangeAuthor, ChangeMetadata, ClientAddress, Revision,
         id::ObjectId,
         object::{DirectoryObject, ObjectKind},
-        schema::AttributeNumber,
+        schema::{AttributeNumber, GRANTS, NEEDS_SECOND_FACTOR, OPENS_APP, ROLE, SHARED_ROLE},
         value::AttributeValue,
     },
 };
+
+/// The attributes of a group that decide about access.
+const PERMISSIONS: [AttributeNumber; 5] =
+    [OPENS_APP, GRANTS, ROLE, SHARED_ROLE, NEEDS_SECOND_FACTOR];
 
 /// Record of one change of an object, stored under the revision of the command that made the change. Commands that
 /// changed nothing have no record.
@@ -55,6 +59,9 @@ pub struct ChangeRecord {
     /// For a deletion: time, author and client address of the object's creation and of its last change, so that the
     /// object can be reconstructed.
     pub origin: Option<Box<ObjectStamps>>,
+    /// For the deletion of a group: its members, whom reports need after the group can no longer
+    /// be restored. `None` for a large group, and below feature level 15.
+    pub last_members: Option<Vec<GroupMemberChange>>,
     /// Revision of the earlier change that this change undid; `None` for a change that is not a revert.
     pub reverts: Option<Revision>,
 }
@@ -148,6 +155,7 @@ impl ChangeRecord {
             closed_apps: Vec::new(),
             tokens: Vec::new(),
             origin: None,
+            last_members: None,
             reverts: None,
         }
     }
@@ -272,6 +280,7 @@ impl ChangeRecord {
         let origin = self.origin.as_ref().map_or(0, |_| 96);
         let tokens = self.tokens.iter().map(|it| 16 + it.label.as_str().len());
         let timed = 40 * self.ends.len() + self.reason.len();
+        let members = members + 24 * self.last_members.as_ref().map_or(0, Vec::len);
         let of_others = members + tokens.sum::<usize>() + origin + timed;
         let bytes = 96 + self.name.len() + attributes.sum::<usize>() + of_others;
         bytes as u64
@@ -279,8 +288,14 @@ impl ChangeRecord {
 
     /// A copy of the history record without names and values, for an object that was erased. Time and kind of the
     /// change remain. If the object itself was the author, its network address is removed too.
+    ///
+    /// With `keeps_permissions`, a group's record keeps what the group gave access to. That is not
+    /// personal data, and reports about other objects need it.
     #[must_use]
-    pub fn redacted(&self) -> Self {
+    pub fn redacted(&self, keeps_permissions: bool) -> Self {
+        let keeps_permissions = keeps_permissions && self.kind == ObjectKind::Group;
+        let mut attributes = self.attributes.clone();
+        attributes.retain(|number, _| keeps_permissions && PERMISSIONS.contains(number));
         let mut stamp = self.stamp.clone();
         if stamp.actor == ChangeAuthor::Account(self.id) {
             stamp.client = ClientAddress::unknown();
@@ -288,9 +303,9 @@ impl ChangeRecord {
         Self {
             stamp,
             name: String::new(),
-            attributes: BTreeMap::new(),
+            attributes,
             tokens: Vec::new(),
-            origin: None,
+            origin: self.origin.clone().filter(|_| keeps_permissions),
             reason: String::new(),
             ..self.clone()
         }

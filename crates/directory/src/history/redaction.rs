@@ -55,6 +55,7 @@ fn redact<V: StateView>(
     bytes_max: u64,
     events: &mut Vec<StateChangeEvent>,
 ) -> Result<Option<Revision>, V::Error> {
+    let keeps_permissions = view.level()? >= FeatureLevel::LASTING_REPORTS;
     let (mut next, mut bytes) = (Some(from), 0);
     while let Some(revision) = next.filter(|_| bytes <= bytes_max) {
         let Some(record) = view.stored_change(revision)? else {
@@ -63,7 +64,10 @@ fn redact<V: StateView>(
         bytes += record.bytes();
         next = record.previous_of(&object);
         if record.id == object && !record.is_redacted() {
-            events.push(StateChangeEvent::ChangeRedacted { revision });
+            events.push(StateChangeEvent::ChangeRedacted {
+                revision,
+                keeps_permissions,
+            });
         }
     }
     Ok(next)

@@ -70,6 +70,13 @@ impl Site {
         site
     }
 
+    fn at_level_14() -> Self {
+        Self::new(Log {
+            directory: MemoryState::at_level(FeatureLevel::AUDITORS),
+            ..Log::new()
+        })
+    }
+
     fn run(&mut self, operations: impl IntoIterator<Item = Operation>) {
         for operation in operations {
             self.ms += STEP_MS;
@@ -454,7 +461,7 @@ fn an_end_is_not_laid_at_the_author_of_the_next_change() {
 
 #[test]
 fn what_was_purged_is_named_as_missing_and_never_guessed() {
-    let mut site = Site::new(Log::new());
+    let mut site = Site::at_level_14();
     let then = site.now();
     let wiki = about(by_login("wiki"));
     site.run(
@@ -491,9 +498,66 @@ fn what_was_purged_is_named_as_missing_and_never_guessed() {
 }
 
 #[test]
+fn at_level_15_reports_outlast_the_purge_and_the_tombstone_of_a_group() {
+    for (group, id) in [("team", 11), ("staff", 12)] {
+        for (is_purged, is_older_than_history) in [(true, false), (true, true), (false, true)] {
+            let mut site = Site::new(Log::new());
+            site.run([
+                change(by_group_name("all"), vec![set("opens_app", "wiki")]),
+                Operation::Configure(keep(3 * STEP_MS, 0)),
+            ]);
+            site.run([change(
+                by_group_name(group),
+                vec![set("description", "Ana's friends")],
+            )]);
+            if is_older_than_history {
+                site.forget_history();
+            }
+            let then = site.now();
+            let expected = rights(&site.listed(&Query::default(), then));
+
+            site.run([delete(by_group_name(group))]);
+            site.run(is_purged.then(|| purge(by_group_name(group))));
+            site.run(
+                (4..)
+                    .zip(["dora", "emil", "finn", "gina"])
+                    .map(|(id, name)| create(id, name)),
+            );
+
+            assert!(
+                !site
+                    .log
+                    .directory
+                    .tombstones()
+                    .contains_key(&account_id(id))
+            );
+            let entries = site.listed(&Query::default(), then);
+            assert_eq!(
+                rights(&entries),
+                expected,
+                "{group} {is_purged} {is_older_than_history}"
+            );
+            let losses = site.changes(&about(by_login("wiki")), [then, site.now()]);
+            assert!(
+                losses
+                    .iter()
+                    .any(|change| change.is_loss() && change.holder.login_name == "ana")
+            );
+            let all = format!("{entries:?} {:?}", site.log.directory.changes());
+            assert_eq!(all.contains("(purged group "), is_purged);
+            assert_eq!(
+                [all.contains(group), all.contains("friends")],
+                [!is_purged; 2],
+                "{all}"
+            );
+        }
+    }
+}
+
+#[test]
 fn the_members_of_a_deleted_group_that_is_older_than_the_history_are_known_while_it_can_be_restored()
  {
-    let mut site = Site::new(Log::new());
+    let mut site = Site::at_level_14();
     site.run([Operation::Configure(keep(STEP_MS, 0))]);
     site.forget_history();
     let then = site.now();

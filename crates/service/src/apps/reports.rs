@@ -6,15 +6,16 @@
 
 mod pages;
 
-use std::{collections::BTreeSet, ops::ControlFlow, time::Duration};
+use std::{collections::BTreeMap, collections::BTreeSet, ops::ControlFlow, time::Duration};
 
 use quorid_directory::{
-    API_ADDRESS, Action, Draft, HashChange, ObjectId, ObjectSelector, Operation, REDIRECT_URI,
-    RequestId, Revision, Time, TimedMembers,
+    API_ADDRESS, Action, ChangeAuthor, Draft, HashChange, ObjectId, ObjectSelector, Operation,
+    REDIRECT_URI, RequestId, Revision, Time, TimedMembers,
     access::{
         report::{self, Change, Entry, Query, Report},
         timeline::Setup,
     },
+    is_source,
 };
 use quorid_runtime::{seams::Executor, turns::FairSemaphore};
 use quorid_state::ReadView;
@@ -30,6 +31,8 @@ use crate::{
 const WORK_TIME: Duration = Duration::from_secs(8);
 /// Maximum number of changes that a preview lists.
 const EFFECTS_MAX: usize = 1_000;
+/// Number of changes whose authors are searched for admin certificates.
+const CERTIFICATE_CHANGES_MAX: u64 = 200_000;
 const WHAT: &str = "reading access";
 
 /// Reason why there is no report.
@@ -187,6 +190,35 @@ impl Reports<'_> {
             report.changes(account)
         })
         .await
+    }
+
+    /// Returns the admin certificates that have made recent changes, each with the time of its last.
+    /// No server knows the others, because any holder of the CA key can issue one.
+    pub async fn admin_certificates(
+        self,
+        caller: &Caller,
+    ) -> Result<BTreeMap<String, Time>, ServiceError> {
+        let permissions = self.service.permissions();
+        permissions
+            .authorize(caller, Action::ReadHistory(None), WHAT)
+            .await?;
+        let view = self.service.node.read()?;
+        let read = move || {
+            let mut certificates = BTreeMap::new();
+            let after = Revision(view.revision()?.0.saturating_sub(CERTIFICATE_CHANGES_MAX));
+            view.changes(after.max(view.changes_floor()?), |_, record| {
+                let stamp = record.stamp();
+                if let ChangeAuthor::Operator(name) = &stamp.actor
+                    && !stamp.is_by_server()
+                    && !is_source(name)
+                {
+                    certificates.insert(name.to_string(), stamp.time);
+                }
+                Ok(true)
+            })?;
+            Ok::<_, Fault>(certificates)
+        };
+        Ok(self.threads.run_in_pool(read).await??)
     }
 
     async fn page<T: pages::Row>(

@@ -379,8 +379,11 @@ impl<'b, 't> StateWriteBatch<'b, 't> {
             StateChangeEvent::ChangeRecorded { revision, record } => {
                 self.remember(*revision, record)
             }
-            StateChangeEvent::ChangeRedacted { revision } => {
-                self.recorded.bytes -= change::redact(self.batch, *revision)?;
+            StateChangeEvent::ChangeRedacted {
+                revision,
+                keeps_permissions,
+            } => {
+                self.recorded.bytes -= change::redact(self.batch, *revision, *keeps_permissions)?;
                 self.recorded.changed = true;
                 // The cached sizes of the oldest records of changes may be wrong now, so the cache
                 // is cleared.

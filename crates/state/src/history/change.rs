@@ -243,10 +243,14 @@ pub(crate) fn remove(batch: &mut TableWriteBatch<'_>, revision: Revision) -> Res
 
 /// Removes all names and values of an object from the record of a change. Returns by how many bytes
 /// the record shrinks.
-pub(crate) fn redact(batch: &mut TableWriteBatch<'_>, revision: Revision) -> Result<u64, Fault> {
+pub(crate) fn redact(
+    batch: &mut TableWriteBatch<'_>,
+    revision: Revision,
+    keeps_permissions: bool,
+) -> Result<u64, Fault> {
     let record = find(batch, revision)?.and_then(HistoryRecord::into_object);
     let record = record.ok_or_else(|| missing("change of an object"))?;
-    let redacted = HistoryRecord::Object(record.redacted());
+    let redacted = HistoryRecord::Object(record.redacted(keeps_permissions));
     batch.insert(&TABLE, &revision.0.to_be_bytes(), &encode(&redacted))?;
     Ok(record.bytes().saturating_sub(redacted.bytes()))
 }
@@ -303,6 +307,12 @@ fn message(record: &ChangeRecord) -> proto::ChangeRecord {
         closed_apps: record.closed_apps.store(),
         created: origin.map(|origin| origin.created.store()),
         changed: origin.map(|origin| origin.changed.store()),
+        last_members: record
+            .last_members
+            .as_ref()
+            .map(|members| proto::LastMembers {
+                members: members.store(),
+            }),
         reverts: record.reverts.store(),
         was_vouched: record.was_vouched,
         directory: None,
@@ -346,6 +356,10 @@ pub(crate) fn decode(bytes: &[u8]) -> Result<HistoryRecord, Fault> {
                 changed: load(changed)?,
             })),
         },
+        last_members: message
+            .last_members
+            .map(|last| load(last.members))
+            .transpose()?,
         reverts: load(message.reverts)?,
         was_vouched: message.was_vouched,
     }))

@@ -38,7 +38,7 @@ pub(crate) fn shown(
     let Some(record) = stored.object() else {
         return Ok(stored);
     };
-    let redact = |_: &[u8]| Ok(HistoryRecord::Object(record.redacted()));
+    let redact = |_: &[u8]| Ok(HistoryRecord::Object(record.redacted(true)));
     Ok(rows
         .get(&TABLE, record.id.as_bytes(), redact)?
         .unwrap_or(stored))

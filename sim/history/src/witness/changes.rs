@@ -104,10 +104,15 @@ impl DirectoryModelFromCommittedLog {
                 // If the account or group was erased before the subscriber received the change, the server may send the
                 // change record in redacted form.
                 let redacted = self.redacted.get(at).filter(|at| **at <= given.committed);
-                let redacted = redacted.and(record.object()).map(ChangeRecord::redacted);
-                let redacted =
-                    redacted.map(|it| expected_change(*at, &HistoryRecord::Object(it), schema));
-                if given_as != told && Some(&given_as) != redacted.as_ref() {
+                let is_redacted = |record: &ChangeRecord| {
+                    let forms = [false, true].map(|keeps_permissions| {
+                        HistoryRecord::Object(record.redacted(keeps_permissions))
+                    });
+                    forms
+                        .iter()
+                        .any(|form| given_as == expected_change(*at, form, schema))
+                };
+                if given_as != told && !redacted.and(record.object()).is_some_and(is_redacted) {
                     return Err(format!("it received {change:?} instead of {told:?}"));
                 }
                 if let Some(record) = record.object() {

@@ -254,7 +254,7 @@ impl DirectoryModelFromCommittedLog {
             StateChangeEvent::ChangeForgotten { revision } => {
                 self.forgotten.insert(revision.0, index);
             }
-            StateChangeEvent::ChangeRedacted { revision } => {
+            StateChangeEvent::ChangeRedacted { revision, .. } => {
                 self.redacted.entry(revision.0).or_insert(index);
             }
             StateChangeEvent::RedactionDeferred { object, .. } => {

@@ -9,10 +9,10 @@ use clap::ValueEnum;
 use futures_util::TryStreamExt as _;
 use quorid_api::{Account, AccountName, Error, Read, Reason};
 use quorid_directory::{SECOND_FACTORS, Schema};
-use quorid_formats::LAST_LOGIN_DAY;
+use quorid_formats::{EXPIRING_GROUPS, LAST_LOGIN_DAY};
 use serde::Serialize;
 
-use super::with_members;
+use super::{report::Memberships, with_members};
 use crate::shared::{context::Context, errors::CommandResult, record::time};
 
 /// Data that an export has only on request.
@@ -24,6 +24,8 @@ pub(super) enum Extra {
     Factors,
     /// The day of its last login
     LastLogin,
+    /// The groups in which its membership expires, with the dates; `groups` adds them with --for-spreadsheet
+    ExpiringGroups,
 }
 
 /// The value of an extra column.
@@ -48,6 +50,7 @@ pub(super) struct Extras<'a> {
     wanted: BTreeSet<Extra>,
     /// Names of groups, by login name.
     groups: BTreeMap<String, Vec<String>>,
+    memberships: Memberships,
     /// Name of the attribute with the second factors.
     factors: &'a str,
     read: Read,
@@ -76,12 +79,17 @@ impl<'a> Extras<'a> {
                 }
             }
         }
+        let mut memberships = Memberships::default();
+        if wanted.contains(&Extra::ExpiringGroups) {
+            memberships = Memberships::read(schema, read, context).await?;
+        }
         let factors = schema
             .by_number(SECOND_FACTORS)
             .map_or("second_factors", |row| &row.name);
         Ok(Self {
             wanted: wanted.into_iter().collect(),
             groups,
+            memberships,
             factors,
             read,
             context,
@@ -93,6 +101,7 @@ impl<'a> Extras<'a> {
             Extra::Groups => "groups",
             Extra::Factors => self.factors,
             Extra::LastLogin => LAST_LOGIN_DAY,
+            Extra::ExpiringGroups => EXPIRING_GROUPS,
         })
     }
 
@@ -117,21 +126,23 @@ impl<'a> Extras<'a> {
                             .unwrap_or_default(),
                     )
                 }
-                Extra::LastLogin => Cell::One(self.last_login(account).await?),
+                Extra::LastLogin => Cell::One(last_login(account, self.read, self.context).await?),
+                Extra::ExpiringGroups => Cell::Many(self.memberships.expiring(&account.id)),
             });
         }
         Ok(cells)
     }
+}
 
-    async fn last_login(&self, account: &Account) -> Result<String, Error> {
-        match self
-            .context
-            .client
-            .get_account_with_groups(&AccountName::meant_by(&account.id), self.read)
-            .await
-        {
-            Err(Error::Rejected(why)) if why.reason == Reason::AccountNotFound => Ok(String::new()),
-            found => Ok(time(found?.last_login_day)),
-        }
+/// The day of an account's last login; empty if it has none.
+pub(super) async fn last_login(
+    account: &Account,
+    read: Read,
+    context: &Context,
+) -> Result<String, Error> {
+    let name = AccountName::meant_by(&account.id);
+    match context.client.get_account_with_groups(&name, read).await {
+        Err(Error::Rejected(why)) if why.reason == Reason::AccountNotFound => Ok(String::new()),
+        found => Ok(time(found?.last_login_day)),
     }
 }

@@ -81,7 +81,7 @@ pub(crate) struct KeycloakArgs {
     /// Host at which people opened Keycloak. Its passkeys work only if that is the host of Quorid's issuer
     #[arg(long, value_name = "HOST")]
     keycloak_host: Option<String>,
-    /// Take the mail addresses that Keycloak has not verified; only if people could not choose them. It enables nobody
+    /// Take the mail addresses that Keycloak has not verified; only if people could not choose them. Users who had to verify theirs stay disabled
     #[arg(long)]
     trust_addresses: bool,
     /// Leave out this identity provider and its links, such as one that no longer answers; may be given more than once

@@ -20,7 +20,10 @@ pub use self::changes::{Cause, Change, Direction};
 pub use self::effects::effects;
 use self::entries::Catalog;
 pub use self::entries::{Entry, Holder, Resource, ResourceKind};
-use super::{OpenTo, open_to, timeline::Moment};
+use super::{
+    OpenTo, open_to,
+    timeline::{Moment, purged_name},
+};
 use crate::{
     apps::app::{is_api, is_app},
     engine::{
@@ -48,6 +51,8 @@ pub struct Query {
     pub with_refused: bool,
     /// Lists only accounts that have a role, or can get one.
     pub only_privileged: bool,
+    /// Whether changes include the extensions of an access that has an end.
+    pub with_renewals: bool,
     /// Lists only apps that their person has not opened on this day or later.
     pub unused_since: Option<Time>,
     /// Whether the report is about the present, for which the days of last use are known.
@@ -241,7 +246,7 @@ impl<'a, V: StateView> Report<'a, V> {
             if self.period.versions(&id)?.is_empty() {
                 continue;
             }
-            if deletion.name.is_empty() {
+            if deletion.lacks_permissions {
                 return Ok(Some(Obstacle::Purged {
                     kind: deletion.kind,
                     id,
@@ -259,7 +264,11 @@ impl<'a, V: StateView> Report<'a, V> {
                     .any(|group| self.depends_on(group, resource))
                 {
                     return Ok(Some(Obstacle::MembersUnknown {
-                        group: deletion.name.clone(),
+                        group: if deletion.name.is_empty() {
+                            purged_name(&id)
+                        } else {
+                            deletion.name.clone()
+                        },
                         deleted,
                     }));
                 }
@@ -327,7 +336,7 @@ impl<'a, V: StateView> Period<'a, V> {
             if let Some(deletion) = timeline
                 .deletions()
                 .get(&id)
-                .filter(|deletion| deletion.name.is_empty())
+                .filter(|deletion| deletion.lacks_permissions)
             {
                 return Ok(Err(Obstacle::Purged {
                     kind: deletion.kind,

@@ -9,12 +9,13 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use self::memberships::Events;
 pub use self::moment::Moment;
+pub(super) use self::moment::purged_name;
 use crate::{
     engine::{
         command::ObjectSelector, event::ObjectChangeKind, level::FeatureLevel, view::StateView,
     },
     history::{
-        change_record::ChangeRecord,
+        change_record::{ChangeRecord, GroupMemberChange},
         recorded::{DirectoryWideChange, HistoryRecord, SettingDiff},
     },
     model::{
@@ -51,6 +52,10 @@ pub(super) struct Deletion {
     pub(super) name: String,
     /// Time of the last deletion.
     pub(super) time: Time,
+    /// Whether a purge has also erased what this group gave access to.
+    pub(super) lacks_permissions: bool,
+    /// The members that the last deletion has recorded.
+    last_members: Option<Vec<GroupMemberChange>>,
     /// Whether neither the state nor the history has all that were members of this group.
     pub(super) lacks_members: bool,
     revisions: Vec<Revision>,
@@ -117,6 +122,8 @@ impl Index {
                 kind: record.kind,
                 name: record.name.clone(),
                 time: record.stamp.time,
+                lacks_permissions: record.origin.is_none(),
+                last_members: record.last_members.clone(),
                 lacks_members: false,
                 revisions: earlier
                     .flat_map(|earlier| earlier.revisions)

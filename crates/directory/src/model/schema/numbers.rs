@@ -13,7 +13,7 @@ pub const FAMILY_NAME: AttributeNumber = AttributeNumber(4);
 /// Number of the attribute for the phone numbers of a person.
 pub const PHONE: AttributeNumber = AttributeNumber(6);
 /// Number of the attribute for the job title of a person.
-pub(crate) const TITLE: AttributeNumber = AttributeNumber(7);
+pub const TITLE: AttributeNumber = AttributeNumber(7);
 /// Number of the attribute for the department of a person.
 pub const DEPARTMENT: AttributeNumber = AttributeNumber(8);
 /// Number of the attribute for the language of a person.

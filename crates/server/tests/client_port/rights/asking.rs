@@ -409,6 +409,7 @@ impl AuthorizationTestGrpcClient {
                 .list_access_changes(self.by(ListAccessChangesRequest {
                     query,
                     since: Some(Default::default()),
+                    ..ListAccessChangesRequest::default()
                 }))
                 .await
                 .map(drop),

@@ -29,9 +29,10 @@ const SHOWN_MAX: u32 = 500;
 const DOWNLOADED_MAX: usize = 50_000;
 const DAY_MS: u64 = 24 * 60 * 60 * 1_000;
 const FIELDS: [&str; 6] = ["account", "app", "group", "show", "since", "at"];
-const FILTERS: [(&str, &str); 6] = [
+const FILTERS: [(&str, &str); 7] = [
     ("", "all access"),
     ("refused", "refusals too"),
+    ("renewals", "renewals too"),
     ("privileged", "privileged accounts"),
     ("30", "unused for 30 days"),
     ("90", "unused for 90 days"),
@@ -96,8 +97,20 @@ fn question(visit: &Visit, page_size: u32) -> Result<Question, &'static str> {
         ..AccessQuery::default()
     });
     match (time("since")?, field("show")) {
-        (Some(_), Some(_)) => Err("A period has no filter: choose all access."),
-        (since @ Some(_), None) => Ok(Question::Changes(ListAccessChangesRequest { query, since })),
+        (since @ Some(_), filter @ (None | Some("privileged" | "renewals"))) => {
+            Ok(Question::Changes(ListAccessChangesRequest {
+                query,
+                since,
+                with_renewals: filter == Some("renewals"),
+                only_privileged: filter == Some("privileged"),
+            }))
+        }
+        (Some(_), Some(_)) => {
+            Err("A period has no such filter: choose all access, renewals or privileged accounts.")
+        }
+        (None, Some("renewals")) => {
+            Err("Renewals need a period: enter a time under Changes since.")
+        }
         (None, filter) => {
             let days = filter.and_then(|days| days.parse::<u16>().ok());
             let ago = |days| {
@@ -109,7 +122,11 @@ fn question(visit: &Visit, page_size: u32) -> Result<Question, &'static str> {
                         .saturating_sub(u64::from(days) * DAY_MS),
                 )
             };
+            let is_about_all = ["account", "app", "group", "at"]
+                .into_iter()
+                .all(|name| field(name).is_none());
             Ok(Question::Entries(ListAccessRequest {
+                with_certificates: filter == Some("privileged") && is_about_all,
                 query,
                 with_refused: filter == Some("refused"),
                 only_privileged: filter == Some("privileged"),

@@ -4,12 +4,17 @@ use std::collections::BTreeSet;
 
 use strum::IntoStaticStr;
 
-use super::{Catalog, Entry, Holder, Report, Resource};
+use super::{Catalog, Entry, Holder, Report, Resource, ResourceKind};
 use crate::{
     apps::access::timeline::Moment,
     engine::view::StateView,
-    model::{ChangeAuthor, ChangeMetadata, Revision, Time, id::ObjectId},
+    history::change_record::ChangeRecord,
+    model::{ChangeAuthor, ChangeMetadata, Revision, Time, id::ObjectId, schema::MEMBER_RULE},
+    permissions::is_privileged,
 };
+
+/// Maximum number of a group's records that are read to find the author of its rule.
+const SEARCHED_STEPS_MAX: usize = 2_000;
 
 /// The difference between two entries of an account for the same thing.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -26,6 +31,8 @@ pub struct Change {
     pub lost: Vec<String>,
     /// The paths after the change, or before a loss.
     pub paths: Vec<Vec<String>>,
+    /// The earliest known end of the access after the change, or before a loss.
+    pub until: Time,
     /// `None` for a change that is only planned.
     pub cause: Option<Cause>,
 }
@@ -52,6 +59,8 @@ pub enum Direction {
     Lost,
     /// The access stays, with other roles or scopes.
     Changed,
+    /// The access stays, with a later end.
+    Renewed,
 }
 
 /// The origin of a change of access.
@@ -88,10 +97,22 @@ impl<V: StateView> Report<'_, V> {
             let stamp = record.stamp().clone();
             let before = timeline.at(Revision(revision.0 - 1), stamp.time);
             let after = entries(Moment { revision, ..before })?;
-            if !compare(&known, &after, None).is_empty() {
+            let differences = |before: &[Entry], cause: Option<&Cause>| {
+                let mut changes = compare(before, &after, cause);
+                if self.query.with_renewals {
+                    changes.extend(renewals(before, &after, cause));
+                }
+                changes
+            };
+            if !differences(&known, None).is_empty() {
                 // The author is not to blame for what time has done since the last record.
                 let between = entries(before)?;
                 changes.extend(compare(&known, &between, Some(&Cause::Time(stamp.time))));
+                let record = record.into_object();
+                let mut stamp = stamp;
+                if let Some(step) = record.as_ref().filter(|record| record.is_rule_step()) {
+                    stamp.actor = self.rule_author(step)?.unwrap_or(stamp.actor);
+                }
                 let author = match &stamp.actor {
                     ChangeAuthor::Account(id) => before.shared(id)?,
                     ChangeAuthor::Operator(_) | ChangeAuthor::Unauthenticated => None,
@@ -102,12 +123,9 @@ impl<V: StateView> Report<'_, V> {
                     author_name: author
                         .map(|author| author.name().to_owned())
                         .unwrap_or_default(),
-                    reason: record
-                        .into_object()
-                        .map(|record| record.reason)
-                        .unwrap_or_default(),
+                    reason: record.map(|record| record.reason).unwrap_or_default(),
                 };
-                changes.extend(compare(&between, &after, Some(&cause)));
+                changes.extend(differences(&between, Some(&cause)));
             }
             known = after;
         }
@@ -117,7 +135,35 @@ impl<V: StateView> Report<'_, V> {
             &entries(last)?,
             Some(&Cause::Time(last.time)),
         ));
+        let concerns_role = |change: &Change| change.resource.kind == ResourceKind::Role;
+        if self.query.only_privileged
+            && !changes.iter().any(concerns_role)
+            && !is_privileged(&self.period.first, account)?
+            && !is_privileged(&last, account)?
+        {
+            changes.clear();
+        }
         Ok(changes)
+    }
+
+    /// The author of the rule that the server has applied in this step, if the history has them.
+    fn rule_author(&self, step: &ChangeRecord) -> Result<Option<ChangeAuthor>, V::Error> {
+        let history = self.period.first.timeline.present;
+        let mut next = step.previous;
+        for _ in 0..SEARCHED_STEPS_MAX {
+            let Some(record) = next
+                .map(|revision| history.change(revision))
+                .transpose()?
+                .flatten()
+            else {
+                break;
+            };
+            if record.id == step.id && record.attributes.contains_key(&MEMBER_RULE) {
+                return Ok(Some(record.stamp.actor));
+            }
+            next = record.previous_of(&step.id);
+        }
+        Ok(None)
     }
 
     /// The revisions in the period that have changed anything which decisions about this account read.
@@ -147,6 +193,7 @@ pub(super) fn compare(before: &[Entry], after: &[Entry], cause: Option<&Cause>) 
             gained: new.difference(old).cloned().collect(),
             lost: old.difference(new).cloned().collect(),
             paths: entry.paths.clone(),
+            until: end(entry).unwrap_or(Time::NEVER),
             cause: cause.cloned(),
         };
     let rights_in = |entries: &[Entry], resource| {
@@ -172,6 +219,30 @@ pub(super) fn compare(before: &[Entry], after: &[Entry], cause: Option<&Cause>) 
         }
     }
     changes
+}
+
+/// The entries whose access ends later than before, and is otherwise the same.
+fn renewals(before: &[Entry], after: &[Entry], cause: Option<&Cause>) -> Vec<Change> {
+    let renewal = |entry: &Entry| {
+        let old = before.iter().find(|old| old.resource.is(&entry.resource))?;
+        let until = end(entry)?;
+        (until > end(old)? && rights(old) == rights(entry)).then(|| Change {
+            holder: entry.holder.clone(),
+            resource: entry.resource.clone(),
+            direction: Direction::Renewed,
+            gained: Vec::new(),
+            lost: Vec::new(),
+            paths: entry.paths.clone(),
+            until,
+            cause: cause.cloned(),
+        })
+    };
+    after.iter().filter_map(renewal).collect()
+}
+
+/// The end of an entry's access; `None` for a refusal.
+fn end(entry: &Entry) -> Option<Time> {
+    Some(entry.decision.as_ref().ok()?.until)
 }
 
 /// The roles and scopes of an entry; `None` for a refusal.

@@ -22,7 +22,8 @@ use crate::{
         Time,
         id::ObjectId,
         object::{DirectoryObject, ObjectKind},
-        schema::{API_SCOPE, REAL_NAME},
+        schema::{API_SCOPE, MAY_JOIN, OWNED_BY, OWNED_BY_GROUP, REAL_NAME},
+        syntax::referenced,
     },
     permissions::{Role, is_held_by_stranger, own_roles},
 };
@@ -42,6 +43,8 @@ pub struct Entry {
     pub clients: BTreeSet<String>,
     /// The day on which the person last opened the app. Only a report about the present has it.
     pub last_opened: Option<Time>,
+    /// The accounts and groups that own a group of the paths, or may join it on their own.
+    pub owners: BTreeSet<String>,
 }
 
 /// An account in a report.
@@ -366,6 +369,28 @@ impl<'a, V: StateView> Catalog<'a, V> {
         Ok(Some(entry))
     }
 
+    /// Describes everyone besides admins who can add members to a group.
+    fn owners(&self, group: &DirectoryObject) -> Result<Vec<String>, V::Error> {
+        let mut owners = Vec::new();
+        for (attribute, verb) in [
+            (OWNED_BY, "owns"),
+            (OWNED_BY_GROUP, "owns"),
+            (MAY_JOIN, "may join"),
+        ] {
+            for id in group.values(attribute).iter().filter_map(referenced) {
+                if let Some(owner) = self.moment.shared(&id)? {
+                    let prefix = if owner.kind.is_account() {
+                        ""
+                    } else {
+                        "group:"
+                    };
+                    owners.push(format!("{prefix}{} {verb} {}", owner.name(), group.name()));
+                }
+            }
+        }
+        Ok(owners)
+    }
+
     fn entry(
         &self,
         account: &DirectoryObject,
@@ -373,12 +398,16 @@ impl<'a, V: StateView> Catalog<'a, V> {
         mut decision: Result<Admission, Refusal>,
     ) -> Result<Entry, V::Error> {
         let mut paths = Vec::new();
+        let mut owners = BTreeSet::new();
         if let Ok(admission) = &mut decision {
             admission.scopes.sort();
             for path in &admission.paths {
                 let mut names = Vec::new();
                 for id in path {
-                    names.extend(self.moment.shared(id)?.map(|group| group.name().to_owned()));
+                    if let Some(group) = self.moment.shared(id)? {
+                        names.push(group.name().to_owned());
+                        owners.extend(self.owners(&group)?);
+                    }
                 }
                 paths.push(names);
             }
@@ -397,6 +426,7 @@ impl<'a, V: StateView> Catalog<'a, V> {
             paths,
             clients: BTreeSet::new(),
             last_opened: None,
+            owners,
         })
     }
 }

@@ -121,10 +121,15 @@ impl Events {
                 earlier.insert(revision);
                 next = record.previous_of(id);
             }
+            let is_gone = view.object(id)?.is_none() && view.tombstone(id)?.is_none();
+            let members = deletion.last_members.take().filter(|_| is_gone);
             deletion.lacks_members = deletion.kind == ObjectKind::Group
                 && next.is_some()
-                && view.object(id)?.is_none()
-                && view.tombstone(id)?.is_none();
+                && is_gone
+                && members.is_none();
+            for last in members.into_iter().flatten() {
+                self.keep(last.member, last.kind, *id);
+            }
         }
         for &revision in earlier.range(..=start) {
             if let Some(record) = view.change(revision)? {
@@ -142,25 +147,27 @@ impl Events {
     }
 
     fn add_restorable<V: StateView>(&mut self, view: &V, gone: &ObjectId) -> Result<(), V::Error> {
-        let kept = |member, group| Event {
+        for former in view.former_memberships(gone)? {
+            self.keep(former.member, former.kind, former.group);
+        }
+        if view.suspended_groups()?.contains(gone) {
+            for member in direct_accounts(view, gone)? {
+                self.keep(member, ObjectKind::Person, *gone);
+            }
+        }
+        Ok(())
+    }
+
+    /// Adds a membership that existed when one of its sides was deleted.
+    fn keep(&mut self, member: ObjectId, kind: ObjectKind, group: ObjectId) {
+        self.groups
+            .extend((kind == ObjectKind::Group).then_some(member));
+        self.all.push(Event {
             member,
             group,
             revision: Revision(u64::MAX),
             step: Step::Restored,
-        };
-        for former in view.former_memberships(gone)? {
-            self.groups
-                .extend((former.kind == ObjectKind::Group).then_some(former.member));
-            self.all.push(kept(former.member, former.group));
-        }
-        if view.suspended_groups()?.contains(gone) {
-            self.all.extend(
-                direct_accounts(view, gone)?
-                    .into_iter()
-                    .map(|member| kept(member, *gone)),
-            );
-        }
-        Ok(())
+        });
     }
 
     /// The ends before and after a step, if its record states them.

@@ -17,8 +17,9 @@ use crate::{
     model::{
         Revision, Time,
         id::ObjectId,
-        object::{DirectoryObject, SearchKey, UniqueValueKey},
-        schema::Schema,
+        object::{DirectoryObject, ObjectKind, SearchKey, UniqueValueKey},
+        schema::{GROUP_NAME, Schema},
+        value::AttributeValue,
     },
     site::settings::DirectorySetting,
 };
@@ -30,7 +31,7 @@ const MEMO_MAX: usize = 16_384;
 type Groups = Rc<BTreeMap<ObjectId, Time>>;
 
 /// Objects, memberships, settings and the feature level are those of a revision. All else is as it is now, and the index
-/// has groups alone. An object that was purged later has no attributes.
+/// has groups alone. An account that was purged later has no attributes, and such a group only its permissions.
 pub struct Moment<'a, V> {
     pub(in crate::apps::access) timeline: &'a Timeline<'a, V>,
     pub(in crate::apps::access) revision: Revision,
@@ -114,6 +115,13 @@ impl<V: StateView> Moment<'_, V> {
                 .change(revision)?
                 .expect("the index was made from this state");
             object = object_before(id, object, &record);
+        }
+        if let Some(group) = object
+            .as_mut()
+            .filter(|object| object.kind == ObjectKind::Group)
+        {
+            let name = || vec![AttributeValue::Text(purged_name(id))];
+            group.attributes.entry(GROUP_NAME).or_insert_with(name);
         }
         Ok(object)
     }
@@ -261,4 +269,9 @@ impl<V: StateView> Memberships for Moment<'_, V> {
     fn claims(&self, group: &ObjectId) -> Result<[Vec<String>; 4], V::Error> {
         Ok(claimed_texts(self.shared(group)?.as_deref()))
     }
+}
+
+/// The name of a purged group in reports.
+pub(in crate::apps::access) fn purged_name(group: &ObjectId) -> String {
+    format!("(purged group {group})")
 }
