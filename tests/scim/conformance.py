@@ -59,6 +59,8 @@ SAMPLES = {
     "displayName": lambda: f"n{uuid.uuid4().hex[:24]}",
     # The only address of somebody is the main one.
     "primary": lambda: True,
+    # An inactive user has the read-only attribute `holds`, which the tester takes for a wrong result of a later PATCH.
+    "active": lambda: True,
 }
 
 
@@ -109,9 +111,6 @@ def tester(url, ca, _work):
 
     def fill(context, path, **limits):
         """Groups with all attributes have a role, and such a group must not follow a claim. Their members exclude a rule."""
-        # An inactive user has the read-only attribute `holds`, which the tester takes for a wrong result of its PATCH.
-        if str(path).rsplit(":", 1)[-1] == "active":
-            return True
         return None if str(path).endswith((":follows_claim", ":member_rule")) else generate(context, path, **limits)
 
     filling.get_random_example_value = example
