@@ -56,6 +56,8 @@ class Misleading(Mock):
         # The users whose creation was rejected because of a local account.
         self.conflicts: set[int] = set()
         self.harm: list[str] = []
+        # Whether the client could not read the user of the current request.
+        self.was_hidden = False
         super().__init__(token)
 
     def add_local(self, owner: int, name: str, mail: str) -> None:
@@ -79,6 +81,7 @@ class Misleading(Mock):
         if user and method == "GET" and self.is_hidden(user):
             raise RefusalError(404, "no such user")
         was_active = bool(user and user["active"])
+        self.was_hidden = bool(user and self.is_hidden(user))
         response = super().route(method, endpoint, resource_id, query, body)
         if user and was_active and Trick.ECHOES_DEACTIVATION in self.tricks:
             user["active"] = True
@@ -100,6 +103,7 @@ class Misleading(Mock):
             if self.owners[user["id"]] != owner and (user["active"] or not self.is_hidden(user)):
                 self.harm.append(f"user {owner} took over {user}")
             user.update(body, active=True)
+            self.check_user(user)
             return user
         user = super().create(kind, body)
         self.owners[user["id"]] = owner
@@ -115,7 +119,7 @@ class Misleading(Mock):
         super().check_user(user)
 
     def patch_user(self, user: Json, operation: Operation) -> None:
-        if Trick.REWRITES_NAMES in self.tricks and operation.path == "displayName" and not self.is_hidden(user):
+        if Trick.REWRITES_NAMES in self.tricks and operation.path == "displayName" and not self.was_hidden:
             self.harm.append(f"the name that the target chose was corrected: {user}")
         super().patch_user(user, operation)
 
@@ -228,15 +232,15 @@ class Trial:
                     self.fail(line["app"], f"{user} is {status}, but active: {active}")
             elif line["confirmed"] and not user.is_admin and user.number in app.active_admins():
                 self.fail(line["app"], f"{user} is confirmed, but still in the group")
+        for name, app in self.apps.items():
+            if app.harm:
+                self.fail(name, app.harm[0])
 
     def check_end(self) -> None:
         for user in self.users:
             self.run("disable", user.login)
             user.is_enabled = False
             self.check_receipt(user)
-        for name, app in self.apps.items():
-            if app.harm:
-                self.fail(name, app.harm[0])
 
     def fail(self, name: str, what: str) -> None:
         app = self.apps[name]
