@@ -170,7 +170,10 @@ pub(crate) async fn run(args: ExportAccountsArgs, context: &Context) -> Result<(
         report,
     } = args;
     if report {
-        if args.is_toml() || args.format(AccountFileFormat::Csv)? != AccountFileFormat::Csv {
+        if args.is_toml()
+            || context.out.is_json()
+            || args.format(AccountFileFormat::Csv)? != AccountFileFormat::Csv
+        {
             return Err(CommandFailure::usage("--report writes only CSV"));
         }
         return report::write(args.out.as_deref(), args.read.read(context)?, context).await;
@@ -213,7 +216,14 @@ pub(crate) async fn run(args: ExportAccountsArgs, context: &Context) -> Result<(
         return Ok(());
     }
     let mut to = CliOutputDestination::open(args.out.as_deref(), true).await?;
-    let extras = &Extras::read(with, schema, read, context).await?;
+    let extras = &Extras::read(
+        with,
+        format == AccountFileFormat::Csv,
+        schema,
+        read,
+        context,
+    )
+    .await?;
     let accounts = context
         .client
         .accounts(read)

@@ -195,6 +195,22 @@ async fn reports_show_owners_renewals_admin_certificates_and_the_authors_of_rule
     );
     let author_of = |name| authors.iter().find_map(|line| line.strip_prefix(name));
     assert_eq!(author_of("ana "), Some(author_of("ben ").expect("a gain")));
+
+    for command in [
+        "delete ben",
+        "purge ben --yes",
+        "group delete team",
+        "purge group:team --yes",
+    ] {
+        site.run(command);
+    }
+    let owners = site
+        .fields(&format!("access ana --at {then}"), "/owners")
+        .remove(0);
+    assert!(
+        owners.starts_with("[(purged account ") && owners.contains(") owns (purged group "),
+        "{owners}"
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -225,12 +241,21 @@ async fn the_user_report_has_status_roles_and_all_current_memberships() {
         "{report}"
     );
     assert_eq!(report.lines().count(), 4, "{report}");
+    let refused = site
+        .directory
+        .run_as("ana", PASSWORD, &words("export --report"));
+    assert!(
+        !refused.status.success() && refused.stdout.is_empty(),
+        "{refused:?}"
+    );
+    site.run("group create x;auditors --member ana");
     let sheet = site.run("export --with groups --for-spreadsheet");
     assert!(sheet.contains("auditors (until 2"), "{sheet}");
     site.run(&format!(
         "import {} --update",
         site.directory.write_file("users.csv", &sheet)
     ));
+    assert_eq!(site.fields("access ana", "/resource/name"), ["payroll"]);
 }
 
 #[tokio::test(flavor = "multi_thread")]

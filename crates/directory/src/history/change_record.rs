@@ -11,14 +11,25 @@ use crate::{
         ChangeAuthor, ChangeMetadata, ClientAddress, Revision,
         id::ObjectId,
         object::{DirectoryObject, ObjectKind},
-        schema::{AttributeNumber, GRANTS, NEEDS_SECOND_FACTOR, OPENS_APP, ROLE, SHARED_ROLE},
+        schema::{
+            AttributeNumber, GRANTS, MAY_JOIN, NEEDS_SECOND_FACTOR, OPENS_APP, OWNED_BY,
+            OWNED_BY_GROUP, ROLE, SHARED_ROLE,
+        },
         value::AttributeValue,
     },
 };
 
 /// The attributes of a group that decide about access.
-const PERMISSIONS: [AttributeNumber; 5] =
-    [OPENS_APP, GRANTS, ROLE, SHARED_ROLE, NEEDS_SECOND_FACTOR];
+const PERMISSIONS: [AttributeNumber; 8] = [
+    OPENS_APP,
+    GRANTS,
+    ROLE,
+    SHARED_ROLE,
+    NEEDS_SECOND_FACTOR,
+    OWNED_BY,
+    OWNED_BY_GROUP,
+    MAY_JOIN,
+];
 
 /// Record of one change of an object, stored under the revision of the command that made the change. Commands that
 /// changed nothing have no record.

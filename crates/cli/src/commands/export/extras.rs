@@ -13,7 +13,7 @@ use quorid_formats::{EXPIRING_GROUPS, LAST_LOGIN_DAY};
 use serde::Serialize;
 
 use super::{report::Memberships, with_members};
-use crate::shared::{context::Context, errors::CommandResult, record::time};
+use crate::shared::{context::Context, errors::CommandResult, record::time, terminal::escape};
 
 /// Data that an export has only on request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, ValueEnum)]
@@ -60,6 +60,7 @@ pub(super) struct Extras<'a> {
 impl<'a> Extras<'a> {
     pub(super) async fn read(
         wanted: Vec<Extra>,
+        is_csv: bool,
         schema: &'a Schema,
         read: Read,
         context: &'a Context,
@@ -71,6 +72,14 @@ impl<'a> Extras<'a> {
                 let group = with_members(group, read, context)
                     .await?
                     .unwrap_or_default();
+                // An import would add the members to the groups that the parts of the name stand for.
+                if is_csv && group.group_name.contains(';') {
+                    let name = escape(&group.group_name);
+                    context.out.warn(&format!(
+                        "{name}: left out, because `;` separates groups in CSV; use --format jsonl"
+                    ));
+                    continue;
+                }
                 for member in group.members {
                     groups
                         .entry(member)

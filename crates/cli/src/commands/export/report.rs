@@ -7,12 +7,19 @@ use std::{
 };
 
 use futures_util::TryStreamExt as _;
-use quorid_api::{Account, AccountKinds, Error, GroupName, Read, Reason};
+use quorid_api::{
+    Account, AccountKinds, Error, GroupName, Read, Reason,
+    proto::{AccessQuery, ListAccessRequest},
+};
 use quorid_directory::{
-    AccountBar, DEPARTMENT, DISABLED, HOLDS, Hold, MAIL, ROLE, SECOND_FACTORS, Schema, TITLE,
+    AccountBar, DEPARTMENT, DISABLED, EXPIRES, HOLDS, Hold, MAIL, ROLE, SECOND_FACTORS, Schema,
+    TITLE,
 };
 use quorid_formats::with_text_mark;
-use quorid_plans::names::{is_set, values};
+use quorid_plans::{
+    access::{Question, Table},
+    names::{is_set, values},
+};
 use quorid_runtime::seams::{Clock as _, SystemClock};
 
 use super::{IN_FLIGHT, extras::last_login};
@@ -128,6 +135,16 @@ impl Memberships {
 }
 
 pub(super) async fn write(out: Option<&Path>, read: Read, context: &Context) -> CommandResult {
+    // Others cannot see statuses and roles, so their report would be wrong. The server rejects them here.
+    let query = Some(AccessQuery {
+        page_size: 1,
+        ..AccessQuery::default()
+    });
+    let question = Question::Entries(ListAccessRequest {
+        query,
+        ..ListAccessRequest::default()
+    });
+    Table::read(&context.client, question, 1).await?;
     let schema = schema::load_schema(context).await?;
     let memberships = Memberships::read(schema, read, context).await?;
     let mut to = CliOutputDestination::open(out, true).await?;
@@ -149,7 +166,7 @@ pub(super) async fn write(out: Option<&Path>, read: Read, context: &Context) -> 
             inherited,
             roles,
             all(SECOND_FACTORS),
-            last_login,
+            last_login.split('T').take(1).collect(),
             time(user.create_time),
             user.id.clone(),
         ];
@@ -162,7 +179,8 @@ fn status(user: &Account, schema: &Schema) -> String {
     let all = |number| values(&user.attributes, &schema.name(number).name);
     let text = |number| all(number).first().map_or("", String::as_str);
     match AccountBar::of(text, SystemClock.now()) {
-        None => "active".to_owned(),
+        None if text(EXPIRES).is_empty() => "active".to_owned(),
+        None => format!("active (until {})", text(EXPIRES)),
         Some(AccountBar::Expired) => "expired".to_owned(),
         Some(AccountBar::NotYetValid) => "not started".to_owned(),
         Some(AccountBar::Disabled) => {

@@ -46,7 +46,7 @@ pub const DISABLED: AttributeNumber = AttributeNumber(19);
 /// Number of the attribute for the time from which an account can log in.
 pub(crate) const VALID_FROM: AttributeNumber = AttributeNumber(20);
 /// Number of the attribute for the time from which an account can no longer log in.
-pub(crate) const EXPIRES: AttributeNumber = AttributeNumber(21);
+pub const EXPIRES: AttributeNumber = AttributeNumber(21);
 /// Number of the attribute for the time at which the lock of an account ends. Accounts are locked after too many wrong
 /// passwords.
 pub(crate) const LOCKED_UNTIL: AttributeNumber = AttributeNumber(25);

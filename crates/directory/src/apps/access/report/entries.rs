@@ -7,6 +7,7 @@ use strum::IntoStaticStr;
 
 use super::Scope;
 use crate::{
+    apps::access::timeline::purged_name,
     apps::{
         access::{
             Admission, Applicant, OpenTo, Refusal, STRONGEST_LOGIN, Target, decide,
@@ -379,12 +380,15 @@ impl<'a, V: StateView> Catalog<'a, V> {
         ] {
             for id in group.values(attribute).iter().filter_map(referenced) {
                 if let Some(owner) = self.moment.shared(&id)? {
-                    let prefix = if owner.kind.is_account() {
-                        ""
-                    } else {
-                        "group:"
+                    let name = match (owner.kind, owner.name()) {
+                        (ObjectKind::Group, name) if name == purged_name(&id) => name.to_owned(),
+                        (ObjectKind::Group, name) => format!("group:{name}"),
+                        (ObjectKind::Person | ObjectKind::Service, "") => {
+                            format!("(purged account {id})")
+                        }
+                        (ObjectKind::Person | ObjectKind::Service, name) => name.to_owned(),
                     };
-                    owners.push(format!("{prefix}{} {verb} {}", owner.name(), group.name()));
+                    owners.push(format!("{name} {verb} {}", group.name()));
                 }
             }
         }
