@@ -1,9 +1,11 @@
 //! Tests of the limits by which deleting or purging a large group takes as long as for a small one.
 
+use std::collections::BTreeMap;
+
 use proptest::prelude::*;
 use quorid_directory::{
-    DirectoryHistoryReader as _, DirectoryLimit, FeatureLevel, MemoryState, ObjectSelector,
-    ObjectView as _, Operation, Rejection, Retention, StateView as _,
+    DirectoryHistoryReader as _, DirectoryLimit, FeatureLevel, HistoryRecord, MemoryState,
+    ObjectSelector, ObjectView as _, Operation, Rejection, Retention, Revision, StateView as _,
 };
 
 use crate::support::{
@@ -185,6 +187,17 @@ fn operation() -> impl Strategy<Value = Operation> {
     ]
 }
 
+/// The history without the lists that only the deletion of a small group records.
+fn without_last_members(directory: &MemoryState) -> BTreeMap<Revision, HistoryRecord> {
+    let mut changes = directory.changes().clone();
+    for record in changes.values_mut() {
+        if let HistoryRecord::Object(record) = record {
+            record.last_members = None;
+        }
+    }
+    changes
+}
+
 proptest! {
     #[test]
     fn suspended_memberships_give_the_same_answers_as_ended_ones(
@@ -198,7 +211,7 @@ proptest! {
             let (one, other) = (&suspending.directory, &ending.directory);
             one.assert_invariants();
             prop_assert_eq!(one.objects(), other.objects());
-            prop_assert_eq!(one.changes(), other.changes());
+            prop_assert_eq!(without_last_members(one), without_last_members(other));
             for id in (0..20).chain(FIRST_GROUP..FIRST_GROUP + 3).map(account_id) {
                 prop_assert_eq!(one.groups_of(&id), other.groups_of(&id));
             }
