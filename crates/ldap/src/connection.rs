@@ -263,7 +263,7 @@ impl Encoder<Vec<u8>> for LdapRequestDecoder {
     type Error = io::Error;
 
     fn encode(&mut self, part: Vec<u8>, bytes: &mut BytesMut) -> io::Result<()> {
-        bytes.extend(part);
+        bytes.extend_from_slice(&part);
         Ok(())
     }
 }

@@ -267,8 +267,8 @@ fn build_entry(
         ObjectKind::Person | ObjectKind::Service => object.login_name(),
         ObjectKind::Group => object.group_name(),
     };
-    let dn = tree.entry(object.kind, name);
-    let mut filling = LdapEntryBuilder::new(dn.clone(), wanted);
+    let dn = || tree.entry(object.kind, name);
+    let mut filling = LdapEntryBuilder::new(dn(), wanted);
     filling.user("objectClass", || Ok(classes::of(reading.schema(), object)))?;
     add_stored_attributes(reading, tree, object, &mut filling)?;
     match object.kind {
@@ -282,7 +282,7 @@ fn build_entry(
             .collect())
     })?;
     filling.operational("entryUUID", || Ok(vec![object.id.to_string()]))?;
-    filling.operational("entryDN", || Ok(vec![dn]))?;
+    filling.operational("entryDN", || Ok(vec![dn()]))?;
     filling.operational("entryUSN", || Ok(vec![object.version.to_string()]))?;
     filling.operational("structuralObjectClass", || {
         Ok(vec![structural(object.kind)])

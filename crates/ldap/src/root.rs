@@ -1,5 +1,7 @@
 //! LDAP entries that are neither accounts nor groups: the root DSE, the base and the organizational units.
 
+use std::ops::Range;
+
 use ldap3_proto::proto::{LdapFilter, LdapSearchResultEntry, OID_PASSWORD_MODIFY, OID_WHOAMI};
 use quorid_formats::ldap::{dn::eq_normalized, usual_attribute_name};
 use quorid_runtime::build;
@@ -50,23 +52,27 @@ pub(super) fn root(
     Ok(entry.finish())
 }
 
-/// Creates the LDAP entries of the base DN and the organizational units.
+/// Positions of the base DN and of the organizational units that follow it.
+pub(super) const UNITS: Range<usize> = 0..1 + OrgUnit::ALL.len();
+
+/// Creates the LDAP entries at some positions of [`UNITS`].
 pub(super) fn units(
     reading: &Reader,
     tree: &LdapTreeLayout,
+    positions: Range<usize>,
     wanted: &AttributeSelection,
 ) -> Result<Vec<LdapSearchResultEntry>, ServiceError> {
     let mut entries = Vec::new();
-    let base = tree.base_part();
-    let unit = |unit: OrgUnit| (tree.unit(unit), "ou", unit.name().to_owned());
-    let own = base.map(|part| {
-        (
-            tree.base().to_owned(),
-            part.attribute.as_str(),
-            part.value.clone(),
-        )
-    });
-    for (dn, by, name) in own.into_iter().chain(OrgUnit::ALL.map(unit)) {
+    for position in positions {
+        let (dn, by, name) = match (position.checked_sub(1), tree.base_part()) {
+            (Some(unit), _) => (
+                tree.unit(OrgUnit::ALL[unit]),
+                "ou",
+                OrgUnit::ALL[unit].name(),
+            ),
+            (None, Some(part)) => (tree.base().to_owned(), &*part.attribute, &*part.value),
+            (None, None) => continue,
+        };
         let class = match by {
             "dc" => vec!["top", "domain"],
             "o" => vec!["top", "organization"],
@@ -92,8 +98,8 @@ pub(super) fn units(
 /// for an unknown attribute (RFC 4511, 4.5.1.7).
 pub(super) fn entry_matches(entry: &LdapSearchResultEntry, filter: &LdapFilter) -> Option<bool> {
     let values = |name: &str| {
-        let own = entry.attributes.iter();
-        let mut own = own.filter(|it| it.atype.eq_ignore_ascii_case(usual_attribute_name(name)));
+        let (own, name) = (entry.attributes.iter(), usual_attribute_name(name));
+        let mut own = own.filter(|it| it.atype.eq_ignore_ascii_case(name));
         own.next().map_or(&[][..], |it| it.vals.as_slice())
     };
     let is_known = |name: &str| is_known(name) || !values(name).is_empty();
@@ -101,23 +107,21 @@ pub(super) fn entry_matches(entry: &LdapSearchResultEntry, filter: &LdapFilter) 
         let mut texts = values(name).iter();
         is_known(name).then(|| texts.any(|value| std::str::from_utf8(value).is_ok_and(fits)))
     };
+    // One result that equals `decisive` decides. Without it, an undefined one makes the whole undefined.
+    let combine = |filters: &[LdapFilter], decisive: bool| {
+        let mut whole = Some(!decisive);
+        for filter in filters {
+            match entry_matches(entry, filter) {
+                Some(result) if result == decisive => return Some(decisive),
+                Some(_) => {}
+                None => whole = None,
+            }
+        }
+        whole
+    };
     match filter {
-        LdapFilter::And(filters) => {
-            let said: Vec<_> = filters.iter().map(|it| entry_matches(entry, it)).collect();
-            if said.contains(&Some(false)) {
-                Some(false)
-            } else {
-                said.into_iter().collect::<Option<Vec<_>>>().map(|_| true)
-            }
-        }
-        LdapFilter::Or(filters) => {
-            let said: Vec<_> = filters.iter().map(|it| entry_matches(entry, it)).collect();
-            if said.contains(&Some(true)) {
-                Some(true)
-            } else {
-                said.into_iter().collect::<Option<Vec<_>>>().map(|_| false)
-            }
-        }
+        LdapFilter::And(filters) => combine(filters, false),
+        LdapFilter::Or(filters) => combine(filters, true),
         LdapFilter::Not(filter) => entry_matches(entry, filter).map(|fits| !fits),
         LdapFilter::Present(name) => is_known(name).then(|| !values(name).is_empty()),
         LdapFilter::Equality(name, value) | LdapFilter::Approx(name, value) => {

@@ -147,7 +147,7 @@ impl LdapServerSession {
                 (Some(found.entry), !found.lists.is_empty())
             }
             DnTarget::Base | DnTarget::Unit(_) => {
-                let mut units = root::units(&reading, tree, &wanted)?.into_iter();
+                let mut units = root::units(&reading, tree, root::UNITS, &wanted)?.into_iter();
                 (units.find(|it| same_dn(&it.dn, &asked.dn)), false)
             }
             DnTarget::Root => (
@@ -455,15 +455,21 @@ fn scope(
 ) -> Result<LdapEntriesInSearchScope, LdapError> {
     use LdapSearchScope::{Base, Children, OneLevel, Subtree};
     let others = |range: std::ops::Range<usize>| -> Result<Vec<_>, LdapError> {
-        let whole = root::units(reading, tree, &AttributeSelection::everything())?;
-        let shown = root::units(reading, tree, wanted)?;
-        let mut both = whole.into_iter().zip(shown);
-        let both = both.by_ref().skip(range.start).take(range.len());
-        let fitting =
-            both.filter(|(whole, _)| root::entry_matches(whole, &asked.filter) == Some(true));
-        Ok(fitting.map(|(_, shown)| shown).collect())
+        let whole = root::units(
+            reading,
+            tree,
+            range.clone(),
+            &AttributeSelection::everything(),
+        )?;
+        let mut shown = Vec::new();
+        for (position, whole) in range.zip(whole) {
+            if root::entry_matches(&whole, &asked.filter) == Some(true) {
+                shown.extend(root::units(reading, tree, position..position + 1, wanted)?);
+            }
+        }
+        Ok(shown)
     };
-    let all = 0..1 + OrgUnit::ALL.len();
+    let all = root::UNITS;
     let find = |named: &ObjectSelector| reading.find(named);
     let filters = LdapFilterConverter {
         schema: reading.schema(),

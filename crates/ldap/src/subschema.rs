@@ -1,5 +1,7 @@
 //! The LDAP schema that the server publishes, and the names by which clients may refer to its attributes.
 
+use std::sync::LazyLock;
+
 use ldap3_proto::proto::LdapSearchResultEntry;
 use quorid_directory::{ObjectKind, Schema, Time};
 use quorid_formats::ldap::{ATTRIBUTES, LdapValueFormat, oid_and_name, usual_attribute_name};
@@ -24,8 +26,12 @@ pub(super) fn resolve<'n>(schema: &Schema, name: &'n str) -> &'n str {
 
 /// Whether the LDAP schema has an attribute with this name. A filter condition for an unknown attribute is undefined.
 pub(super) fn is_known(name: &str) -> bool {
-    let mut rows = ATTRIBUTES.iter().filter_map(|it| oid_and_name(it));
-    rows.any(|(_, known)| known.eq_ignore_ascii_case(usual_attribute_name(name)))
+    static NAMES: LazyLock<Vec<&str>> = LazyLock::new(|| {
+        let rows = ATTRIBUTES.iter().filter_map(|it| oid_and_name(it));
+        rows.map(|(_, name)| name).collect()
+    });
+    let name = usual_attribute_name(name);
+    NAMES.iter().any(|known| known.eq_ignore_ascii_case(name))
 }
 
 /// Creates the LDAP subschema entry, which describes the attribute types and object classes (RFC 4512, 4.2).

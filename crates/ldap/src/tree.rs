@@ -113,8 +113,17 @@ impl LdapTreeLayout {
     /// DN of the LDAP entry of an account or group.
     pub fn entry(&self, kind: ObjectKind, name: &str) -> String {
         let unit = OrgUnit::of(kind);
-        let (by, name) = (unit.named_by(), EscapedDnValue(name));
-        format!("{by}={name},ou={},{}", unit.name(), self.text)
+        let name = EscapedDnValue(name).text();
+        [
+            unit.named_by(),
+            "=",
+            &name,
+            ",ou=",
+            unit.name(),
+            ",",
+            &self.text,
+        ]
+        .concat()
     }
 
     /// DN that identifies an operator. Operators have no LDAP entry.

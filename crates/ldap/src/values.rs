@@ -16,7 +16,9 @@ pub(super) fn format_value(
     attribute: &SchemaAttribute,
     value: &AttributeValue,
 ) -> Result<Option<String>, ServiceError> {
-    let text = value.to_string();
+    let text = value
+        .as_text()
+        .map_or_else(|| value.to_string(), str::to_owned);
     Ok(match LdapValueFormat::of(attribute.syntax) {
         LdapValueFormat::Flag => Some(text.to_uppercase()),
         LdapValueFormat::Time => text.parse().ok().map(time_of),

@@ -122,9 +122,7 @@ impl Schema {
     /// The attributes with this LDAP name, such as `uid`, without regard to case. There may be two: `cn` is the real
     /// name of an account and the name of a group.
     pub fn by_ldap_name(&self, name: &str) -> impl Iterator<Item = &SchemaAttribute> {
-        let is_it =
-            |row: &&SchemaAttribute| row.ldap_names().any(|it| it.eq_ignore_ascii_case(name));
-        self.rows.iter().filter(is_it)
+        self.rows.iter().filter(|row| row.has_ldap_name(name))
     }
 
     /// The custom attributes, which operators have added, in the order of their numbers.
@@ -234,6 +232,22 @@ impl SchemaAttribute {
         let own = || Cow::Owned(self.name.replace('_', "-"));
         let own = self.ldap.is_empty().then(own);
         self.ldap.iter().map(|name| Cow::Borrowed(*name)).chain(own)
+    }
+
+    /// Whether one of [`ldap_names`](Self::ldap_names) is this one, in any case. It does not allocate, because each
+    /// condition of an LDAP filter is compared with all attributes.
+    fn has_ldap_name(&self, name: &str) -> bool {
+        if !self.ldap.is_empty() {
+            return self.ldap.iter().any(|it| it.eq_ignore_ascii_case(name));
+        }
+        let own = self
+            .name
+            .bytes()
+            .map(|it| if it == b'_' { b'-' } else { it });
+        self.name.len() == name.len()
+            && own
+                .zip(name.bytes())
+                .all(|(own, other)| own.eq_ignore_ascii_case(&other))
     }
 
     /// Whether only the servers change the attribute. Exports leave such an attribute out, and imports ignore it.

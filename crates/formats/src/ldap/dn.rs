@@ -1,6 +1,6 @@
 //! Distinguished names (DNs) of LDAP entries (RFC 4514).
 
-use std::fmt;
+use std::{borrow::Cow, fmt};
 
 /// Distinguished name, from the entry up to the root: `uid=ana,ou=people,dc=example,dc=org`.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -83,6 +83,10 @@ pub fn eq_normalized(a: &str, b: &str) -> bool {
         let words: Vec<_> = text.split_whitespace().collect();
         words.join(" ").to_lowercase()
     };
+    let is_word = |text: &str| text.bytes().all(|byte| byte.is_ascii_graphic());
+    if is_word(a) && is_word(b) {
+        return a.eq_ignore_ascii_case(b);
+    }
     a == b || folded(a) == folded(b)
 }
 
@@ -165,6 +169,20 @@ impl fmt::Display for Dn {
 
 /// Attribute value that is formatted with the escape sequences that a DN requires.
 pub struct EscapedDnValue<'a>(pub &'a str);
+
+impl<'a> EscapedDnValue<'a> {
+    /// The escaped value. Most names need no escaping, and are borrowed.
+    #[must_use]
+    pub fn text(&self) -> Cow<'a, str> {
+        let is_plain =
+            |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'.' | b'-' | b'_' | b'@');
+        if self.0.bytes().all(is_plain) {
+            self.0.into()
+        } else {
+            self.to_string().into()
+        }
+    }
+}
 
 impl fmt::Display for EscapedDnValue<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
