@@ -121,7 +121,7 @@ pub use model::{
     edit::{AttributeEdit, EditAction},
     filter::{
         DerivedAttributeTextRule, InvalidRule, InvalidSearchFilter, MemberRule, SearchFilter, Term,
-        WildcardTextPattern, searchable_texts,
+        TermPosition, WildcardTextPattern, searchable_texts,
     },
     id::{InvalidObjectId, InvalidRequestId, ObjectId, RequestEpoch, RequestId},
     invalid_name::{CharacterError, InvalidNameReason, NameKind},

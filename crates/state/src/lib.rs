@@ -26,15 +26,15 @@ mod tests;
 
 use std::{
     ops::Deref,
-    sync::{Arc, OnceLock},
+    sync::{Arc, OnceLock, Weak},
 };
 
-use parking_lot::RwLock;
+use parking_lot::{Mutex, RwLock};
 use quorid_directory::{FeatureLevel, Revision, Schema};
 use quorid_runtime::revoked::RevocationList;
 use quorid_storage::{
     Disk, Fault, SnapshotReader, SnapshotReadyToInstall, SnapshotRowValidatorFn, SnapshotVerifier,
-    StatePosition, StateStore, StateStoreOptions, StateTable, StateTableDefinitions,
+    StatePosition, StateReadView, StateStore, StateStoreOptions, StateTable, StateTableDefinitions,
     StateTableReader, TableDigestCoverage, TableKeyValueTypes,
 };
 use tokio::sync::watch;
@@ -47,7 +47,7 @@ use self::{
     apps::{assertion, sso},
     authentication::{revocation, token, tokens_by_app, verifier},
     engine::{deadline, outcome, single_values},
-    groups::{delegation, member, rule_cache, staged},
+    groups::{delegation, group_cache::GroupCache, member, rule_cache, staged},
     history::{change, expirations, redaction, tombstone},
     model::{counts, index, object, schema, search_index::SearchIndex, unique},
     provisioning::checklist,
@@ -154,6 +154,8 @@ pub struct DirectoryStore {
     /// and write batches.
     schema: RwLock<Schema>,
     rule_cache: rule_cache::RuleCache,
+    /// The cache that belongs to the view which was read last.
+    group_cache: Mutex<(Weak<StateReadView>, Arc<GroupCache>)>,
     search_index: Arc<SearchIndex>,
     /// The list of revoked certificates that the TLS listeners use, if one was registered.
     revoked: OnceLock<RevocationList>,
@@ -179,6 +181,7 @@ impl DirectoryStore {
             store,
             schema,
             rule_cache: rule_cache::RuleCache::default(),
+            group_cache: Mutex::default(),
             search_index: Arc::new(search_index),
             revoked: OnceLock::new(),
             current_secret: watch::Sender::new(current_secret),
@@ -190,10 +193,15 @@ impl DirectoryStore {
     pub fn read(&self) -> Result<ReadView, Fault> {
         let view = self.store.view()?;
         let schema = schema::as_of(&*view, self.schema())?;
+        let mut last = self.group_cache.lock();
+        if last.0.as_ptr() != Arc::as_ptr(&view) {
+            *last = (Arc::downgrade(&view), Arc::default());
+        }
         Ok(ReadView::of(
             view,
             schema,
             self.rule_cache.clone(),
+            Arc::clone(&last.1),
             Arc::clone(&self.search_index),
         ))
     }

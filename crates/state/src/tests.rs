@@ -380,7 +380,9 @@ fn a_search_by_an_indexed_value_reads_only_objects_that_have_it() {
     let view = store.read().expect("a view");
     let filter = |text| SearchFilter::parse(view.schema(), text).expect("a condition");
     let boss = filter("login_name=* and title=BOSS");
-    let indexed = view.search_source(&boss, &|_| true).expect("read");
+    let indexed = view
+        .plan_search(&mut boss.clone(), &|_| true)
+        .expect("read");
     assert!(matches!(indexed, SearchCandidateSource::Indexed(_)));
     let one = SearchPageLimits {
         objects_read: 1,
@@ -399,7 +401,7 @@ fn a_search_by_an_indexed_value_reads_only_objects_that_have_it() {
     );
 
     let titled = view
-        .search_source(&filter("title=*"), &|_| true)
+        .plan_search(&mut filter("title=*"), &|_| true)
         .expect("read");
     let SearchCandidateSource::Ids(titled) = titled else {
         panic!("the index also finds the objects that have any title");
@@ -407,7 +409,7 @@ fn a_search_by_an_indexed_value_reads_only_objects_that_have_it() {
     assert!(titled.contains(&object_id(3)) && !titled.contains(&object_id(0)));
 
     let admins = view
-        .search_source(&filter("title=Admin"), &|_| true)
+        .plan_search(&mut filter("title=Admin"), &|_| true)
         .expect("read");
     let (mut seen, mut after) = (Vec::new(), None);
     let pages = SearchPageLimits {
@@ -496,7 +498,9 @@ fn a_search_for_a_prefix_reads_few_objects_and_finds_the_same_as_a_search_of_all
             });
             page.expect("read").0
         };
-        let source = view.search_source(&filter, &|_| true).expect("read");
+        let source = view
+            .plan_search(&mut filter.clone(), &|_| true)
+            .expect("read");
         assert!(
             matches!(&source, SearchCandidateSource::Ids(ids) if ids.len() == read),
             "{text}: {source:?}"

@@ -8,7 +8,7 @@ mod text;
 use std::{borrow::Cow, collections::BTreeSet, ops::RangeInclusive};
 
 pub use rule::{InvalidRule, MemberRule};
-pub use terms::{Term, searchable_texts};
+pub use terms::{Term, TermPosition, searchable_texts};
 pub use text::InvalidSearchFilter;
 use unicode_normalization::UnicodeNormalization as _;
 

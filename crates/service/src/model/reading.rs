@@ -1,7 +1,6 @@
 //! Read access to the directory for interfaces with their own search languages, such as LDAP and
 //! SCIM.
 
-mod group_cache;
 mod list_positions;
 mod members;
 mod slow_searches;
@@ -22,7 +21,7 @@ use quorid_storage::Fault;
 use tokio::time::Instant;
 
 pub use self::members::GroupMemberCursor;
-use self::{group_cache::GroupCache, slow_searches::MISSES_MAX};
+use self::slow_searches::MISSES_MAX;
 pub(crate) use self::{list_positions::RecentListPositions, slow_searches::SlowSearches};
 use crate::{
     AtRevision, Caller, LOOKED_AT_MAX, ListPage, Objects, ReadConsistency, ServiceError,
@@ -69,7 +68,6 @@ pub struct Reader {
     address: ClientAddress,
     positions: Arc<RecentListPositions>,
     slow_searches: Arc<SlowSearches>,
-    groups: Arc<GroupCache>,
 }
 
 /// Group that contains a given account or group.
@@ -126,7 +124,6 @@ impl Objects<'_> {
             address: caller.address.clone(),
             positions: Arc::clone(&self.state.list_positions),
             slow_searches: Arc::clone(&self.state.slow_searches),
-            groups: Arc::default(),
         })
     }
 }
@@ -302,14 +299,13 @@ impl Reader {
         if asks_for_members(&filter) {
             self.wait_for_turn().await;
         }
-        let filter = self
+        let mut filter = self
             .visibility
             .restrict(&self.view, filter)?
             .resolved(&self.view)?;
+        let is_visible = |attribute| self.visibility.shows_of_all(attribute);
         Ok(RunningDirectorySearch {
-            source: self
-                .view
-                .search_source(&filter, &|it| self.visibility.shows_of_all(it))?,
+            source: self.view.plan_search(&mut filter, &is_visible)?,
             filter,
             after,
             pace: FEW,
@@ -506,14 +502,14 @@ impl Reader {
     /// Returns the names of all groups that contain an account or group, directly or through other
     /// groups.
     pub fn groups_of(&self, member: &ObjectId) -> Result<Vec<String>, ServiceError> {
-        let groups = self.named_groups_of(member)?;
+        let groups = self.visibility.groups_of(&self.view, member)?;
         Ok(groups.into_iter().map(|(_, name)| name).collect())
     }
 
     /// Returns all groups that contain an account or group, directly or through other groups.
     pub fn memberships(&self, member: &ObjectId) -> Result<Vec<ParentGroup>, ServiceError> {
         let direct = self.view.groups_of(member)?;
-        let groups = self.named_groups_of(member)?.into_iter();
+        let groups = self.visibility.groups_of(&self.view, member)?.into_iter();
         let groups = groups.map(|(id, name)| ParentGroup {
             id,
             name,

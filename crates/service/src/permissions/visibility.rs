@@ -5,9 +5,9 @@ mod reach;
 use std::{borrow::Cow, collections::BTreeSet, sync::Arc};
 
 use quorid_directory::{
-    AttributeNumber, DirectoryObject, DirectorySetting, GROUP_NAME, ObjectId, ObjectKind,
-    ObjectSelector, ObjectView as _, ReadAccess, Rejection, Role, Schema, SearchFilter, Time,
-    VisibleAttributes, delegation::owned_groups,
+    AttributeNumber, DirectoryObject, DirectorySetting, ObjectId, ObjectKind, ObjectSelector,
+    ObjectView as _, ReadAccess, Rejection, Role, Schema, SearchFilter, Time, VisibleAttributes,
+    delegation::owned_groups,
 };
 use quorid_state::ReadView;
 use quorid_storage::Fault;
@@ -179,12 +179,8 @@ impl Visibility {
         view: &ReadView,
         member: &ObjectId,
     ) -> Result<Vec<(ObjectId, String)>, Fault> {
-        let mut groups = Vec::new();
-        for id in view.all_groups_of(member)? {
-            if self.shows_object(ObjectKind::Group, &id) {
-                groups.extend(view.text_of(&id, GROUP_NAME)?.map(|name| (id, name)));
-            }
-        }
+        let mut groups = view.named_groups_of(member)?;
+        groups.retain(|(id, _)| self.shows_object(ObjectKind::Group, id));
         Ok(groups)
     }
 

@@ -1,9 +1,9 @@
 //! Lookups of objects and of their history, which are the same in a read view and in a write batch.
 
 use quorid_directory::{
-    AccountToken, DirectoryHistoryReader, DirectoryObject, DirectorySetting, FeatureLevel,
-    GroupMembership, HistoryRecord, ObjectId, ObjectKind, ObjectView, Revision, Schema, SearchKey,
-    Time, TokenId, Tombstone, UniqueValueKey,
+    AccountToken, CLAIMED_ATTRIBUTES, DirectoryHistoryReader, DirectoryObject, DirectorySetting,
+    FeatureLevel, GroupMembership, HistoryRecord, ObjectId, ObjectKind, ObjectView, Revision,
+    Schema, SearchKey, Time, TokenId, Tombstone, UniqueValueKey,
 };
 use quorid_storage::{Fault, StateTableReader as _};
 
@@ -17,7 +17,7 @@ use crate::{
     model::{index, object, unique},
 };
 
-/// Implements the readers for a type that has a field `schema` and the methods `rows` and `level`.
+/// Implements the readers for a type that has a field `schema` and the methods `rows`, `level` and `direct_groups`.
 macro_rules! implement_readers {
     ($Type:ty) => {
         impl ObjectView for $Type {
@@ -36,7 +36,7 @@ macro_rules! implement_readers {
             }
 
             fn groups_of(&self, member: &ObjectId) -> Result<Vec<ObjectId>, Fault> {
-                member::groups_of(self.rows(), member)
+                self.direct_groups(member)
             }
 
             fn tombstone(&self, id: &ObjectId) -> Result<Option<Tombstone>, Fault> {
@@ -98,7 +98,19 @@ macro_rules! implement_readers {
 implement_readers!(ReadView);
 implement_readers!(StateWriteBatch<'_, '_>);
 
-/// The methods of `StateView` that only read tables, for a type with a method `rows`. The other methods
+/// A batch changes groups, so it cannot use the cache that a view has for these.
+impl StateWriteBatch<'_, '_> {
+    fn direct_groups(&self, member: &ObjectId) -> Result<Vec<ObjectId>, Fault> {
+        member::groups_of(self.rows(), member)
+    }
+
+    pub(super) fn group_texts(&self, group: &ObjectId) -> Result<[Vec<String>; 4], Fault> {
+        let texts = object::texts_of(self.rows(), group, CLAIMED_ATTRIBUTES)?;
+        Ok(texts.unwrap_or_default())
+    }
+}
+
+/// The methods of `StateView` that only read tables, for a type with the methods `rows` and `group_texts`. The other methods
 /// differ, because a write batch has caches for them. The caller imports the types and modules that are named here.
 macro_rules! uncached_lookups {
     () => {
@@ -172,11 +184,7 @@ macro_rules! uncached_lookups {
         }
 
         fn claimed_texts(&self, group: &ObjectId) -> Result<[Vec<String>; 4], Fault> {
-            let attributes = quorid_directory::CLAIMED_ATTRIBUTES;
-            Ok(
-                $crate::model::object::texts_of(self.rows(), group, attributes)?
-                    .unwrap_or_default(),
-            )
+            self.group_texts(group)
         }
 
         fn deadlines(&self, limit: usize) -> Result<Vec<quorid_directory::Deadline>, Fault> {

@@ -22,6 +22,7 @@ use crate::{
     apps::sso,
     authentication::{revocation, token},
     groups::{
+        group_cache::GroupCache,
         member::{self, GroupMembersStep},
         rule_cache::RuleCache,
     },
@@ -42,7 +43,8 @@ pub struct ReadView {
     rows: Arc<StateReadView>,
     pub(crate) schema: Schema,
     pub(crate) rule_cache: RuleCache,
-    search_index: Arc<SearchIndex>,
+    pub(crate) group_cache: Arc<GroupCache>,
+    pub(crate) search_index: Arc<SearchIndex>,
 }
 
 /// Position in the list of all API tokens: the account and the id of a token.
@@ -76,12 +78,14 @@ impl ReadView {
         rows: Arc<StateReadView>,
         schema: Schema,
         rule_cache: RuleCache,
+        group_cache: Arc<GroupCache>,
         search_index: Arc<SearchIndex>,
     ) -> Self {
         Self {
             rows,
             schema,
             rule_cache,
+            group_cache,
             search_index,
         }
     }

@@ -9,24 +9,30 @@
 
 mod block;
 mod prefilter;
+mod signatures;
 
 use std::collections::VecDeque;
 
 use parking_lot::RwLock;
 use quorid_directory::{DirectoryObject, ObjectId, ObjectView as _, Revision, Schema};
 use quorid_storage::Fault;
+use tracing::warn;
 
-use self::block::{Block, Row};
 pub use self::prefilter::Prefilter;
+use self::{
+    block::{Block, ROWS_MAX, Row},
+    prefilter::{SPAN_BLOCKS, Span},
+    signatures::Signatures,
+};
 use super::object;
 use crate::engine::read_view::ReadView;
 
 /// Number of changed objects that are remembered for older readers.
 const RECENT_MAX: usize = 4_096;
-/// Number of blocks and of texts that one step of a search compares. That takes about 0.2 ms.
+/// Number of spans and of texts that one step of a search compares. That takes about 0.2 ms.
 const WORK_MAX: usize = 4_096;
 /// Number of candidates after which a step ends.
-const CANDIDATES_MAX: usize = 64;
+const CANDIDATES_MAX: usize = 256;
 const BEFORE_ALL: ObjectId = ObjectId::from_bytes([0; 16]);
 const NEVER: Revision = Revision(u64::MAX);
 
@@ -41,7 +47,9 @@ pub(crate) struct SearchIndex {
 struct Content {
     /// In the order of their ids.
     blocks: Vec<Block>,
-    bytes: usize,
+    signatures: Signatures,
+    /// Size of the blocks, without their signatures.
+    block_bytes: usize,
     extent: Extent,
     /// The last changed objects, each with the last revision of its batch, the oldest first.
     recent: VecDeque<(Revision, ObjectId)>,
@@ -136,6 +144,18 @@ impl SearchIndex {
         Ok(is_usable.then(|| content.candidates(prefilter, after, revision)))
     }
 
+    /// Returns all candidates at a revision, if the index is complete and one step finds them.
+    pub(crate) fn all_if_few(
+        &self,
+        prefilter: &Prefilter,
+        revision: Revision,
+    ) -> Option<Vec<ObjectId>> {
+        let content = self.content.read();
+        let is_usable = revision >= content.floor && content.extent == Extent::All;
+        let step = is_usable.then(|| content.candidates(prefilter, BEFORE_ALL, revision))?;
+        step.until.is_none().then_some(step.ids)
+    }
+
     fn fill(&self, view: &ReadView, revision: Revision, limit: usize) -> Result<(), Fault> {
         let mut content = self.content.write();
         if revision < content.floor {
@@ -170,14 +190,19 @@ impl SearchIndex {
     }
 
     fn enforce_limit(&self, content: &mut Content) {
-        if content.bytes > self.bytes_max {
+        if content.bytes() > self.bytes_max {
             *content = Content::empty(NEVER);
+            warn!(
+                event = "search_index_dropped",
+                "the search index has outgrown {} MiB, so searches read all users: raise cache_bytes and restart this server",
+                self.bytes_max >> 20
+            );
         }
     }
 
     /// Size of the index in bytes.
     pub(crate) fn bytes(&self) -> usize {
-        self.content.read().bytes
+        self.content.read().bytes()
     }
 }
 
@@ -199,27 +224,54 @@ impl Content {
         }
     }
 
+    fn bytes(&self) -> usize {
+        self.block_bytes + self.blocks.len() * Signatures::BYTES_PER_BLOCK
+    }
+
     /// Stores or removes the row of an object.
     fn set(&mut self, id: &ObjectId, row: Option<Row>) {
-        let at = self.blocks.partition_point(|block| block.last_id() < *id);
-        let at = match self.blocks.last() {
-            _ if at < self.blocks.len() => at,
-            _ if row.is_none() => return,
-            Some(last) if !last.is_full() => at - 1,
-            // New ids are the highest, so a full block at the end is not split.
-            Some(_) | None => {
-                self.blocks.push(Block::default());
-                at
+        let mut at = self.blocks.partition_point(|block| block.last_id() < *id);
+        if let Some(block) = self.blocks.get_mut(at)
+            && let Ok(position) = block.ids().binary_search(id)
+        {
+            self.block_bytes -= block.bytes();
+            block.remove(position);
+            self.block_bytes += block.bytes();
+            self.signatures.remove(at, position);
+            if row.is_none() && block.ids().is_empty() {
+                self.blocks.remove(at);
+                self.signatures.remove_block(at);
             }
-        };
+        }
+        let Some(row) = row else { return };
+        at = self.make_room(at, id);
         let block = &mut self.blocks[at];
-        self.bytes -= block.bytes();
-        let upper_half = block.set(id, row);
-        self.bytes += block.bytes() + upper_half.as_ref().map_or(0, Block::bytes);
-        if let Some(upper_half) = upper_half {
-            self.blocks.insert(at + 1, upper_half);
-        } else if block.ids().is_empty() {
-            self.blocks.remove(at);
+        let position = block.ids().partition_point(|other| other < id);
+        self.block_bytes -= block.bytes();
+        block.insert(position, *id, &row);
+        self.block_bytes += block.bytes();
+        self.signatures.insert(at, position, &row.signature);
+    }
+
+    /// Returns the block for a new id that belongs into the block `at`, or after the last one.
+    fn make_room(&mut self, at: usize, id: &ObjectId) -> usize {
+        match self.blocks.get_mut(at) {
+            Some(block) if block.is_full() => {
+                let upper = block.split_off(ROWS_MAX / 2);
+                let is_upper = *id > block.last_id();
+                self.blocks.insert(at + 1, upper);
+                self.signatures.split(at, ROWS_MAX / 2);
+                at + usize::from(is_upper)
+            }
+            Some(_) => at,
+            None => {
+                // New ids are the highest, so a full block at the end is not split.
+                if self.blocks.last().is_none_or(Block::is_full) {
+                    self.blocks.push(Block::default());
+                    self.signatures.push();
+                }
+                self.blocks.len() - 1
+            }
         }
     }
 
@@ -238,16 +290,22 @@ impl Content {
         let first = self
             .blocks
             .partition_point(|block| block.last_id() <= after);
-        for (at, block) in self.blocks.iter().enumerate().skip(first) {
-            work += 1;
-            let selected = prefilter.select(block, block.all_rows(), &mut work);
-            ids.extend(block::positions(selected).map(|row| block.ids()[row]));
-            if until.is_some_and(|end| block.last_id() >= end) {
-                break;
-            }
-            if (work >= WORK_MAX || ids.len() >= CANDIDATES_MAX) && at + 1 < self.blocks.len() {
-                until = Some(block.last_id());
-                break;
+        'spans: for first in (first..self.blocks.len()).step_by(SPAN_BLOCKS) {
+            let span = Span {
+                first,
+                blocks: &self.blocks[first..self.blocks.len().min(first + SPAN_BLOCKS)],
+                signatures: &self.signatures,
+            };
+            let selected = prefilter.select(&span, &mut work);
+            for (at, rows) in (first..).zip(&selected[..span.blocks.len()]) {
+                let block = &self.blocks[at];
+                ids.extend(block::positions(*rows).map(|row| block.ids()[row]));
+                let is_last_of_span = at + 1 == first + SPAN_BLOCKS;
+                let is_enough = ids.len() >= CANDIDATES_MAX || is_last_of_span && work >= WORK_MAX;
+                if is_enough && at + 1 < self.blocks.len() {
+                    until = Some(until.map_or(block.last_id(), |end| end.min(block.last_id())));
+                    break 'spans;
+                }
             }
         }
         ids.extend(self.changed_since(revision));

@@ -1,7 +1,8 @@
 //! Selects the objects that a search has to read, by the indexes.
 
 use quorid_directory::{
-    AttributeNumber, GROUP_NAME, ObjectId, ObjectKind, ObjectView as _, SearchFilter, SearchKey,
+    AttributeNumber, GROUP_NAME, ObjectId, ObjectKind, ObjectView as _, Schema, SearchFilter,
+    SearchKey,
 };
 use quorid_storage::Fault;
 
@@ -19,6 +20,12 @@ const HOLDERS_MAX: usize = 4_096;
 
 /// Number of candidates that are faster to read than the search index is to scan.
 const FEW_IDS: usize = 64;
+
+/// Number of candidates whose groups are faster to read than the members of a group.
+const FEW_MEMBERS: usize = 8;
+
+/// Maximum number of members that a filter lists in place of their groups.
+const LISTED_MAX: usize = 1_000;
 
 /// The objects that a search has to read, in the order of their ids.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -40,31 +47,70 @@ impl ReadView {
     ///
     /// Uses only the indexes of attributes for which `is_visible` returns true. Whether a page has a successor depends on
     /// the candidates, so it would reveal hidden values.
-    pub fn search_source(
+    ///
+    /// It may rewrite the filter into one that has the same result in this view, and is cheaper to evaluate.
+    pub fn plan_search(
+        &self,
+        filter: &mut SearchFilter,
+        is_visible: &dyn Fn(AttributeNumber) -> bool,
+    ) -> Result<SearchCandidateSource, Fault> {
+        let source = self.search_source(filter, is_visible)?;
+        if let SearchCandidateSource::Ids(ids) = &source
+            && ids.len() > FEW_MEMBERS
+        {
+            self.list_members(filter, &mut LISTED_MAX.min(ids.len() * 2))?;
+        }
+        Ok(source)
+    }
+
+    /// Replaces conditions on membership by the ids of the members, which saves reading each candidate's groups.
+    fn list_members(&self, filter: &mut SearchFilter, left: &mut usize) -> Result<(), Fault> {
+        if let SearchFilter::And(filters) | SearchFilter::Or(filters) = filter {
+            return filters
+                .iter_mut()
+                .try_for_each(|filter| self.list_members(filter, left));
+        }
+        if let SearchFilter::MemberOf {
+            group,
+            at_any_depth: true,
+        } = filter
+            && *left > 0
+            && let SearchCandidateSource::Ids(ids) =
+                candidates_of(self.members_at_any_depth(group, *left)?, left)
+        {
+            *filter = SearchFilter::Ids(ids.into_iter().collect());
+        }
+        Ok(())
+    }
+
+    fn search_source(
         &self,
         filter: &SearchFilter,
         is_visible: &dyn Fn(AttributeNumber) -> bool,
     ) -> Result<SearchCandidateSource, Fault> {
         let mut ids_left = IDS_MAX;
-        let stored = self.source_within(filter, is_visible, &mut ids_left)?;
-        match &stored {
-            SearchCandidateSource::Ids(ids) if ids.len() <= FEW_IDS => return Ok(stored),
-            SearchCandidateSource::Indexed(_) => return Ok(stored),
-            SearchCandidateSource::All
-            | SearchCandidateSource::Ids(_)
-            | SearchCandidateSource::Prefiltered(_) => {}
+        if let Some(lookup) = required_lookup(filter, self.schema(), is_visible) {
+            return self.source_within(lookup, is_visible, &mut ids_left);
         }
         let mut lookup = |filter: &SearchFilter| self.ids_within(filter, is_visible, &mut ids_left);
         let Some(prefilter) = Prefilter::new(filter, is_visible, &mut lookup)? else {
-            return Ok(stored);
+            return self.source_within(filter, is_visible, &mut ids_left);
         };
-        Ok(SearchCandidateSource::Prefiltered(
-            if let SearchCandidateSource::Ids(ids) = stored {
-                prefilter.among(ids)
-            } else {
-                prefilter
+        // This comes before the stored indexes, which may have to list a large group.
+        if let Some(ids) = self.search_index.all_if_few(&prefilter, self.revision()?) {
+            return Ok(SearchCandidateSource::Ids(ids));
+        }
+        Ok(
+            match self.source_within(filter, is_visible, &mut ids_left)? {
+                SearchCandidateSource::Ids(ids) if ids.len() > FEW_IDS => {
+                    SearchCandidateSource::Prefiltered(prefilter.among(ids))
+                }
+                SearchCandidateSource::All => SearchCandidateSource::Prefiltered(prefilter),
+                stored @ (SearchCandidateSource::Ids(_)
+                | SearchCandidateSource::Indexed(_)
+                | SearchCandidateSource::Prefiltered(_)) => stored,
             },
-        ))
+        )
     }
 
     /// The sorted candidates of a filter in the stored indexes; `None` if it needs a scan.
@@ -205,6 +251,30 @@ impl ReadView {
         ids.dedup();
         Ok(Some(ids))
     }
+}
+
+/// A condition that every match meets, and that names its objects by ids or unique values.
+fn required_lookup<'f>(
+    filter: &'f SearchFilter,
+    schema: &Schema,
+    is_visible: &dyn Fn(AttributeNumber) -> bool,
+) -> Option<&'f SearchFilter> {
+    let within = |filter| required_lookup(filter, schema, is_visible);
+    let unique_key = || filter.unique_key(schema);
+    if let SearchFilter::And(filters) = filter {
+        // A unique value names one object, but a set of ids may be large.
+        let is_unique = unique_key().is_some_and(|key| is_visible(key.attribute));
+        return is_unique
+            .then_some(filter)
+            .or_else(|| filters.iter().find_map(within));
+    }
+    let is_lookup = if let SearchFilter::Or(filters) = filter {
+        filters.iter().all(|filter| within(filter).is_some())
+    } else {
+        matches!(filter, SearchFilter::Ids(_) | SearchFilter::Undefined)
+            || unique_key().is_some_and(|key| is_visible(key.attribute))
+    };
+    is_lookup.then_some(filter)
 }
 
 /// The search reads these ids. With `None` there were too many, so the search reads all objects and collects no more ids.

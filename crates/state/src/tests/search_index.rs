@@ -6,9 +6,9 @@ use proptest::{
 };
 use quorid_directory::{
     AttributeEdit, AttributeNumber, AttributeValue, DEPARTMENT, DESCRIPTION,
-    DerivedAttributeTextRule, FAMILY_NAME, GIVEN_NAME, GROUP_NAME, HashChange, LOGIN_NAME, MAIL,
-    ObjectId, ObjectKind, ObjectSelector, Operation, REAL_NAME, Revision, Schema, SearchFilter,
-    Time, WildcardTextPattern,
+    DerivedAttributeTextRule, FAMILY_NAME, GIVEN_NAME, GROUP_NAME, GroupMemberEdits, HashChange,
+    LOGIN_NAME, MAIL, ObjectId, ObjectKind, ObjectSelector, Operation, REAL_NAME, Revision, Schema,
+    SearchFilter, Time, WildcardTextPattern,
 };
 use quorid_storage::{RaftLogPosition, StateStoreOptions};
 use tempfile::TempDir;
@@ -41,6 +41,7 @@ const IDS: u128 = 400;
 struct Writer {
     random: TestRng,
     revision: u64,
+    existing: Vec<ObjectSelector>,
 }
 
 impl Writer {
@@ -48,6 +49,7 @@ impl Writer {
         Self {
             random: TestRng::from_seed(RngAlgorithm::ChaCha, &[seed; 32]),
             revision: 0,
+            existing: Vec::new(),
         }
     }
 
@@ -91,7 +93,17 @@ impl Writer {
                 &SEARCHED[..5],
             )
         };
-        match self.random.random_range(0..10) {
+        match self.random.random_range(0..if is_group { 20 } else { 10 }) {
+            10.. => Operation::Change {
+                target,
+                expected_version: None,
+                edits: Vec::new(),
+                verifier: HashChange::Keep,
+                members: Some(GroupMemberEdits {
+                    add: self.members(),
+                    remove: self.members(),
+                }),
+            },
             0 => Operation::Delete {
                 target,
                 expected_version: None,
@@ -108,6 +120,13 @@ impl Writer {
                     .filter_map(|attribute| self.edit(*attribute)),
             ),
         }
+    }
+
+    /// A few objects that existed after the last write.
+    fn members(&mut self) -> Vec<ObjectSelector> {
+        let count = self.random.random_range(0..12).min(self.existing.len());
+        let positions = (0..count).map(|_| self.random.random_range(0..self.existing.len()));
+        positions.map(|at| self.existing[at].clone()).collect()
     }
 
     fn write(&mut self, store: &DirectoryStore, operations: impl IntoIterator<Item = Operation>) {
@@ -128,6 +147,22 @@ impl Writer {
     fn write_random(&mut self, store: &DirectoryStore, count: usize) {
         let operations = Vec::from_iter((0..count).map(|_| self.operation()));
         self.write(store, operations);
+        let view = store.read().expect("a view");
+        let all = view.objects(
+            &SearchCandidateSource::All,
+            None,
+            SearchPageLimits::ALL,
+            |_| Ok(true),
+        );
+        let selectors = all
+            .expect("read")
+            .0
+            .into_iter()
+            .map(|object| match object.kind {
+                ObjectKind::Group => ObjectSelector::GroupId(object.id),
+                ObjectKind::Person | ObjectKind::Service => ObjectSelector::AccountId(object.id),
+            });
+        self.existing = selectors.collect();
     }
 
     fn filter(&mut self, depth: u32) -> SearchFilter {
@@ -139,7 +174,7 @@ impl Writer {
                 .to_owned(),
             _ => self.word(2),
         };
-        match self.random.random_range(if depth == 0 { 3 } else { 0 }..12) {
+        match self.random.random_range(if depth == 0 { 3 } else { 0 }..14) {
             0 => SearchFilter::And(vec![self.filter(depth - 1), self.filter(depth - 1)]),
             1 => SearchFilter::Or(vec![self.filter(depth - 1), self.filter(depth - 1)]),
             2 => SearchFilter::Not(Box::new(self.filter(depth - 1))),
@@ -148,6 +183,11 @@ impl Writer {
             5 => SearchFilter::Created(Time(NOW_MS + revision)..=Time(u64::MAX)),
             6 => SearchFilter::Version(Revision(revision)..=Revision(revision + 50)),
             7 => SearchFilter::Kinds(ObjectKind::GROUPS),
+            12 => SearchFilter::MemberOf {
+                group: id(self.random.random_range(1..=IDS / 8) * 8 - 1),
+                at_any_depth: self.pick(&[true, true, false]),
+            },
+            13 => SearchFilter::Ids([id(self.random.random_range(0..IDS))].into()),
             8 => SearchFilter::Or(
                 SEARCHED[..7]
                     .iter()
@@ -217,6 +257,8 @@ fn contains(attribute: AttributeNumber, text: &str) -> SearchFilter {
 struct Search {
     view: ReadView,
     filter: SearchFilter,
+    /// The filter as the planner has rewritten it.
+    planned: SearchFilter,
     source: SearchCandidateSource,
     after: Option<ObjectId>,
     found: Vec<ObjectId>,
@@ -230,8 +272,10 @@ impl Search {
         is_visible: &dyn Fn(AttributeNumber) -> bool,
     ) -> Self {
         let filter = filter.resolved(view).expect("read");
+        let mut planned = filter.clone();
         Self {
-            source: view.search_source(&filter, is_visible).expect("read"),
+            source: view.plan_search(&mut planned, is_visible).expect("read"),
+            planned,
             view: view.clone(),
             filter,
             after: None,
@@ -250,7 +294,7 @@ impl Search {
             .view
             .objects(&self.source, self.after, limits, |object| {
                 self.examined += 1;
-                self.filter.matches(&self.view, object)
+                self.planned.matches(&self.view, object)
             });
         let (found, next) = page.expect("read");
         self.found.extend(found.iter().map(|object| object.id));
@@ -280,12 +324,14 @@ impl Search {
 
 #[test]
 fn a_planned_search_finds_what_a_scan_finds() {
-    let mut narrowed_with_results = 0;
+    let (mut narrowed_with_results, mut rewritten) = (0, 0);
     for seed in 0..4 {
         let folder = TempDir::new().expect("a folder");
         let mut directory = store(&folder);
         let mut writer = Writer::new(seed);
-        writer.write_random(&directory, 600);
+        for _ in 0..30 {
+            writer.write_random(&directory, 50);
+        }
         let mut running: Vec<Search> = Vec::new();
         for round in 1..=150 {
             let view = directory.read().expect("a view");
@@ -297,7 +343,8 @@ fn a_planned_search_finds_what_a_scan_finds() {
                 let has_more = search.step(writer.random.random_range(1..40));
                 if !has_more {
                     search.check();
-                    let is_planned = matches!(search.source, SearchCandidateSource::Prefiltered(_));
+                    let is_planned = search.source != SearchCandidateSource::All;
+                    rewritten += usize::from(search.planned != search.filter);
                     if is_planned && search.examined < 100 && !search.found.is_empty() {
                         narrowed_with_results += 1;
                     }
@@ -322,6 +369,88 @@ fn a_planned_search_finds_what_a_scan_finds() {
         }
     }
     assert!(narrowed_with_results > 100, "{narrowed_with_results}");
+    assert!(rewritten > 3, "{rewritten}");
+}
+
+/// Two directories differ only in an attribute that the reader may not see.
+#[test]
+fn no_step_of_a_search_depends_on_a_hidden_attribute() {
+    for (seed, hidden) in (0..).zip([MAIL, FAMILY_NAME, DESCRIPTION]) {
+        let folders = [(); 2].map(|()| TempDir::new().expect("a folder"));
+        let stores = folders.each_ref().map(store);
+        let mut writer = Writer::new(seed);
+        for (values, store) in (10..).zip(&stores) {
+            writer = Writer::new(seed);
+            writer.write_random(store, 600);
+            let mut other = Writer::new(values);
+            let changes = Vec::from_iter((0..IDS).map(|number| {
+                // Addresses are unique, and no change may be refused in one directory alone.
+                let mail = format!("{}.{number}@example.org", other.pick(&["ana", "lima", "o"]));
+                let edit = if hidden == MAIL {
+                    edit(MAIL, &mail)
+                } else {
+                    edit(
+                        hidden,
+                        &format!("{} {number}", other.word(3).replace(['ª', 'ﬁ'], "a")),
+                    )
+                };
+                change(ObjectSelector::AccountId(id(number)), edit)
+            }));
+            writer.write(store, changes);
+        }
+        for _ in 0..100 {
+            let filter = writer.filter(2);
+            let [one, other] = stores.each_ref().map(|store| {
+                let view = store.read().expect("a view");
+                let search = Search::new(&view, filter.clone(), &|attribute| attribute != hidden);
+                let (mut steps, mut after) = (Vec::new(), None);
+                loop {
+                    let limits = SearchPageLimits {
+                        objects_read: 40,
+                        ..SearchPageLimits::ALL
+                    };
+                    let page = view.objects(&search.source, after, limits, |_| Ok(true));
+                    let (candidates, next) = page.expect("read");
+                    steps.push((Vec::from_iter(candidates.iter().map(|it| it.id)), next));
+                    after = next;
+                    if after.is_none() {
+                        return steps;
+                    }
+                }
+            });
+            assert_eq!(one, other, "{filter:?}");
+        }
+    }
+}
+
+#[test]
+fn the_index_follows_inserts_and_removals_at_any_place() {
+    const USERS: u128 = 2_500;
+    let folder = TempDir::new().expect("a folder");
+    let (store, mut writer) = (store(&folder), Writer::new(0));
+    let user = |number| {
+        let edits = [
+            edit(LOGIN_NAME, &format!("user{number}")),
+            edit(REAL_NAME, &format!("Ana {number}")),
+        ];
+        create(id(number), ObjectKind::Person, edits.into_iter().flatten())
+    };
+    let check = || {
+        let view = store.read().expect("a view");
+        for text in ["a", "7", "77", " 12", "2499"] {
+            Search::new(&view, contains(REAL_NAME, text), &|_| true).finish();
+        }
+    };
+    writer.write(&store, (0..USERS).step_by(2).map(user));
+    check();
+    writer.write(&store, (1..USERS).step_by(2).map(user));
+    check();
+    let delete = |number| Operation::Delete {
+        target: ObjectSelector::AccountId(id(number)),
+        expected_version: None,
+    };
+    writer.write(&store, (100..1_300).map(delete));
+    check();
 }
 
 fn copy(from: &DirectoryStore, to: &DirectoryStore) {
@@ -382,7 +511,7 @@ fn searches_of_applications_read_only_their_matches() {
             search.filter
         );
     }
-    assert!((1..300 * 150).contains(&store.search_index_bytes()));
+    assert!((1..300 * 160).contains(&store.search_index_bytes()));
 }
 
 #[test]

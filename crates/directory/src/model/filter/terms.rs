@@ -14,33 +14,44 @@ use crate::model::{
 pub struct Term<'a> {
     /// The text; never empty.
     pub text: &'a str,
-    /// Whether the value must begin with it.
-    pub is_prefix: bool,
+    /// The place of the text in the value.
+    pub position: TermPosition,
+}
+
+/// The place where a value must contain a [`Term`].
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum TermPosition {
+    /// The term may be at any place.
+    Anywhere,
+    /// The value begins with the term.
+    Start,
+    /// The value equals the term.
+    Whole,
 }
 
 impl SearchFilter {
     /// The attribute of an equality or a pattern, and the terms that it requires. `None` for other
     /// conditions.
     pub fn terms(&self) -> Option<(AttributeNumber, Vec<Term<'_>>)> {
-        let term = |text, is_prefix| Term { text, is_prefix };
+        let term = |text, position| Term { text, position };
         let (attribute, mut terms) = if let Self::Equal {
             attribute, folded, ..
         } = self
         {
-            (attribute, vec![term(folded.as_str(), true)])
+            (attribute, vec![term(folded.as_str(), TermPosition::Whole)])
         } else if let Self::Like { attribute, like } = self {
-            let is_prefix = match like.derivation {
+            let position = match like.derivation {
                 DerivedAttributeTextRule::Unchanged | DerivedAttributeTextRule::WithoutLastWord => {
-                    true
+                    TermPosition::Start
                 }
-                DerivedAttributeTextRule::LastWord => false,
+                DerivedAttributeTextRule::LastWord => TermPosition::Anywhere,
                 DerivedAttributeTextRule::WithPrefix(_) => return None,
             };
             let others = like.then.iter().chain([&like.ends]);
-            let others = others.map(|part| term(part, false));
+            let others = others.map(|part| term(part, TermPosition::Anywhere));
             (
                 attribute,
-                [term(&like.begins, is_prefix)]
+                [term(&like.begins, position)]
                     .into_iter()
                     .chain(others)
                     .collect(),

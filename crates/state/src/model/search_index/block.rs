@@ -5,6 +5,8 @@ use quorid_directory::{
     MAIL, ObjectId, REAL_NAME, Revision, Schema, Time, searchable_texts,
 };
 
+use super::signatures::Signature;
+
 /// The attributes whose texts are in the index. Those that often contain the others come first.
 pub(super) const ATTRIBUTES: [AttributeNumber; 7] = [
     MAIL,
@@ -18,18 +20,9 @@ pub(super) const ATTRIBUTES: [AttributeNumber; 7] = [
 
 /// A set of rows in a block, with one bit for each.
 pub(super) type Rows = u64;
-const ROWS_MAX: usize = Rows::BITS as usize;
+pub(super) const ROWS_MAX: usize = Rows::BITS as usize;
 /// Size of a value's entry: the position of its attribute in [`ATTRIBUTES`], its start, and its length.
 const ENTRY_BYTES: usize = 5;
-
-/// A Bloom filter of the pairs of adjacent bytes in some texts. It excludes most rows without a look at their texts.
-pub(super) fn signature(text: &[u8]) -> u128 {
-    let bits = text.windows(2).map(|pair| {
-        let pair = u32::from(pair[0]) << 8 | u32::from(pair[1]);
-        1_u128 << (pair.wrapping_mul(0x9E37_79B1) >> 25)
-    });
-    bits.fold(0, |all, bit| all | bit)
-}
 
 /// The positions of these rows, in ascending order.
 pub(super) fn positions(mut rows: Rows) -> impl Iterator<Item = usize> {
@@ -50,7 +43,7 @@ pub(super) struct Stamp {
 /// One object, ready to be stored.
 pub(super) struct Row {
     stamp: Stamp,
-    signature: u128,
+    pub(super) signature: Signature,
     /// The number of values, an entry for each, and their texts. Empty if they do not fit into that form.
     packed: Vec<u8>,
 }
@@ -63,13 +56,12 @@ impl Row {
             values.extend(texts.into_iter().map(|text| (position, text)));
         }
         let packed = pack(&values);
-        let signatures = values.iter().map(|(_, text)| signature(text.as_bytes()));
         Self {
             stamp: Stamp {
                 time: object.changed.time.max(object.created.time),
                 version: object.version,
             },
-            signature: signatures.fold(0, |all, one| all | one),
+            signature: Signature::of(values.iter().map(|(_, text)| text.as_bytes())),
             packed: packed.unwrap_or_default(),
         }
     }
@@ -96,7 +88,6 @@ fn pack(values: &[(u8, String)]) -> Option<Vec<u8>> {
 #[derive(Debug, Default)]
 pub(super) struct Block {
     ids: Vec<ObjectId>,
-    signatures: Vec<u128>,
     stamps: Vec<Stamp>,
     /// No row has a later time or version.
     newest: Stamp,
@@ -123,7 +114,7 @@ impl Block {
     }
 
     pub(super) fn bytes(&self) -> usize {
-        let row = size_of::<ObjectId>() + size_of::<u128>() + size_of::<Stamp>() + size_of::<u32>();
+        let row = size_of::<ObjectId>() + size_of::<Stamp>() + size_of::<u32>();
         self.ids.len() * row + self.packed.len()
     }
 
@@ -134,11 +125,6 @@ impl Block {
         } else {
             0
         }
-    }
-
-    /// The rows that may contain a text with this signature.
-    pub(super) fn may_contain(&self, wanted: u128) -> Rows {
-        rows_where(&self.signatures, |signature| signature & wanted == wanted)
     }
 
     /// Whether a value of a row passes a test, which gets the position of its attribute in [`ATTRIBUTES`].
@@ -160,57 +146,57 @@ impl Block {
             .map_or(0, |before| self.ends[before] as usize)
     }
 
-    /// Stores or removes a row. Returns the upper half of the block if it had to be split.
-    pub(super) fn set(&mut self, id: &ObjectId, row: Option<Row>) -> Option<Self> {
-        let rows = match self.ids.binary_search(id) {
-            Ok(at) => at..at + 1,
-            Err(at) => at..at,
-        };
-        let bytes = self.start(rows.start)..self.start(rows.end);
-        let packed = row.as_ref().map_or(&[][..], |row| &row.packed);
-        let offset = |offset: usize| u32::try_from(offset).expect("a block has a few MiB at most");
-        for end in &mut self.ends[rows.end..] {
-            *end = offset(*end as usize - bytes.len() + packed.len());
+    /// Inserts a row at its position in the order of ids. The block must not be full.
+    pub(super) fn insert(&mut self, at: usize, id: ObjectId, row: &Row) {
+        let start = self.start(at);
+        self.packed.splice(start..start, row.packed.iter().copied());
+        self.ends.insert(at, offset(start));
+        for end in &mut self.ends[at..] {
+            *end += offset(row.packed.len());
         }
-        let end = row.as_ref().map(|_| offset(bytes.start + packed.len()));
-        self.ends.splice(rows.clone(), end);
-        self.packed.splice(bytes, packed.iter().copied());
-        self.ids.splice(rows.clone(), row.as_ref().map(|_| *id));
-        self.signatures
-            .splice(rows.clone(), row.as_ref().map(|row| row.signature));
-        let stamp = row.map(|row| row.stamp);
-        if let Some(stamp) = stamp {
-            self.newest.time = self.newest.time.max(stamp.time);
-            self.newest.version = self.newest.version.max(stamp.version);
-        }
-        self.stamps.splice(rows.clone(), stamp);
-
-        let upper_half = (self.ids.len() > ROWS_MAX).then(|| self.split_off(ROWS_MAX / 2));
-        if upper_half.is_some() || self.is_full() || !rows.is_empty() {
+        self.ids.insert(at, id);
+        self.stamps.insert(at, row.stamp);
+        self.newest.time = self.newest.time.max(row.stamp.time);
+        self.newest.version = self.newest.version.max(row.stamp.version);
+        if self.is_full() {
             self.shrink();
         }
-        upper_half
     }
 
-    fn split_off(&mut self, at: usize) -> Self {
+    pub(super) fn remove(&mut self, at: usize) {
+        let removed = self.packed.drain(self.start(at)..self.start(at + 1)).len();
+        self.ends.remove(at);
+        for end in &mut self.ends[at..] {
+            *end -= offset(removed);
+        }
+        self.ids.remove(at);
+        self.stamps.remove(at);
+    }
+
+    /// Returns the rows from `at` on as a new block.
+    pub(super) fn split_off(&mut self, at: usize) -> Self {
         let start = self.ends[at - 1];
-        Self {
+        let upper = Self {
             ids: self.ids.split_off(at),
-            signatures: self.signatures.split_off(at),
             stamps: self.stamps.split_off(at),
             newest: self.newest,
             ends: self.ends.drain(at..).map(|end| end - start).collect(),
             packed: self.packed.split_off(start as usize),
-        }
+        };
+        self.shrink();
+        upper
     }
 
     fn shrink(&mut self) {
         self.ids.shrink_to_fit();
-        self.signatures.shrink_to_fit();
         self.stamps.shrink_to_fit();
         self.ends.shrink_to_fit();
         self.packed.shrink_to_fit();
     }
+}
+
+fn offset(bytes: usize) -> u32 {
+    u32::try_from(bytes).expect("a block has a few MiB at most")
 }
 
 fn rows_where<T>(column: &[T], passes: impl Fn(&T) -> bool) -> Rows {

@@ -1,12 +1,34 @@
 //! The part of a search filter that the search index can check. Every match passes it.
 
-use std::cmp::Reverse;
+use std::{array, cmp::Reverse};
 
 use memchr::memmem;
-use quorid_directory::{AttributeNumber, ObjectId, Revision, SearchFilter, Term, Time};
+use quorid_directory::{
+    AttributeNumber, ObjectId, Revision, SearchFilter, Term, TermPosition, Time,
+};
 use quorid_storage::Fault;
 
-use super::block::{self, ATTRIBUTES, Block, Rows};
+use super::{
+    block::{self, ATTRIBUTES, Block, Rows},
+    signatures::{self, Signatures},
+};
+
+/// Number of blocks that are checked at once.
+pub(super) const SPAN_BLOCKS: usize = 16;
+
+/// Number of a text's bits that are looked up. More would exclude hardly any further rows.
+const BITS_MAX: usize = 24;
+
+/// Consecutive blocks of the index.
+pub(super) struct Span<'a> {
+    /// Position of the first block in the index.
+    pub(super) first: usize,
+    pub(super) blocks: &'a [Block],
+    pub(super) signatures: &'a Signatures,
+}
+
+/// A set of rows in a span. It may have rows that do not exist, until a condition has checked it.
+type SpanRows = [Rows; SPAN_BLOCKS];
 
 /// A necessary condition for a match.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -27,9 +49,10 @@ enum Condition {
 #[derive(Debug, Clone, PartialEq, Eq)]
 struct Text {
     needle: Vec<u8>,
-    signature: u128,
+    bits: Vec<u8>,
     contained_in: u8,
     prefix_of: u8,
+    equal_to: u8,
 }
 
 /// Looks a filter up in the stored indexes. Returns sorted ids, or `None` if they do not cover it.
@@ -58,9 +81,12 @@ impl Prefilter {
         self.0.ids_held()
     }
 
-    /// Returns those of `rows` that pass, and adds the number of compared texts to `work`.
-    pub(super) fn select(&self, block: &Block, rows: Rows, work: &mut usize) -> Rows {
-        self.0.select(block, rows, work)
+    /// Returns the rows that pass, and adds the number of conditions and compared texts to `work`.
+    pub(super) fn select(&self, span: &Span<'_>, work: &mut usize) -> SpanRows {
+        let mut rows = [0; SPAN_BLOCKS];
+        rows[..span.blocks.len()].fill(Rows::MAX);
+        self.0.narrow(span, &mut rows, work);
+        rows
     }
 }
 
@@ -129,12 +155,20 @@ impl Condition {
             << ATTRIBUTES
                 .iter()
                 .position(|indexed| *indexed == attribute)?;
-        let text = |Term { text, is_prefix }| {
+        // A signature mixes all attributes. The duration of a search and the ends of its pages would reveal hidden ones.
+        let bits_max = if ATTRIBUTES.into_iter().all(is_visible) {
+            BITS_MAX
+        } else {
+            0
+        };
+        let text = |Term { text, position }| {
+            let bit_if = |wanted| if position == wanted { bit } else { 0 };
             Self::Text(Text {
                 needle: text.into(),
-                signature: block::signature(text.as_bytes()),
-                contained_in: if is_prefix { 0 } else { bit },
-                prefix_of: bit,
+                bits: signatures::bits(text.as_bytes()).take(bits_max).collect(),
+                contained_in: bit_if(TermPosition::Anywhere),
+                prefix_of: bit_if(TermPosition::Start),
+                equal_to: bit_if(TermPosition::Whole),
             })
         };
         Self::all(terms.into_iter().map(text).collect())
@@ -174,6 +208,7 @@ impl Condition {
             {
                 known.contained_in |= text.contained_in;
                 known.prefix_of |= text.prefix_of;
+                known.equal_to |= text.equal_to;
                 return;
             }
         }
@@ -200,32 +235,61 @@ impl Condition {
         }
     }
 
-    fn select(&self, block: &Block, rows: Rows, work: &mut usize) -> Rows {
-        if rows == 0 {
-            return 0;
-        }
+    /// Removes the rows that do not pass.
+    fn narrow(&self, span: &Span<'_>, rows: &mut SpanRows, work: &mut usize) {
+        *work += 1;
         match self {
-            Self::All(conditions) => conditions
-                .iter()
-                .fold(rows, |rows, condition| condition.select(block, rows, work)),
-            Self::Any(conditions) => conditions.iter().fold(0, |found, condition| {
-                *work += 1;
-                found | condition.select(block, rows & !found, work)
-            }),
-            Self::Text(text) => {
-                let rows = rows & block.may_contain(text.signature);
-                *work += rows.count_ones() as usize;
-                let found = block::positions(rows)
-                    .filter(|row| block.any_value(*row, |at, value| text.is_in(at, value)));
-                found.fold(0, |all, row| all | 1 << row)
+            Self::All(conditions) => {
+                for condition in conditions {
+                    condition.narrow(span, rows, work);
+                }
             }
-            Self::ChangedSince(time) => rows & block.since(|stamp| stamp.time >= *time),
-            Self::VersionFrom(version) => rows & block.since(|stamp| stamp.version >= *version),
+            Self::Any(conditions) => {
+                let mut found = [0; SPAN_BLOCKS];
+                for condition in conditions {
+                    let mut left = array::from_fn(|at| rows[at] & !found[at]);
+                    condition.narrow(span, &mut left, work);
+                    found = array::from_fn(|at| found[at] | left[at]);
+                }
+                *rows = found;
+            }
+            Self::Text(text) => {
+                span.signatures.narrow(&text.bits, span.first, rows);
+                span.narrow(rows, |block, rows| {
+                    *work += rows.count_ones() as usize;
+                    let found = block::positions(rows & block.all_rows())
+                        .filter(|row| block.any_value(*row, |at, value| text.is_in(at, value)));
+                    found.fold(0, |all, row| all | 1 << row)
+                });
+            }
+            Self::ChangedSince(time) => {
+                span.narrow(rows, |block, _| block.since(|stamp| stamp.time >= *time));
+            }
+            Self::VersionFrom(version) => span.narrow(rows, |block, _| {
+                block.since(|stamp| stamp.version >= *version)
+            }),
             Self::Ids(ids) => {
-                let first = ids.partition_point(|id| *id < block.ids()[0]);
-                let within = ids[first..].iter().take_while(|id| **id <= block.last_id());
-                let found = within.filter_map(|id| block.ids().binary_search(id).ok());
-                rows & found.fold(0, |all, row| all | 1 << row)
+                let mut ids = &ids[ids.partition_point(|id| *id < span.blocks[0].ids()[0])..];
+                span.narrow(rows, |block, _| {
+                    let end = ids.partition_point(|id| *id <= block.last_id());
+                    let within;
+                    (within, ids) = ids.split_at(end);
+                    let found = within
+                        .iter()
+                        .filter_map(|id| block.ids().binary_search(id).ok());
+                    found.fold(0, |all, row| all | 1 << row)
+                });
+            }
+        }
+    }
+}
+
+impl Span<'_> {
+    /// Keeps the rows that `select` returns. It gets each block that has rows left.
+    fn narrow(&self, rows: &mut SpanRows, mut select: impl FnMut(&Block, Rows) -> Rows) {
+        for (block, rows) in self.blocks.iter().zip(rows) {
+            if *rows != 0 {
+                *rows &= select(block, *rows);
             }
         }
     }
@@ -234,7 +298,8 @@ impl Condition {
 impl Text {
     fn is_in(&self, attribute: u8, value: &[u8]) -> bool {
         let bit = 1 << attribute;
-        self.prefix_of & bit != 0 && value.starts_with(&self.needle)
+        self.equal_to & bit != 0 && value == self.needle
+            || self.prefix_of & bit != 0 && value.starts_with(&self.needle)
             || self.contained_in & bit != 0 && memmem::find(value, &self.needle).is_some()
     }
 }

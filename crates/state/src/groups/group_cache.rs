@@ -1,0 +1,102 @@
+//! Texts and parents of the groups that readers of one view have met. Lists of users, logins and tokens need the same
+//! groups again and again.
+
+use std::collections::HashMap;
+
+use parking_lot::Mutex;
+use quorid_directory::{CLAIMED_ATTRIBUTES, ObjectId};
+use quorid_storage::Fault;
+
+use super::member;
+use crate::{ReadView, model::object};
+
+/// Size above which nothing more is remembered. That is enough for about 8,000 groups.
+const BYTES_MAX: usize = 2 << 20;
+
+/// The values of [`CLAIMED_ATTRIBUTES`]. The first is the name.
+type Texts = [Vec<String>; 4];
+
+#[derive(Debug, Default)]
+pub(crate) struct GroupCache(Mutex<Groups>);
+
+#[derive(Debug, Default)]
+struct Groups {
+    by_id: HashMap<ObjectId, Group>,
+    bytes: usize,
+}
+
+/// Each part is read when it is first needed.
+#[derive(Debug, Default)]
+struct Group {
+    parents: Option<Vec<ObjectId>>,
+    texts: Option<Texts>,
+}
+
+impl Groups {
+    /// Stores a part of a known group, if there is room for it.
+    fn fill(&mut self, id: &ObjectId, bytes: usize, fill: impl FnOnce(&mut Group)) {
+        if self.bytes < BYTES_MAX
+            && let Some(group) = self.by_id.get_mut(id)
+        {
+            self.bytes += bytes;
+            fill(group);
+        }
+    }
+}
+
+impl ReadView {
+    /// Like [`all_groups_of`](Self::all_groups_of), with the name of each group.
+    pub fn named_groups_of(&self, member: &ObjectId) -> Result<Vec<(ObjectId, String)>, Fault> {
+        let mut groups = Vec::new();
+        for id in self.all_groups_of(member)? {
+            let name = self.with_texts(&id, |[name, ..]| name.first().cloned())?;
+            groups.extend(name.map(|name| (id, name)));
+        }
+        Ok(groups)
+    }
+
+    pub(crate) fn direct_groups(&self, member: &ObjectId) -> Result<Vec<ObjectId>, Fault> {
+        if let Some(group) = self.group_cache.0.lock().by_id.get(member)
+            && let Some(parents) = &group.parents
+        {
+            return Ok(parents.clone());
+        }
+        let parents = member::groups_of(self.rows(), member)?;
+        let known = &mut *self.group_cache.0.lock();
+        known.fill(member, size_of_val(&*parents), |group| {
+            group.parents = Some(parents.clone());
+        });
+        // Only ids that turn out to be groups get an entry, so that a list of users does not fill the cache.
+        for parent in &parents {
+            if known.bytes < BYTES_MAX {
+                known.by_id.entry(*parent).or_insert_with(|| {
+                    known.bytes += size_of::<(ObjectId, Group)>();
+                    Group::default()
+                });
+            }
+        }
+        Ok(parents)
+    }
+
+    pub(crate) fn group_texts(&self, group: &ObjectId) -> Result<Texts, Fault> {
+        self.with_texts(group, Texts::clone)
+    }
+
+    fn with_texts<T>(&self, id: &ObjectId, read: impl FnOnce(&Texts) -> T) -> Result<T, Fault> {
+        if let Some(group) = self.group_cache.0.lock().by_id.get(id)
+            && let Some(texts) = &group.texts
+        {
+            return Ok(read(texts));
+        }
+        let texts = object::texts_of(self.rows(), id, CLAIMED_ATTRIBUTES)?.unwrap_or_default();
+        let result = read(&texts);
+        let values = texts.iter().flatten();
+        // A vector has room for at least four values.
+        let bytes = values
+            .map(|text| 4 * size_of::<String>() + text.len())
+            .sum();
+        let mut known = self.group_cache.0.lock();
+        known.fill(id, bytes, |group| group.texts = Some(texts));
+        Ok(result)
+    }
+}
