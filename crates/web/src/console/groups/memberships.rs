@@ -291,9 +291,9 @@ async fn matches(
 ) -> Result<HtmlTable, ServiceError> {
     let (mut found, mut is_partial) = (Vec::new(), false);
     for (kinds, limit) in [(ObjectKind::ACCOUNTS, PAGE), (ObjectKind::GROUPS, PAGE / 4)] {
-        let page = by_text(reading, kinds, text, limit).await?;
-        is_partial |= page.is_unfinished || page.objects.len() == limit;
-        for object in page.objects.into_iter().filter(|it| it.id != group.id) {
+        let objects = by_text(reading, kinds, text, limit).await?;
+        is_partial |= objects.len() == limit;
+        for object in objects.into_iter().filter(|it| it.id != group.id) {
             let memberships = reading.memberships(&object.id)?;
             let is_member = memberships
                 .iter()

@@ -30,7 +30,7 @@ pub(crate) async fn list(visit: &Visit) -> Result<Reply, ServiceError> {
     ] {
         if is(kind) || (is(SuggestionKind::Members) && kind != SuggestionKind::Users) {
             let found = by_text(&reading, kinds, typed, SUGGESTIONS_MAX).await?;
-            lines.extend(found.objects.iter().map(|it| match it.kind {
+            lines.extend(found.iter().map(|it| match it.kind {
                 ObjectKind::Group => format!("{}\tgroup", it.name()),
                 ObjectKind::Person | ObjectKind::Service => {
                     format!("{}\t{}", it.name(), it.text(REAL_NAME))

@@ -1,5 +1,5 @@
-//! Finds the objects on one page of a list. A page takes little time even in a large directory, so its search may be
-//! unfinished.
+//! Finds the objects on one page of a list. A list that no index helps may be unfinished in a large directory, so that
+//! its page takes little time.
 
 use std::{cmp::Ordering, time::Duration};
 
@@ -41,7 +41,7 @@ pub(crate) async fn by_text(
     kinds: &[ObjectKind],
     text: &str,
     limit: usize,
-) -> Result<FoundPage, ServiceError> {
+) -> Result<Vec<DirectoryObject>, ServiceError> {
     let query = ListQuery {
         kind: if kinds == ObjectKind::GROUPS {
             ListKind::Groups
@@ -53,8 +53,8 @@ pub(crate) async fn by_text(
         ..ListQuery::default()
     };
     match query.filter(reading)? {
-        Some(filter) => find(reading, &query, filter, None, limit).await,
-        None => Ok(FoundPage::default()),
+        Some(filter) => Ok(find(reading, &query, filter, None, limit).await?.objects),
+        None => Ok(Vec::new()),
     }
 }
 
@@ -79,7 +79,6 @@ pub(super) async fn find(
     after: Option<ListPosition>,
     limit: usize,
 ) -> Result<FoundPage, ServiceError> {
-    let until = (!query.is_complete).then(|| Instant::now() + SEARCH_TIME);
     let after_id = after
         .as_ref()
         .filter(|_| query.sorted_by().is_none())
@@ -91,7 +90,7 @@ pub(super) async fn find(
         query,
         search,
         limit,
-        until,
+        until: (!query.is_complete).then(|| Instant::now() + SEARCH_TIME),
     };
     match query.sorted_by() {
         None => scan.by_relevance(after.is_none()).await,
@@ -115,6 +114,7 @@ impl ListScan<'_> {
     }
 
     /// Lists the objects whose names begin with the text, and then the other matches in the order of their ids.
+    /// The search index finds them, so the page is always complete.
     async fn by_relevance(mut self, is_first_page: bool) -> Result<FoundPage, ServiceError> {
         let mut objects = Vec::new();
         for (attribute, prefix) in self.prefixes() {
@@ -128,7 +128,7 @@ impl ListScan<'_> {
         if !is_first_page {
             objects.clear();
         }
-        while objects.len() < self.limit && self.goes_on() {
+        while objects.len() < self.limit && !self.search.has_ended() {
             let mut found = self
                 .reading
                 .next(&mut self.search, self.limit - objects.len())
@@ -142,9 +142,9 @@ impl ListScan<'_> {
             id: self.search.after().unwrap_or(FIRST_ID),
         });
         Ok(FoundPage {
-            is_unfinished: next.is_some() && objects.len() < self.limit,
             objects,
             next,
+            is_unfinished: false,
         })
     }
 
