@@ -9,6 +9,7 @@ mod authors;
 mod back_channel;
 mod bad_input;
 mod browser;
+mod budgets;
 mod claims;
 mod client_secrets;
 mod code_flow;
