@@ -73,10 +73,20 @@ QUERIES = [
     Query("login: uid", 2000, lambda user: f"&{PERSON}(uid={user.uid})"),
     Query("login: uid or mail", 2000, lambda user: f"&{PERSON}({either('uid mail', user.mail)})", (*NAMES, "memberOf")),
     Query("login: uid, mail or cn", 500, lambda user: f"&{PERSON}({either('uid mail cn', user.uid)})"),
+    Query(
+        "login within a group",
+        2000,
+        lambda user: f"&(memberOf={group_dn(user.groups[0])})({either('uid mail', user.uid)})",
+    ),
     Query("groups of a user", 1000, lambda user: f"&(objectClass=groupOfNames)(member={user.dn})", ("cn",), "groups"),
     Query("150 members of a group", 50, lambda user: f"&{PERSON}(memberOf={group_dn(user.groups[0])})"),
     Query("people picker: prefix", 200, lambda user: either("cn sn givenName mail", f"{user.last[:5]}*")),
     Query("people picker: substring", 200, lambda user: either("cn mail", f"*{user.last[1:7]}*")),
+    Query(
+        "people picker: two words",
+        200,
+        lambda user: "&" + "".join(f"({either('uid mail cn sn', f'{word[:4]}*')})" for word in (user.first, user.last)),
+    ),
     Query("incremental sync, nothing new", 500, lambda _: f"&{PERSON}(modifyTimestamp>=20770101000000Z)"),
     Query("full sync, paged", 1, lambda _: PERSON[1:-1], ("-E", "pr=1000/noprompt", *NAMES, "memberOf")),
 ]
@@ -216,6 +226,9 @@ def anonymous_mib(server: Server) -> float:
 
 def measure(servers: list[Server], users: list[User], arguments: argparse.Namespace, filters: Path) -> None:
     chance = random.Random(2)
+    # A scan fills the storage cache, so that the growth below is the index alone.
+    filters.write_text("title=*nobody*\n")
+    servers[0].search(QUERIES[0], filters)
     filters.write_text("cn=*nobody*\n")
     before, began = anonymous_mib(servers[0]), time.monotonic()
     servers[0].search(QUERIES[0], filters)

@@ -13,15 +13,17 @@ usage() {
     cat <<END
 usage: versions.sh OLD NEW [options]
 $TURNS_OPTIONS
+    --searched      the servers of NEW have built their search index
 OLD and NEW are programs (release builds); each has three servers with TLS as \`quorid demo\` starts them. Needs
 python3.
 END
 }
 
-programs=()
+programs=() searched=false
 while (($#)); do
     case $1 in
         --help) usage && exit ;;
+        --searched) searched=true && shift ;;
         -*) turns_option "$1" "${2-}" && shift 2 ;;
         *) programs+=("$1") && shift ;;
     esac
@@ -41,6 +43,11 @@ cd "$dir"
 systems=(new old)
 titles=([new]=new [old]=old)
 for system in "${systems[@]}"; do start_quorid "${program_of[$system]}" "$system"; done
+if $searched; then
+    for server in $(sed -n 's/^QUORID_SERVERS=//p' new/environment | tr , ' '); do
+        with_quorid "${program_of[new]}" new get all --where 'real_name=nobody*' --servers "$server" --consistency stale >/dev/null
+    done
+fi
 # Both get their requests from NEW, because the accounts of `quorid bench` may differ between versions.
 fill() { fill_quorid "${program_of[new]}" "$1" "${2:-$left}"; }
 load() { load_quorid "${program_of[new]}" "$1" "$2" "$3" "$seconds" "$accounts"; }
