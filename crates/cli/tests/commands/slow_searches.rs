@@ -3,7 +3,7 @@
 use std::time::{Duration, SystemTime};
 
 use quorid_lab::testbed::ParsedServerLogLine;
-use quorid_test_support::http::Server;
+use quorid_test_support::{browser::between, http::Server};
 use serde_json::Value;
 
 use crate::directory::{CliTestCluster, words};
@@ -46,4 +46,14 @@ async fn a_slow_search_is_logged_without_its_values() {
     let shape = line.text("shape").expect("a shape");
     assert!(shape.contains("(title=*?*)"), "{shape}");
     assert!(!format!("{line:?}").contains("confidential"));
+
+    // The command reads page by page.
+    directory.succeed(&words("get users --where phone=555*"));
+    let mut count = 0;
+    for server in (0..3).map(|number| Server(&directory.cluster, number)) {
+        let metrics = server.send("/metrics", &[], &[]).await.into_body();
+        let value = between(&metrics, "\nquorid_slow_searches_total ", "\n");
+        count += value.parse::<u64>().expect("a number");
+    }
+    assert_eq!(count, 2);
 }

@@ -112,6 +112,8 @@ pub struct WildcardTextPattern {
     ends: String,
     /// Whether the pattern has no wildcards, so that no other text may follow its beginning.
     is_whole: bool,
+    /// Whether `ς` counts as `σ`. Only searches set this: the rules of groups must keep their results.
+    merges_sigmas: bool,
 }
 
 /// How LDAP or SCIM derives the text of one of its attributes from a stored attribute. For example,
@@ -151,6 +153,7 @@ impl WildcardTextPattern {
             then: then.iter().map(|text| folded(text)).collect(),
             ends: folded(ends),
             is_whole: false,
+            merges_sigmas: false,
         }
     }
 
@@ -171,9 +174,24 @@ impl WildcardTextPattern {
         }
     }
 
+    /// Lets both lower-case forms of `Σ` match each other. `None` if the pattern has neither.
+    fn merging_sigmas(&self) -> Option<Self> {
+        let mut parts = self.then.iter().chain([&self.begins, &self.ends]);
+        parts.any(|part| part.contains(['σ', 'ς'])).then(|| Self {
+            begins: merge_sigmas(&self.begins),
+            then: self.then.iter().map(|part| merge_sigmas(part)).collect(),
+            ends: merge_sigmas(&self.ends),
+            merges_sigmas: true,
+            ..*self
+        })
+    }
+
     /// Whether the text that an interface shows for this attribute value matches this pattern.
     pub fn matches(&self, text: &str) -> bool {
-        let text: String = lower(&self.derivation.of(text)).collect();
+        let mut text: String = lower(&self.derivation.of(text)).collect();
+        if self.merges_sigmas {
+            text = merge_sigmas(&text);
+        }
         let begun = text.strip_prefix(self.begins.as_str());
         let rest = self.then.iter().try_fold(begun, |rest, part| {
             let (_, after) = rest?.split_once(part.as_str())?;
@@ -317,8 +335,11 @@ impl SearchFilter {
                 let groups = groups(objects, &member, at_any_depth)?;
                 Self::Ids(groups.into_iter().collect())
             }
-            Self::Like { .. }
-            | Self::Between { .. }
+            Self::Like { attribute, like } => Self::Like {
+                attribute,
+                like: like.merging_sigmas().unwrap_or(like),
+            },
+            Self::Between { .. }
             | Self::Present { .. }
             | Self::Kinds(_)
             | Self::Created(_)
@@ -346,7 +367,10 @@ impl SearchFilter {
         };
         let equal = |text| Self::equal(attribute, AttributeValue::Text(text));
         if !row.unique {
-            return Ok(row.syntax.respell(text).into_iter().map(equal).collect());
+            let like = WildcardTextPattern::exactly(text).merging_sigmas();
+            let like = like.map(|like| Self::Like { attribute, like });
+            let respelled = row.syntax.respell(text).into_iter().map(equal);
+            return Ok(respelled.chain(like).collect());
         }
         let key = row.syntax.key(value);
         let aliases = aliases(objects, &UniqueValueKey { attribute, key })?;
@@ -483,4 +507,8 @@ fn is_before(value: &AttributeValue, other: &AttributeValue) -> bool {
 /// a prefix of a text could differ from the beginning of the whole text.
 fn lower(text: &str) -> impl Iterator<Item = char> {
     text.chars().flat_map(char::to_lowercase)
+}
+
+fn merge_sigmas(text: &str) -> String {
+    text.replace('ς', "σ")
 }

@@ -186,6 +186,9 @@ impl Objects<'_> {
                 reading.yield_after_long_work(&mut since).await;
             }
         }
+        if cursor.is_none() && accounts.len() < limit {
+            reading.report_if_pages_are_slow(&search)?;
+        }
         if accounts.len() > FEW {
             // Encoding a page of accounts takes about as long as a search step, so the request
             // waits in the queue of searches again.
@@ -256,6 +259,12 @@ impl Reader {
     /// Returns the day of an account's last login, if one is recorded and the client may see it.
     pub fn last_login(&self, account: &ObjectId) -> Result<Option<Time>, ServiceError> {
         Ok(self.visibility.last_login(&self.view, account)?)
+    }
+
+    /// Returns the id of the client's account, if hidden attributes depend on it.
+    #[must_use]
+    pub fn own_id(&self) -> Option<ObjectId> {
+        self.visibility.own_id()
     }
 
     /// Whether the client may see groups that it is not in.

@@ -528,9 +528,7 @@ impl<'b, 't> StateWriteBatch<'b, 't> {
         self.changed.dedup();
         // Without a revision, no reader can tell whether it sees these changes.
         let revision = self.revision.unwrap_or(Revision(u64::MAX));
-        search_index.update(revision, &self.changed, &self.schema, |id| {
-            object::find(self.batch, id)
-        })?;
+        search_index.update(revision, &self.changed);
         self.batch.set_value(CLOCK, &self.clock.0.to_be_bytes())?;
         if self.next_number_changed {
             let next = self.next_number.to_be_bytes();

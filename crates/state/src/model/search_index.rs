@@ -2,9 +2,10 @@
 //!
 //! It is derived from the objects, and is no part of the format or the digest. The first search that
 //! needs it fills it in place of its scan, so it costs nothing at a start, or where nobody searches.
+//! Writes only note the ids that they change, and the next search reads those objects.
 //!
 //! **Invariant:** it only proposes candidates, and misses no match at the reader's revision. It follows
-//! the newest write, so it adds the objects that have changed since that revision. A reader that is too
+//! the newest reader, so it adds the objects that have changed since that revision. A reader that is too
 //! old for that scans.
 
 mod block;
@@ -14,7 +15,7 @@ mod signatures;
 use std::collections::VecDeque;
 
 use parking_lot::RwLock;
-use quorid_directory::{DirectoryObject, ObjectId, ObjectView as _, Revision, Schema};
+use quorid_directory::{ObjectId, ObjectView as _, Revision};
 use quorid_storage::Fault;
 use tracing::warn;
 
@@ -33,6 +34,8 @@ const RECENT_MAX: usize = 4_096;
 const WORK_MAX: usize = 4_096;
 /// Number of candidates after which a step ends.
 const CANDIDATES_MAX: usize = 256;
+/// Number of pending changes that a search applies before it waits for its turn.
+const FEW_CHANGES: usize = 16;
 const BEFORE_ALL: ObjectId = ObjectId::from_bytes([0; 16]);
 const NEVER: Revision = Revision(u64::MAX);
 
@@ -53,6 +56,8 @@ struct Content {
     extent: Extent,
     /// The last changed objects, each with the last revision of its batch, the oldest first.
     recent: VecDeque<(Revision, ObjectId)>,
+    /// Like `recent`, with all changes that the blocks do not have yet.
+    pending: VecDeque<(Revision, ObjectId)>,
     /// The oldest revision that a reader may have.
     floor: Revision,
 }
@@ -88,31 +93,23 @@ impl SearchIndex {
         *self.content.write() = Content::empty(floor.unwrap_or(NEVER));
     }
 
-    /// Follows a batch of writes. Call it before any reader can see the batch.
-    pub(crate) fn update(
-        &self,
-        revision: Revision,
-        changed: &[ObjectId],
-        schema: &Schema,
-        find: impl Fn(&ObjectId) -> Result<Option<DirectoryObject>, Fault>,
-    ) -> Result<(), Fault> {
+    /// Notes a batch of writes. Call it before any reader can see the batch.
+    pub(crate) fn update(&self, revision: Revision, changed: &[ObjectId]) {
         if changed.is_empty() {
-            return Ok(());
+            return;
         }
         let mut content = self.content.write();
+        // With that many changes, building the index again is no more work.
+        let is_outdated = content.pending.len() > content.blocks.len() * ROWS_MAX + RECENT_MAX;
+        if is_outdated || revision == NEVER {
+            *content = Content::empty(revision);
+        }
         if content.extent == Extent::Unused {
             content.floor = content.floor.max(revision);
-            return Ok(());
+            return;
         }
-        // Searches continue while the objects are read.
-        drop(content);
-        let rows = changed
-            .iter()
-            .map(|id| Ok(find(id)?.map(|object| Row::new(schema, &object))));
-        let rows = rows.collect::<Result<Vec<_>, Fault>>()?;
-        let mut content = self.content.write();
-        for (id, row) in changed.iter().zip(rows) {
-            content.set(id, row);
+        for id in changed {
+            content.pending.push_back((revision, *id));
             content.recent.push_back((revision, *id));
             if content.recent.len() > RECENT_MAX
                 && let Some((forgotten, _)) = content.recent.pop_front()
@@ -120,12 +117,10 @@ impl SearchIndex {
                 content.floor = content.floor.max(forgotten);
             }
         }
-        self.enforce_limit(&mut content);
-        Ok(())
     }
 
     /// Returns the next candidates after the id `after`, or `None` if the search has to scan there.
-    /// It reads at most `reads_max` objects to fill the index.
+    /// It reads at most `reads_max` objects to update the index, and as many to fill it.
     pub(crate) fn step(
         &self,
         view: &ReadView,
@@ -135,6 +130,12 @@ impl SearchIndex {
     ) -> Result<Option<Step>, Fault> {
         let revision = view.revision()?;
         let after = after.unwrap_or(BEFORE_ALL);
+        if !self.catch_up(view, revision, reads_max)? {
+            return Ok(Some(Step {
+                ids: Vec::new(),
+                until: Some(after),
+            }));
+        }
         let extent = self.content.read().extent;
         if !extent.reaches_beyond(after) {
             self.fill(view, revision, reads_max)?;
@@ -144,16 +145,58 @@ impl SearchIndex {
         Ok(is_usable.then(|| content.candidates(prefilter, after, revision)))
     }
 
-    /// Returns all candidates at a revision, if the index is complete and one step finds them.
+    /// Returns all candidates of a view, if the index is complete and one step finds them.
     pub(crate) fn all_if_few(
         &self,
+        view: &ReadView,
         prefilter: &Prefilter,
-        revision: Revision,
-    ) -> Option<Vec<ObjectId>> {
+    ) -> Result<Option<Vec<ObjectId>>, Fault> {
+        let revision = view.revision()?;
+        let is_current = self.catch_up(view, revision, FEW_CHANGES)?;
         let content = self.content.read();
-        let is_usable = revision >= content.floor && content.extent == Extent::All;
-        let step = is_usable.then(|| content.candidates(prefilter, BEFORE_ALL, revision))?;
-        step.until.is_none().then_some(step.ids)
+        let is_usable = is_current && revision >= content.floor && content.extent == Extent::All;
+        let step = is_usable.then(|| content.candidates(prefilter, BEFORE_ALL, revision));
+        Ok(step
+            .filter(|step| step.until.is_none())
+            .map(|step| step.ids))
+    }
+
+    /// Applies up to `limit` of the pending changes that the view has. Returns false if more are left.
+    fn catch_up(&self, view: &ReadView, revision: Revision, limit: usize) -> Result<bool, Fault> {
+        let content = self.content.read();
+        let due = content
+            .pending
+            .iter()
+            .take_while(|(changed, _)| *changed <= revision);
+        let due = Vec::from_iter(due.take(limit).copied());
+        // A reader that is too old scans anyway.
+        if due.is_empty() || revision < content.floor {
+            return Ok(true);
+        }
+        // Writes and other searches continue while the objects are read.
+        drop(content);
+        let mut rows = Vec::new();
+        for (_, id) in &due {
+            rows.push(
+                object::find(view.rows(), id)?.map(|object| Row::new(view.schema(), &object)),
+            );
+        }
+        let mut content = self.content.write();
+        for (change, row) in due.iter().zip(rows) {
+            // Another search may have applied it meanwhile.
+            if content.pending.front() == Some(change) {
+                content.pending.pop_front();
+                content.set(&change.1, row);
+            }
+        }
+        if content.pending.is_empty() {
+            content.pending.shrink_to(RECENT_MAX);
+        }
+        self.enforce_limit(&mut content);
+        Ok(content
+            .pending
+            .front()
+            .is_none_or(|(changed, _)| *changed > revision))
     }
 
     fn fill(&self, view: &ReadView, revision: Revision, limit: usize) -> Result<(), Fault> {

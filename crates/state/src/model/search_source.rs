@@ -97,7 +97,7 @@ impl ReadView {
             return self.source_within(filter, is_visible, &mut ids_left);
         };
         // This comes before the stored indexes, which may have to list a large group.
-        if let Some(ids) = self.search_index.all_if_few(&prefilter, self.revision()?) {
+        if let Some(ids) = self.search_index.all_if_few(self, &prefilter)? {
             return Ok(SearchCandidateSource::Ids(ids));
         }
         Ok(

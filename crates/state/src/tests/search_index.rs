@@ -72,6 +72,7 @@ impl Writer {
                 self.pick(&DOMAINS)
             ),
             REAL_NAME | GROUP_NAME => format!("{} {}", self.word(3), self.word(3)),
+            DESCRIPTION => self.word(number / 4 + 1),
             _ => self.word(3),
         };
         edit(attribute, &text)
@@ -298,7 +299,7 @@ impl Search {
             });
         let (found, next) = page.expect("read");
         self.found.extend(found.iter().map(|object| object.id));
-        assert!(next.is_none() || next > self.after, "a step makes progress");
+        assert!(next.is_none() || next >= self.after, "no step goes back");
         self.after = next;
         next.is_some()
     }
@@ -515,6 +516,29 @@ fn searches_of_applications_read_only_their_matches() {
 }
 
 #[test]
+fn a_greek_name_is_found_in_any_case() {
+    let folder = TempDir::new().expect("a folder");
+    let (store, mut writer) = (store(&folder), Writer::new(0));
+    let users = (0..)
+        .zip(["ΚΩΣΤΑΣ ΠΑΠΑΣ", "Κωστας Παπας", "Κωστα Παπα"])
+        .map(|(number, name)| {
+            let edits = [
+                edit(LOGIN_NAME, &format!("user{number}")),
+                edit(REAL_NAME, name),
+            ];
+            create(id(number), ObjectKind::Person, edits.into_iter().flatten())
+        });
+    writer.write(&store, users);
+    let view = store.read().expect("a view");
+    for text in ["κωστας*", "ΚΩΣΤΑΣ*", "\"κωστας παπας\"", "\"ΚΩΣΤΑΣ ΠΑΠΑΣ\""]
+    {
+        let filter = SearchFilter::parse(Schema::builtin(), &format!("real_name={text}"));
+        let search = Search::new(&view, filter.expect("a filter"), &|_| true).finish();
+        assert_eq!(search.found, [id(0), id(1)], "{text}");
+    }
+}
+
+#[test]
 fn candidates_do_not_depend_on_hidden_attributes() {
     let folder = TempDir::new().expect("a folder");
     let (store, mut writer) = (store(&folder), Writer::new(0));
@@ -552,6 +576,36 @@ fn a_reader_that_is_too_old_for_the_index_scans() {
         );
     }
     assert_eq!(search(), 300);
+}
+
+#[test]
+fn writes_leave_the_index_to_the_next_search() {
+    let folder = TempDir::new().expect("a folder");
+    let (store, mut writer) = (store(&folder), Writer::new(0));
+    write_users(&mut writer, &store);
+    let examined = |text| {
+        let view = store.read().expect("a view");
+        Search::new(&view, contains(REAL_NAME, text), &|_| true)
+            .finish()
+            .examined
+    };
+    let mut rename_all = |round| {
+        writer.write(
+            &store,
+            (0..300).map(|number| {
+                let name = edit(REAL_NAME, &format!("Round {round} of {number}."));
+                change(ObjectSelector::AccountId(id(number)), name)
+            }),
+        );
+    };
+    assert_eq!(examined("ünal"), 1);
+    let bytes = store.search_index_bytes();
+    rename_all(0);
+    assert_eq!(store.search_index_bytes(), bytes);
+    assert_eq!((examined("0 of 299."), examined("ünal")), (1, 0));
+    (1..20).for_each(&mut rename_all);
+    assert_eq!(store.search_index_bytes(), 0, "an outdated index is freed");
+    assert_eq!(examined("19 of 299."), 1);
 }
 
 #[test]

@@ -3,7 +3,7 @@
 //! **Invariant:** if a condition matches an object, each of its [`Term`]s is in one of the object's
 //! [`searchable_texts`]. So an index of those texts misses no match.
 
-use super::{DerivedAttributeTextRule, SearchFilter, lower, plain_form};
+use super::{DerivedAttributeTextRule, SearchFilter, lower, merge_sigmas, plain_form};
 use crate::model::{
     object::DirectoryObject,
     schema::{AttributeNumber, Schema},
@@ -80,6 +80,10 @@ pub fn searchable_texts(
             texts.push(lower(&form).collect());
         }
     }
+    let with_final_sigma = texts.iter().filter(|text| text.contains('ς'));
+    texts.extend(Vec::from_iter(
+        with_final_sigma.map(|text| merge_sigmas(text)),
+    ));
     texts.dedup();
     texts
 }

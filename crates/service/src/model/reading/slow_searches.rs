@@ -4,10 +4,11 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use quorid_directory::SearchFilter;
 use quorid_net::ports::LineLimit;
+use quorid_state::SearchCandidateSource;
 use tokio::time::Instant;
 use tracing::warn;
 
-use super::Reader;
+use super::{Reader, RunningDirectorySearch};
 use crate::{Objects, ServiceError};
 
 /// Number of objects that a search reads in vain before it counts as slow. That takes about 50 ms.
@@ -30,6 +31,25 @@ impl Objects<'_> {
 }
 
 impl Reader {
+    /// Judges a scan by its first page. Each page is a search of its own, and may stay below the limit.
+    pub(super) fn report_if_pages_are_slow(
+        &self,
+        search: &RunningDirectorySearch,
+    ) -> Result<(), ServiceError> {
+        if search.has_ended
+            || search.source != SearchCandidateSource::All
+            || search.misses >= MISSES_MAX
+        {
+            return Ok(());
+        }
+        let misses =
+            search.misses as u64 * self.view.count_accounts()? / search.examined.max(1) as u64;
+        if misses >= MISSES_MAX as u64 {
+            self.report_slow(&search.filter)?;
+        }
+        Ok(())
+    }
+
     pub(super) fn report_slow(&self, filter: &SearchFilter) -> Result<(), ServiceError> {
         self.slow_searches.count.fetch_add(1, Ordering::Relaxed);
         if let Some(left_out) = self.slow_searches.lines.admit(Instant::now()) {
@@ -42,7 +62,7 @@ impl Reader {
                 account,
                 address,
                 shape,
-                "a search by {account} at {address} has read {MISSES_MAX} entries that do not match: {shape}{left_out}"
+                "a search by {account} at {address} reads at least {MISSES_MAX} entries that do not match: {shape}{left_out}"
             );
         }
         Ok(())

@@ -21,8 +21,8 @@ pub(super) const ATTRIBUTES: [AttributeNumber; 7] = [
 /// A set of rows in a block, with one bit for each.
 pub(super) type Rows = u64;
 pub(super) const ROWS_MAX: usize = Rows::BITS as usize;
-/// Size of a value's entry: the position of its attribute in [`ATTRIBUTES`], its start, and its length.
-const ENTRY_BYTES: usize = 5;
+/// Flag in a row's number of values. The starts and lengths of its values take two bytes each, instead of one.
+const WIDE: u8 = 0x80;
 
 /// The positions of these rows, in ascending order.
 pub(super) fn positions(mut rows: Rows) -> impl Iterator<Item = usize> {
@@ -44,7 +44,8 @@ pub(super) struct Stamp {
 pub(super) struct Row {
     stamp: Stamp,
     pub(super) signature: Signature,
-    /// The number of values, an entry for each, and their texts. Empty if they do not fit into that form.
+    /// The number of values; for each the position of its attribute in [`ATTRIBUTES`], its start and its length; and their texts.
+    /// Empty if they do not fit into that form.
     packed: Vec<u8>,
 }
 
@@ -68,17 +69,33 @@ impl Row {
 }
 
 fn pack(values: &[(u8, String)]) -> Option<Vec<u8>> {
-    let mut packed = vec![u8::try_from(values.len()).ok()?];
+    let count = u8::try_from(values.len())
+        .ok()
+        .filter(|count| *count < WIDE)?;
     let mut texts = String::new();
+    let mut entries = Vec::new();
     for (attribute, text) in values {
         // A family name is usually a part of the full name, and a username of the email address.
         let start = texts.find(text.as_str()).unwrap_or_else(|| {
             texts.push_str(text);
             texts.len() - text.len()
         });
-        packed.push(*attribute);
-        packed.extend(u16::try_from(start).ok()?.to_le_bytes());
-        packed.extend(u16::try_from(text.len()).ok()?.to_le_bytes());
+        entries.push((
+            *attribute,
+            u16::try_from(start).ok()?,
+            u16::try_from(text.len()).ok()?,
+        ));
+    }
+    let (flag, width) = if texts.len() > u8::MAX.into() {
+        (WIDE, 2)
+    } else {
+        (0, 1)
+    };
+    let mut packed = vec![count | flag];
+    for (attribute, start, length) in entries {
+        packed.push(attribute);
+        packed.extend(&start.to_le_bytes()[..width]);
+        packed.extend(&length.to_le_bytes()[..width]);
     }
     packed.extend(texts.as_bytes());
     Some(packed)
@@ -133,10 +150,16 @@ impl Block {
         else {
             return true;
         };
-        let (entries, texts) = rest.split_at(usize::from(*count) * ENTRY_BYTES);
-        entries.chunks_exact(ENTRY_BYTES).any(|entry| {
-            let start = usize::from(u16::from_le_bytes([entry[1], entry[2]]));
-            let length = usize::from(u16::from_le_bytes([entry[3], entry[4]]));
+        let width = if count & WIDE == 0 { 1 } else { 2 };
+        let number = |bytes: &[u8]| {
+            bytes
+                .iter()
+                .rfold(0, |all, byte| all << 8 | usize::from(*byte))
+        };
+        let (entries, texts) = rest.split_at(usize::from(count & !WIDE) * (1 + 2 * width));
+        entries.chunks_exact(1 + 2 * width).any(|entry| {
+            let start = number(&entry[1..=width]);
+            let length = number(&entry[1 + width..]);
             passes(entry[0], &texts[start..start + length])
         })
     }

@@ -240,6 +240,10 @@ impl Condition {
         *work += 1;
         match self {
             Self::All(conditions) => {
+                // The signatures of all texts come first, because comparing a text costs much more.
+                for text in conditions.iter().filter_map(Self::text) {
+                    span.signatures.narrow(&text.bits, span.first, rows);
+                }
                 for condition in conditions {
                     condition.narrow(span, rows, work);
                 }
