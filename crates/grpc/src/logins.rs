@@ -59,7 +59,7 @@ impl GrpcCall<'_> {
     }
 
     async fn count_logins(self, _: CountLoginsRequest) -> GrpcResult<CountLoginsResponse> {
-        let hourly = self.service.logins().hourly(self.caller).await?;
+        let hourly = self.service.logins().hourly(self.caller, 24).await?;
         Ok(hourly.map(|it| CountLoginsResponse {
             hours: it.hours.into_iter().map(hour).collect(),
             missing_servers: it.missing_servers,

@@ -64,10 +64,10 @@ pub struct LoginEntry {
     pub failure: Option<LoginFailure>,
 }
 
-/// Numbers of logins in the last 24 hours, at all servers.
+/// Numbers of logins in the last hours, at all servers.
 #[derive(Debug)]
 pub struct HourlyLogins {
-    /// The 24 hours, the oldest first. The last one is still running.
+    /// The hours, the oldest first. The last one is still running.
     pub hours: Vec<LoginCounts>,
     /// Names of the servers whose logins are missing.
     pub missing_servers: Vec<String>,
@@ -150,8 +150,12 @@ impl Logins<'_> {
         AtRevision::read_from(&view, recent)
     }
 
-    /// Returns the numbers of logins in each of the last 24 hours, for user managers and operators.
-    pub async fn hourly(self, caller: &Caller) -> Result<AtRevision<HourlyLogins>, ServiceError> {
+    /// Returns the numbers of logins in each of the last hours, for user managers and operators. Servers keep a week.
+    pub async fn hourly(
+        self,
+        caller: &Caller,
+        hours: u64,
+    ) -> Result<AtRevision<HourlyLogins>, ServiceError> {
         let service = self.service;
         service.permissions().refresh_permissions(caller).await?;
         service
@@ -162,7 +166,7 @@ impl Logins<'_> {
         let mut all = service.authentication.login_table.lock().hours();
         all.extend(others.iter().flat_map(peers::hours));
         let running = service.clock.now().0 / HOUR_MS;
-        let hours = (0..HOURS).rev().map(|ago| {
+        let hours = (0..hours.min(HOURS)).rev().map(|ago| {
             let start = Time(running.saturating_sub(ago) * HOUR_MS);
             let parts = all.iter().filter(|hour| hour.start == start);
             LoginCounts {

@@ -15,6 +15,7 @@ use quorid_directory::{
     },
 };
 use quorid_node::IfNotLeader;
+use quorid_runtime::turns::{SEARCHES, turn};
 use quorid_state::ReadView;
 use quorid_storage::Fault;
 use tokio::time::{Instant, sleep};
@@ -28,6 +29,10 @@ const WAIT_MAX: Duration = Duration::from_secs(2);
 const PAUSE: Duration = Duration::from_millis(1);
 /// Maximum number of apps that are searched for those that are open to everybody.
 const APPS_MAX: usize = 1_000;
+/// Number of the latest departures that are searched for open tasks.
+const DEPARTURES_MAX: usize = 20;
+/// Number of checklists that one step reads.
+const CHECKLISTS_AT_ONCE: usize = 1_000;
 const NO_ANSWER: &str = "it has not answered yet";
 const HIDDEN: &str = "it has reported an existing account for this user, but does not show it; \
                       deactivate the account there, and mark the app as done";
@@ -98,6 +103,16 @@ impl Answer {
     }
 }
 
+impl Receipt {
+    /// Number of apps that have not confirmed that a user who has left is out, and that nobody has marked as done.
+    #[must_use]
+    pub fn open_tasks(&self) -> usize {
+        let lines = self.confirmations.iter().chain(&self.by_hand);
+        let open = lines.filter(|line| line.tick.is_none() && line.answer.obstacle().is_some());
+        open.filter(|_| self.has_left).count()
+    }
+}
+
 impl Confirmation {
     /// Whether waiting may close the line.
     #[must_use]
@@ -153,6 +168,49 @@ impl Deliveries<'_> {
             receipt.value.by_hand = self.by_hand(caller, &account, checklist).await?;
         }
         Ok(receipt)
+    }
+
+    /// Returns the receipts with open tasks among the last users who have left, the latest first. It asks no app.
+    pub async fn open_offboardings(
+        self,
+        caller: &Caller,
+    ) -> Result<Vec<(ObjectId, Receipt)>, ServiceError> {
+        let permissions = self.service.permissions();
+        permissions
+            .authorize(caller, Action::ReadHistory(None), "reading receipts")
+            .await?;
+        let mut latest = Vec::new();
+        let mut after = None;
+        loop {
+            let (left, next) = self
+                .service
+                .node
+                .read()?
+                .departures(after, CHECKLISTS_AT_ONCE)?;
+            latest.extend(left);
+            latest.sort_unstable_by(|one, other| other.cmp(one));
+            latest.truncate(DEPARTURES_MAX);
+            after = next;
+            if after.is_none() {
+                break;
+            }
+            turn(&SEARCHES, caller.source()).await;
+        }
+        let mut open = Vec::new();
+        for (_, id) in latest {
+            let named = ObjectSelector::AccountId(id);
+            let (account, receipt, checklist) = match self.read_receipt(&named) {
+                // The user was purged.
+                Err(ServiceError::Rejected { .. }) => continue,
+                read => read?,
+            };
+            let mut receipt = receipt.value;
+            receipt.by_hand = self.by_hand(caller, &account, checklist).await?;
+            if receipt.open_tasks() > 0 {
+                open.push((id, receipt));
+            }
+        }
+        Ok(open)
     }
 
     /// States that a person who has left is out of an app, or takes that back.

@@ -2,15 +2,18 @@
 
 use prost::Message as _;
 use quorid_directory::{
-    ObjectId,
+    ObjectId, Time,
     provisioning::{Checklist, Departure, Line, Tick},
 };
 use quorid_storage::{Fault, IntoStorageFault as _, StateTable, StateTableReader, TableWriteBatch};
 
 use crate::{
+    ReadView,
     codec::{ProtobufFieldCodec, encode_as, load, stored_struct},
     field::object_id,
-    proto, table,
+    proto,
+    scan::first_rows,
+    table,
 };
 
 /// Checklists. Key: id of the person, who may be deleted (16 bytes). Value: `Checklist`.
@@ -38,6 +41,25 @@ pub(crate) fn set(
             &encode_as::<proto::Checklist>(checklist),
         ),
         None => batch.remove(&TABLE, account.as_bytes()),
+    }
+}
+
+impl ReadView {
+    /// Reads up to `limit` checklists after the user `after`. Returns the users among them who have left, and the last user if more may follow.
+    pub fn departures(
+        &self,
+        after: Option<ObjectId>,
+        limit: usize,
+    ) -> Result<(Vec<(Time, ObjectId)>, Option<ObjectId>), Fault> {
+        let after = after.as_ref().map(|id| id.as_bytes().as_slice());
+        let rows = first_rows(self.rows(), &TABLE, after, limit, |key, value| {
+            Ok((decode(value)?.departure, object_id(key)?))
+        })?;
+        let next = rows.get(limit - 1).map(|(_, id)| *id);
+        let left = rows
+            .into_iter()
+            .filter_map(|(departure, id)| Some((departure?.time, id)));
+        Ok((left.collect(), next))
     }
 }
 

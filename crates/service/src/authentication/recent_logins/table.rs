@@ -12,7 +12,7 @@ use super::{Interface, LoginCounts, LoginFailure, LoginWay, RecentLogins};
 
 pub(super) const HOUR_MS: u64 = 60 * 60 * 1_000;
 /// Number of hours whose logins are counted.
-pub(super) const HOURS: u64 = 24;
+pub(super) const HOURS: u64 = 7 * 24;
 /// Number of entries that a full table keeps. The room up to the maximum makes evictions rare.
 const AFTER_EVICTION: usize = RecentLogins::OF_SERVER_MAX / 10 * 9;
 

@@ -38,9 +38,10 @@ struct ListPosition {
 }
 
 impl Reader {
-    /// Counts the users. The first call reads all objects; later calls only read recent changes.
-    pub async fn user_count(&self) -> Result<usize, ServiceError> {
-        let filter = SearchFilter::And(vec![SearchFilter::Kinds(ObjectKind::PERSONS)]);
+    /// Counts the users who meet these conditions. The first call reads all matches; later calls only read recent changes.
+    pub async fn count_users(&self, conditions: &[SearchFilter]) -> Result<usize, ServiceError> {
+        let users = [SearchFilter::Kinds(ObjectKind::PERSONS)];
+        let filter = SearchFilter::And([&users, conditions].concat());
         let search = self.search(filter, None).await?;
         let (_, total) = self.page_by_index(search, 0, 0).await?;
         Ok(total)
