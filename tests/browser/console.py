@@ -36,7 +36,7 @@ BACKWARDS = "\u05e8\u05d5\u05ea \u05db\u05d4\u05df"
 ISSUER_HOST = "id.example.test"
 # Number of controls from the focused one to an element, negative if the element precedes it.
 FOCUS_DISTANCE = """element => {
-    const controls = [...document.querySelectorAll("a, button, input, select, textarea")].filter((it) => it.checkVisibility());
+    const controls = [...document.querySelectorAll("a, button, input, select, textarea, summary")].filter((it) => it.checkVisibility());
     return element === document.activeElement ? 0 : controls.indexOf(element) - controls.indexOf(document.activeElement) || 1;
 }"""
 LOGO = (
@@ -126,13 +126,31 @@ class Browser:
         self.press("Log in")
         return self
 
+    def control(self, role, name):
+        """Returns a link or button, after it has opened the menu or the drawer that has it."""
+        control = self.page.get_by_role(role, name=name, exact=True)
+        hidden = self.page.get_by_role(role, name=name, exact=True, include_hidden=True)
+        for opener in [
+            self.page.locator(".menu:not([open])", has=hidden).locator("summary"),
+            self.page.locator("header", has=self.page.locator("#pages", has=hidden)).locator(".drawer"),
+        ]:
+            if not control.count() and opener.is_visible():
+                opener.click()
+        return control
+
     def press(self, name):
+        button = self.control("button", name)
         with self.page.expect_navigation():
-            self.page.get_by_role("button", name=name, exact=True).click()
+            button.click()
 
     def follow(self, name):
+        link = self.control("link", name)
         with self.page.expect_navigation():
-            self.page.get_by_role("link", name=name, exact=True).click()
+            link.click()
+
+    def open_tab(self, name):
+        with self.page.expect_navigation():
+            self.page.locator(".tabs").get_by_role("link", name=name, exact=True).click()
 
     def unfold(self, title):
         self.page.locator("summary", has=self.page.get_by_role("heading", name=title, exact=True)).click()
@@ -156,7 +174,7 @@ class Browser:
             self.page.keyboard.press("Enter")
 
     def shows(self, text):
-        self.page.get_by_text(text).first.wait_for()
+        self.page.get_by_text(text).filter(visible=True).first.wait_for()
 
     def post(self, path, form, **headers):
         answer = self.context.request.post(f"{self.server}/console{path}", form=form, headers=headers, max_redirects=0)
@@ -238,6 +256,7 @@ def check_user_managers(chromium, cluster, scripts):
     ana.press("Create")
     ana.shows("Created.")
     account = ana.page.url.split("?")[0]
+    ana.follow("Disable")
     ana.press("Disable")
     badge = ana.page.locator(".title .badge", has_text="disabled")
     badge.wait_for()
@@ -260,15 +279,16 @@ def check_user_managers(chromium, cluster, scripts):
         ana.page.get_by_label("Add a member").fill(member)
         ana.press("Add")
     ana.page.get_by_role("link", name="desk").click()
+    ana.open_tab("Member of")
     ana.shows(f"team {name}")
 
     ana.page.goto(account)
-    ana.follow("Edit")
+    ana.follow("Delete")
     ana.press("Delete")
     ana.open("/deleted")
     ana.press(f"Restore {name}")
     ana.shows("Restored.")
-    ana.page.get_by_role("link", name="History").click()
+    ana.open_tab("Activity")
     ana.shows("Disabled: true")
     report(f"managers make, find, disable, delete and restore, {'with' if scripts else 'without'} scripts")
 
@@ -323,7 +343,7 @@ def check_tokens(chromium, cluster, scripts):
     ana = Browser(chromium, cluster.followers[0], java_script_enabled=scripts).log_in()
     ana.open(f"/service-accounts?q={name}")
     ana.page.get_by_role("link", name=name, exact=True).click()
-    ana.page.get_by_role("link", name="Tokens").click()
+    ana.follow("Tokens")
     for password, answer in [("wrong", "password is wrong"), (PASSWORD, "shown only once")]:
         ana.page.get_by_label("Purpose").fill("web1")
         ana.page.get_by_label("Your own password").fill(password)
@@ -500,13 +520,13 @@ def check_apps(chromium, cluster, issuer, scripts):
     old = app.client_secret
     ana.page.goto(issuer + path)
     height = ana.page.evaluate("document.documentElement.scrollHeight")
-    expect(height < 1600, f"the page of an app is {height} px long")
-    ana.unfold("Client secrets")
+    expect(height < 1200, f"the page of an app is {height} px long")
+    ana.open_tab("Credentials")
     ana.page.get_by_label("Your own password").fill(PASSWORD)
     ana.press("Create client secret")
     app.client_secret = ana.page.locator("[data-copy='Client secret']").inner_text()
     ana.page.get_by_role("link", name="I have copied it").click()
-    ana.unfold("Client secrets")
+    ana.open_tab("Credentials")
     ana.press(f"Revoke client secret {old.split('_')[1]}")
     open_app(ben, app, "Hello ben")
     app.client_secret, new = old, app.client_secret
@@ -514,12 +534,13 @@ def check_apps(chromium, cluster, issuer, scripts):
     app.client_secret = new
 
     # Only members of a group may open the app, and each person is asked.
+    ana.open_tab("Access")
     ana.page.get_by_label("Add a group").select_option("writers")
     ana.press("Add")
     open_app(ben, app, "has no access to")
     cluster.run("group", "add", "writers", "ben")
     open_app(ben, app, "Hello ben")
-    ana.unfold("Details")
+    ana.open_tab("Options")
     ana.page.get_by_label("Before the app gets data").select_option("each person is asked")
     ana.press("Save")
     ana.shows("Saved.")
@@ -543,11 +564,11 @@ def check_apps(chromium, cluster, issuer, scripts):
     ben.shows("You are logged out")
     ben.open()
     ben.shows("Log in")
-    ana.unfold("Details")
+    ana.open_tab("Options")
     ana.page.get_by_label("State").select_option("disabled: no logins and no tokens")
     ana.press("Save")
     open_app(ben, app, "no app has the client id")
-    ana.unfold("Delete")
+    ana.follow("Delete")
     ana.press("Delete")
     ana.shows("You can restore it")
     cluster.run("group", "remove", "writers", "ben")
@@ -577,7 +598,7 @@ def check_app_layout(chromium, cluster, issuer, pictures):
             path = register_app(ana, "Gitea", app)
             check(ana, "app-settings")
             ana.page.goto(issuer + path)
-            ana.unfold("Details")
+            ana.open_tab("Options")
             ana.page.get_by_label("Before the app gets data").select_option("each person is asked")
             ana.press("Save")
         open_app(ana, app, "Allow Gitea?", prompt="consent")
@@ -637,12 +658,13 @@ def check_apis(chromium, cluster, issuer, pictures):
         ana.shows("shown only once")
         ana.follow("I have copied it")
         paths.append(urllib.parse.urlsplit(ana.page.url).path)
-        ana.follow("All apps")
+        ana.open("/apps/all")
     ana.follow("billing")
+    ana.open_tab("Access")
     ana.page.get_by_label("Scope", exact=True).select_option("write")
     ana.page.locator("#scope-group").select_option("writers")
     ana.press("Grant scope")
-    ana.unfold("Preview")
+    ana.open_tab("Claims")
     ana.press("Preview")
     ana.shows('"read write"')
 
@@ -652,6 +674,7 @@ def check_apis(chromium, cluster, issuer, pictures):
         for name, path in zip(["apis-all", "api-new", "machine-new", "api", "machine"], paths):
             ana.page.goto(issuer + path)
             check_page(ana, Axe(), f"{name}-{scheme}-{width}", pictures)
+        ana.open_tab("Claims")
         ana.press("Preview")
         check_page(ana, Axe(), f"preview-{scheme}-{width}", pictures)
         ana.context.close()
@@ -742,12 +765,15 @@ def check_page(browser, axe, name, pictures):
     if pictures:
         pictures.mkdir(parents=True, exist_ok=True)
         browser.page.screenshot(path=pictures / f"{name}.png", full_page=True)
-    # axe skips what is folded.
-    browser.page.evaluate("document.querySelectorAll('details').forEach(part => part.open = true)")
+    # axe skips what is folded, and the other tabs.
+    browser.page.evaluate("document.querySelectorAll('details:not(.menu)').forEach(part => part.open = true)")
+    tabs = browser.page.evaluate_handle("[...document.querySelectorAll('.panel[hidden]')]")
+    tabs.evaluate("tabs => tabs.forEach(tab => tab.hidden = false)")
     wide = browser.page.evaluate("document.documentElement.scrollWidth - innerWidth")
     expect(wide <= 0, f"{name} is {wide} px too wide")
     found = axe.run(browser.page)
     expect(found.violations_count == 0, f"{name}: {found.generate_report()}")
+    tabs.evaluate("tabs => tabs.forEach(tab => tab.hidden = true)")
 
 
 def check_security(chromium, cluster):
@@ -781,7 +807,7 @@ def check_security(chromium, cluster):
     victim.page.get_by_label("Login name").fill("helper")
     victim.page.get_by_label("Password").fill(PASSWORD)
     victim.press("Log in")
-    victim.shows("Find an account")
+    victim.shows("Needs attention")
     expect(victim.page.url == f"{server}/console", f"a login leads away: {victim.page.url}")
     fresh = next(it for it in victim.context.cookies() if it["name"] == "__Host-quorid")
     expect(fresh["value"] != fixed["value"], "a login takes up the session that was there")

@@ -18,6 +18,7 @@ mod permissions;
 mod providers;
 mod provisioning;
 mod routes;
+mod search;
 mod self_service;
 mod site;
 mod upload;
@@ -57,7 +58,7 @@ use crate::{
     html::{
         assets, cookies,
         forms::{self, FormValues},
-        page::{Page, moving},
+        page::{Page, TAB, moving},
         prefix::ProxyPathPrefix,
         problem,
     },
@@ -438,7 +439,21 @@ async fn respond_authenticated(visit: &Visit, parts: &Parts) -> Response {
             .error(StatusCode::FORBIDDEN, text);
         return response(Reply::Page(page), visit);
     }
-    respond_to(visit, routes::answer(visit, &parts.headers).await)
+    let mut outcome = routes::answer(visit, &parts.headers).await;
+    match &mut outcome {
+        Ok(Reply::Page(_)) => navigation::count_requests(visit).await,
+        Ok(Reply::To(to)) => keep_tab(to, visit.form.get(TAB)),
+        Ok(_) | Err(_) => {}
+    }
+    respond_to(visit, outcome)
+}
+
+/// Lets the redirect after a form lead to the tab that the form was on.
+fn keep_tab(to: &mut String, tab: &str) {
+    let is_key = !tab.is_empty() && tab.bytes().all(|byte| byte.is_ascii_lowercase());
+    if is_key && to.contains("?done=") {
+        *to += &format!("&{TAB}={tab}");
+    }
 }
 
 /// Converts the outcome of a visitor's request to the response.

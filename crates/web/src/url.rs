@@ -60,6 +60,8 @@ urls! {
         /// The page *My account*.
         Profile = "account",
         EditProfile = "account/edit",
+        /// Results of the search in the top bar.
+        Search = "search",
         Roles = "roles",
         /// The page *Login rules*.
         Requirements = "rules",
@@ -173,6 +175,8 @@ urls! {
         Account(id: ObjectId) = "accounts/{id}",
         EditAccount(id: ObjectId) = "accounts/{id}/edit",
         AccountHistory(id: ObjectId) = "accounts/{id}/history",
+        /// Page that shows the effects before an account is disabled.
+        DisableAccount(id: ObjectId) = "accounts/{id}/disable",
         DeleteAccount(id: ObjectId) = "accounts/{id}/delete",
         /// Form for the groups that contain an account.
         GroupsOf(id: ObjectId) = "accounts/{id}/groups",

@@ -33,7 +33,7 @@ fn by_hand(receipt: &Value) -> Vec<(&str, &str)> {
 }
 
 fn tick_button(app: &str) -> String {
-    format!("Tick off<span class=\"unseen\"> <bdi>{app}</bdi></span>")
+    format!("Mark as done<span class=\"unseen\"> <bdi>{app}</bdi></span>")
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -2,14 +2,10 @@
 
 ## Overview and lists
 
-desk-overview = Übersicht
-desk-find-account = Konto suchen
-desk-name-or-mail = Name oder E-Mail-Adresse
-desk-find = Suchen
 desk-total = { $count } insgesamt
 desk-deleted = Gelöscht. Sie können das eine Zeit lang rückgängig machen.
 desk-new-group = Neue Gruppe
-desk-new-account = Neues Konto
+desk-new-account = Neuer Benutzer
 desk-new-service-account = Neues Dienstkonto
 desk-import = Datei importieren
 desk-own-groups = In diesen Gruppen sind Sie Mitglied.
@@ -53,7 +49,7 @@ desk-export = Als CSV exportieren
 
 desk-send-invitation = Einladung senden
 desk-new-password = Neues Passwort
-desk-reset-factors = Zweite Faktoren zurücksetzen
+desk-reset-factors = MFA zurücksetzen
 desk-access-report = Zugriffsbericht
 desk-provider = Anbieter
 desk-unlock = Entsperren
@@ -67,7 +63,6 @@ desk-was-created = Erstellt.
 desk-was-restored = Wiederhergestellt.
 desk-was-undone = Die Änderung wurde rückgängig gemacht.
 desk-rule = Regel
-desk-dormant = Ungenutzte Konten
 desk-sessions-ended = Alle Sitzungen sind beendet. Unter „Verbundene Apps“ stehen die, die ihre eigene behalten könnten.
 desk-ways = Anmeldewege
 desk-password = Passwort
@@ -297,3 +292,46 @@ desk-skip-no-address = keine E-Mail-Adresse
 desk-skip-not-permitted = hat eine Rolle oder ist an einen Anbieter gebunden und braucht daher die Administration
 desk-skip-already-invited = schon eingeladen
 desk-skip-not-invited = keine offene Einladung
+
+desk-attention = Handlungsbedarf
+desk-no-attention = Es gibt nichts zu tun.
+desk-mfa-coverage = Benutzer mit MFA
+desk-waiting-requests =
+    { $count ->
+        [one] { $count } Zugriffsanfrage wartet auf Ihre Genehmigung.
+       *[other] { $count } Zugriffsanfragen warten auf Ihre Genehmigung.
+    }
+desk-undelivered =
+    { $count ->
+        [one] { $count } Einladung konnte nicht zugestellt werden.
+       *[other] { $count } Einladungen konnten nicht zugestellt werden.
+    }
+desk-pending =
+    { $count ->
+        [one] { $count } Einladung ist offen.
+       *[other] { $count } Einladungen sind offen.
+    }
+desk-open-tasks =
+    { $count ->
+        [one] { $count } Anwendung hat möglicherweise noch ein aktives Konto.
+       *[other] { $count } Anwendungen haben möglicherweise noch ein aktives Konto.
+    }
+desk-review = Prüfen
+desk-show-invitations = Einladungen anzeigen
+desk-show-tasks = Aufgaben anzeigen
+desk-show-logins = Letzte Anmeldungen anzeigen
+desk-last-login-failed = Die letzte Anmeldung ist fehlgeschlagen ({ $time }): { $why }.
+desk-all-results = Alle Ergebnisse anzeigen
+desk-url = URL
+desk-range = { $range } von { $count }
+desk-first-page = Erste Seite
+desk-mfa = MFA
+desk-on = aktiv
+desk-profile = Profil
+desk-security = Sicherheit
+desk-activity = Aktivität
+desk-member-of = Mitglied von
+desk-role = Rolle: { $role }
+desk-no-access = Der Benutzer hat auf keine Anwendung Zugriff.
+desk-was-disabled = Der Benutzer ist deaktiviert und kann sich nicht mehr anmelden.
+desk-disable-lead = Anmeldungen sind sofort nicht mehr möglich. Sie können das Konto jederzeit wieder aktivieren.

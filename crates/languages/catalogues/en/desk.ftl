@@ -1,13 +1,9 @@
 ## Overview and lists
 
-desk-overview = Overview
-desk-find-account = Find an account
-desk-name-or-mail = Name or mail address
-desk-find = Find
 desk-total = { $count } in all
 desk-deleted = Deleted. You can restore it for a while.
 desk-new-group = New group
-desk-new-account = New account
+desk-new-account = New user
 desk-new-service-account = New service account
 desk-import = Import a file
 desk-own-groups = These are the groups that you are in.
@@ -51,7 +47,7 @@ desk-export = Export as CSV
 
 desk-send-invitation = Send invitation
 desk-new-password = New password
-desk-reset-factors = Reset second factors
+desk-reset-factors = Reset MFA
 desk-access-report = Access report
 desk-provider = Provider
 desk-unlock = Unlock
@@ -65,7 +61,6 @@ desk-was-created = Created.
 desk-was-restored = Restored.
 desk-was-undone = The change was undone.
 desk-rule = Rule
-desk-dormant = Dormant accounts
 desk-sessions-ended = All sessions have ended. Connected apps names those that may keep their own.
 desk-ways = Ways to log in
 desk-password = Password
@@ -171,8 +166,8 @@ desk-reset-with-password = If the owner has lost all second factors and recovery
 desk-reset-without-password = The owner has no password. If they have lost their passkeys, reset these, and then give them a new link.
 desk-reset-warning = First make sure that it is the owner who asks. Their sessions end, and they get a mail. A reset cannot be undone.
 desk-reset-not-needed = The account has no second factor.
-desk-reset-sent = The second factors were reset. A mail is on its way to { $address }.
-desk-reset-not-sent = The second factors were reset. Tell the owner yourself, because { $why }.
+desk-reset-sent = MFA was reset. A mail is on its way to { $address }.
+desk-reset-not-sent = MFA was reset. Tell the owner yourself, because { $why }.
 desk-reset-needs-link = The account has no password, so its owner needs a link to log in again.
 
 ## The form behind Edit
@@ -295,3 +290,48 @@ desk-skip-no-address = no mail address
 desk-skip-not-permitted = has a role or is bound to a provider, so it needs an operator
 desk-skip-already-invited = already invited
 desk-skip-not-invited = no open invitation
+
+## Dashboard, tabs and search
+
+desk-attention = Needs attention
+desk-no-attention = Nothing needs your attention.
+desk-mfa-coverage = Users with MFA
+desk-waiting-requests =
+    { $count ->
+        [one] { $count } access request is waiting for your approval.
+       *[other] { $count } access requests are waiting for your approval.
+    }
+desk-undelivered =
+    { $count ->
+        [one] { $count } invitation could not be delivered.
+       *[other] { $count } invitations could not be delivered.
+    }
+desk-pending =
+    { $count ->
+        [one] { $count } invitation is pending.
+       *[other] { $count } invitations are pending.
+    }
+desk-open-tasks =
+    { $count ->
+        [one] { $count } application may still have an active account.
+       *[other] { $count } applications may still have an active account.
+    }
+desk-review = Review
+desk-show-invitations = Show invitations
+desk-show-tasks = Show tasks
+desk-show-logins = Show recent logins
+desk-last-login-failed = The last login failed at { $time }: { $why }.
+desk-all-results = Show all results
+desk-url = URL
+desk-range = { $range } of { $count }
+desk-first-page = First page
+desk-mfa = MFA
+desk-on = on
+desk-profile = Profile
+desk-security = Security
+desk-activity = Activity
+desk-member-of = Member of
+desk-role = Role: { $role }
+desk-no-access = The user has no access to any application.
+desk-was-disabled = The user is disabled, and can no longer log in.
+desk-disable-lead = Logins stop at once. You can enable the account again at any time.

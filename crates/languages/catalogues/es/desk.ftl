@@ -2,14 +2,10 @@
 
 ## Overview and lists
 
-desk-overview = Resumen
-desk-find-account = Buscar una cuenta
-desk-name-or-mail = Nombre o dirección de correo
-desk-find = Buscar
 desk-total = { $count } en total
 desk-deleted = Eliminado. Puedes restaurarlo durante un tiempo.
 desk-new-group = Nuevo grupo
-desk-new-account = Nueva cuenta
+desk-new-account = Nuevo usuario
 desk-new-service-account = Nueva cuenta de servicio
 desk-import = Importar un archivo
 desk-own-groups = Estos son los grupos a los que perteneces.
@@ -53,7 +49,7 @@ desk-export = Exportar como CSV
 
 desk-send-invitation = Enviar invitación
 desk-new-password = Nueva contraseña
-desk-reset-factors = Restablecer los segundos factores
+desk-reset-factors = Restablecer MFA
 desk-access-report = Informe de accesos
 desk-provider = Proveedor
 desk-unlock = Desbloquear
@@ -67,7 +63,6 @@ desk-was-created = Creado.
 desk-was-restored = Restaurado.
 desk-was-undone = Se deshizo el cambio.
 desk-rule = Regla
-desk-dormant = Cuentas sin uso
 desk-sessions-ended = Se cerraron todas las sesiones. «Aplicaciones conectadas» indica las que pueden conservar la suya.
 desk-ways = Formas de acceso
 desk-password = Contraseña
@@ -297,3 +292,46 @@ desk-skip-no-address = sin dirección de correo
 desk-skip-not-permitted = tiene un rol o está vinculada a un proveedor, así que requiere un operador
 desk-skip-already-invited = ya invitada
 desk-skip-not-invited = sin invitación abierta
+
+desk-attention = Requiere atención
+desk-no-attention = Nada requiere su atención.
+desk-mfa-coverage = Usuarios con MFA
+desk-waiting-requests =
+    { $count ->
+        [one] { $count } solicitud de acceso espera su aprobación.
+       *[other] { $count } solicitudes de acceso esperan su aprobación.
+    }
+desk-undelivered =
+    { $count ->
+        [one] No se pudo entregar { $count } invitación.
+       *[other] No se pudieron entregar { $count } invitaciones.
+    }
+desk-pending =
+    { $count ->
+        [one] Hay { $count } invitación pendiente.
+       *[other] Hay { $count } invitaciones pendientes.
+    }
+desk-open-tasks =
+    { $count ->
+        [one] { $count } aplicación puede tener aún una cuenta activa.
+       *[other] { $count } aplicaciones pueden tener aún una cuenta activa.
+    }
+desk-review = Revisar
+desk-show-invitations = Ver invitaciones
+desk-show-tasks = Ver tareas
+desk-show-logins = Ver inicios de sesión recientes
+desk-last-login-failed = El último inicio de sesión falló ({ $time }): { $why }.
+desk-all-results = Ver todos los resultados
+desk-url = URL
+desk-range = { $range } de { $count }
+desk-first-page = Primera página
+desk-mfa = MFA
+desk-on = activada
+desk-profile = Perfil
+desk-security = Seguridad
+desk-activity = Actividad
+desk-member-of = Miembro de
+desk-role = Rol: { $role }
+desk-no-access = El usuario no tiene acceso a ninguna aplicación.
+desk-was-disabled = El usuario está desactivado y ya no puede iniciar sesión.
+desk-disable-lead = Los inicios de sesión se bloquean de inmediato. Puede volver a activar la cuenta en cualquier momento.

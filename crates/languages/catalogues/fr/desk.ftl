@@ -2,14 +2,10 @@
 
 ## Overview and lists
 
-desk-overview = Vue d’ensemble
-desk-find-account = Chercher un compte
-desk-name-or-mail = Nom ou adresse e-mail
-desk-find = Chercher
 desk-total = { $count } au total
 desk-deleted = Supprimé. Vous pouvez le restaurer pendant un certain temps.
 desk-new-group = Nouveau groupe
-desk-new-account = Nouveau compte
+desk-new-account = Nouvel utilisateur
 desk-new-service-account = Nouveau compte de service
 desk-import = Importer un fichier
 desk-own-groups = Voici les groupes dont vous êtes membre.
@@ -53,7 +49,7 @@ desk-export = Exporter en CSV
 
 desk-send-invitation = Envoyer une invitation
 desk-new-password = Nouveau mot de passe
-desk-reset-factors = Réinitialiser les seconds facteurs
+desk-reset-factors = Réinitialiser la MFA
 desk-access-report = Rapport d’accès
 desk-provider = Fournisseur
 desk-unlock = Déverrouiller
@@ -67,7 +63,6 @@ desk-was-created = Créé.
 desk-was-restored = Restauré.
 desk-was-undone = La modification a été annulée.
 desk-rule = Règle
-desk-dormant = Comptes inutilisés
 desk-sessions-ended = Toutes les sessions sont fermées. « Applications connectées » indique celles qui peuvent garder la leur.
 desk-ways = Moyens de connexion
 desk-password = Mot de passe
@@ -297,3 +292,46 @@ desk-skip-no-address = pas d’adresse e-mail
 desk-skip-not-permitted = a un rôle ou est lié à un fournisseur, il faut donc un opérateur
 desk-skip-already-invited = déjà invité
 desk-skip-not-invited = pas d’invitation en cours
+
+desk-attention = À traiter
+desk-no-attention = Rien ne requiert votre attention.
+desk-mfa-coverage = Utilisateurs avec MFA
+desk-waiting-requests =
+    { $count ->
+        [one] { $count } demande d’accès attend votre approbation.
+       *[other] { $count } demandes d’accès attendent votre approbation.
+    }
+desk-undelivered =
+    { $count ->
+        [one] { $count } invitation n’a pas pu être remise.
+       *[other] { $count } invitations n’ont pas pu être remises.
+    }
+desk-pending =
+    { $count ->
+        [one] { $count } invitation est en attente.
+       *[other] { $count } invitations sont en attente.
+    }
+desk-open-tasks =
+    { $count ->
+        [one] { $count } application a peut-être encore un compte actif.
+       *[other] { $count } applications ont peut-être encore un compte actif.
+    }
+desk-review = Examiner
+desk-show-invitations = Voir les invitations
+desk-show-tasks = Voir les tâches
+desk-show-logins = Voir les connexions récentes
+desk-last-login-failed = La dernière connexion a échoué ({ $time }) : { $why }.
+desk-all-results = Voir tous les résultats
+desk-url = URL
+desk-range = { $range } sur { $count }
+desk-first-page = Première page
+desk-mfa = MFA
+desk-on = activée
+desk-profile = Profil
+desk-security = Sécurité
+desk-activity = Activité
+desk-member-of = Membre de
+desk-role = Rôle : { $role }
+desk-no-access = L’utilisateur n’a accès à aucune application.
+desk-was-disabled = L’utilisateur est désactivé et ne peut plus se connecter.
+desk-disable-lead = Les connexions sont bloquées immédiatement. Vous pouvez réactiver le compte à tout moment.

@@ -2,14 +2,10 @@
 
 ## Overview and lists
 
-desk-overview = Visão geral
-desk-find-account = Procurar uma conta
-desk-name-or-mail = Nome ou endereço de e-mail
-desk-find = Procurar
 desk-total = { $count } no total
 desk-deleted = Excluído. Você pode restaurá-lo por algum tempo.
 desk-new-group = Novo grupo
-desk-new-account = Nova conta
+desk-new-account = Novo usuário
 desk-new-service-account = Nova conta de serviço
 desk-import = Importar um arquivo
 desk-own-groups = Estes são os grupos dos quais você faz parte.
@@ -53,7 +49,7 @@ desk-export = Exportar como CSV
 
 desk-send-invitation = Enviar convite
 desk-new-password = Nova senha
-desk-reset-factors = Redefinir os segundos fatores
+desk-reset-factors = Redefinir MFA
 desk-access-report = Relatório de acessos
 desk-provider = Provedor
 desk-unlock = Desbloquear
@@ -67,7 +63,6 @@ desk-was-created = Criado.
 desk-was-restored = Restaurado.
 desk-was-undone = A alteração foi desfeita.
 desk-rule = Regra
-desk-dormant = Contas sem uso
 desk-sessions-ended = Todas as sessões foram encerradas. “Aplicativos conectados” mostra os que podem manter a sua.
 desk-ways = Formas de acesso
 desk-password = Senha
@@ -297,3 +292,46 @@ desk-skip-no-address = sem endereço de e-mail
 desk-skip-not-permitted = tem uma função ou está vinculada a um provedor, então exige um operador
 desk-skip-already-invited = já convidada
 desk-skip-not-invited = sem convite em aberto
+
+desk-attention = Requer atenção
+desk-no-attention = Nada requer sua atenção.
+desk-mfa-coverage = Usuários com MFA
+desk-waiting-requests =
+    { $count ->
+        [one] { $count } solicitação de acesso aguarda sua aprovação.
+       *[other] { $count } solicitações de acesso aguardam sua aprovação.
+    }
+desk-undelivered =
+    { $count ->
+        [one] { $count } convite não pôde ser entregue.
+       *[other] { $count } convites não puderam ser entregues.
+    }
+desk-pending =
+    { $count ->
+        [one] { $count } convite está pendente.
+       *[other] { $count } convites estão pendentes.
+    }
+desk-open-tasks =
+    { $count ->
+        [one] { $count } aplicativo ainda pode ter uma conta ativa.
+       *[other] { $count } aplicativos ainda podem ter uma conta ativa.
+    }
+desk-review = Revisar
+desk-show-invitations = Ver convites
+desk-show-tasks = Ver tarefas
+desk-show-logins = Ver logins recentes
+desk-last-login-failed = O último login falhou ({ $time }): { $why }.
+desk-all-results = Ver todos os resultados
+desk-url = URL
+desk-range = { $range } de { $count }
+desk-first-page = Primeira página
+desk-mfa = MFA
+desk-on = ativada
+desk-profile = Perfil
+desk-security = Segurança
+desk-activity = Atividade
+desk-member-of = Membro de
+desk-role = Função: { $role }
+desk-no-access = O usuário não tem acesso a nenhum aplicativo.
+desk-was-disabled = O usuário está desativado e não pode mais fazer login.
+desk-disable-lead = Os logins são bloqueados imediatamente. Você pode reativar a conta a qualquer momento.

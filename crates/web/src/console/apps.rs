@@ -24,12 +24,13 @@ use quorid_directory::{
     client::usual_id,
     is_api, is_app,
 };
-use quorid_languages::Language;
 use quorid_oidc::{
     AUTHORIZE_PATH, INTROSPECT_PATH, JWKS_PATH, LOGOUT_PATH, OPENID_CONFIGURATION_PATH, TOKEN_PATH,
     USERINFO_PATH,
 };
-use quorid_service::{ChangeRequest, Reader, ServiceError, SsoAppListItem, SsoAvailability};
+use quorid_service::{
+    ChangeRequest, Reader, ServiceError, SsoApp, SsoAppListItem, SsoAvailability,
+};
 
 use self::group_picker::GroupPicker;
 use super::{
@@ -40,11 +41,13 @@ use super::{
     visit::Visit,
 };
 use crate::{
-    html::page::{HtmlTable, HtmlTableCell, Page, PageAction, PageForm, PageSection, Tone},
-    url::{Path, Url},
+    html::page::{
+        Avatar, HtmlTable, HtmlTableCell, Page, PageAction, PageForm, PageLink, PageSection, Tone,
+    },
+    url::Url,
 };
 
-/// Keywords of successes after which a folded section stays open.
+/// Keywords of successes.
 pub(super) const GRANTED: &str = "granted";
 pub(super) const SECRET_REVOKED: &str = "secret-revoked";
 
@@ -55,7 +58,7 @@ pub(super) fn path(app: &ObjectId) -> Url<'static> {
 
 /// Lists all apps, APIs and machines.
 pub(super) async fn list(visit: &Visit) -> Result<Reply, ServiceError> {
-    let mut page = Page::new("All apps");
+    let mut page = Page::new("Applications");
     let operates = visit.has(Role::Operator);
     if operates && matches!(visit.service().sso().availability()?, SsoAvailability::Off) {
         return Ok(Reply::Page(page.section(how_to_set_up())));
@@ -83,15 +86,18 @@ pub(super) async fn list(visit: &Visit) -> Result<Reply, ServiceError> {
             };
             groups.push(open.to_owned());
         }
-        // The page of the service account has the attributes without forms.
-        let to = if operates {
-            path(&app.id)
+        let protocol = if uses_saml(&service) {
+            "SAML"
         } else {
-            Url::Account(app.id)
+            "OpenID Connect"
         };
+        let types = kinds.iter().map(|kind| match kind {
+            Kind::App => protocol.to_owned(),
+            Kind::Api | Kind::Machine => kind.title().to_owned(),
+        });
         rows.push(vec![
-            HtmlTableCell::link(&app.registration.name, to.into()),
-            HtmlTableCell::lines(kinds.iter().map(|it| it.title().to_owned()).collect()),
+            link(visit, &app),
+            HtmlTableCell::lines(types.collect()),
             HtmlTableCell::text(&app.registration.client_id),
             HtmlTableCell::lines(groups),
             HtmlTableCell::badge(if listed.is_active {
@@ -105,15 +111,15 @@ pub(super) async fn list(visit: &Visit) -> Result<Reply, ServiceError> {
         APPS_MAX => format!("The first {APPS_MAX}. The command quorid app list lists all of them."),
         _ => String::new(),
     };
-    let head = &["Name", "Kind", "Client ID", "Open to", "State"];
+    let head = &["Name", "Type", "Client ID", "Assigned to", "Status"];
     let table = HtmlTable::new(
         head,
-        "There are no apps yet. New app has the settings for many known programs.",
+        "There are no applications yet. Add one from the catalog.",
         rows.into_iter(),
     );
     if operates {
         page = page
-            .button("New app", Url::NewApp)
+            .button("Add application", Url::NewApp)
             .link("New SAML app", Url::NewApp.with_query("protocol=saml"))
             .link("New API", Url::NewApi)
             .link("New machine", Url::NewMachine);
@@ -121,6 +127,19 @@ pub(super) async fn list(visit: &Visit) -> Result<Reply, ServiceError> {
     Ok(Reply::Page(
         page.section(PageSection::default().lead(lead).table(table)),
     ))
+}
+
+/// Creates the cell with an app's icon and name.
+pub(super) fn link(visit: &Visit, app: &SsoApp) -> HtmlTableCell {
+    // Other visitors get the page of the service account, which has the attributes without forms.
+    let to = if visit.has(Role::Operator) {
+        path(&app.id)
+    } else {
+        Url::Account(app.id)
+    };
+    let name = &app.registration.name;
+    HtmlTableCell::link(name, to.into())
+        .with_avatar(Avatar::of_app(name, icon::url(visit, &app.id)))
 }
 
 fn how_to_set_up() -> PageSection {
@@ -162,7 +181,11 @@ fn called_apis(
     Ok(apis)
 }
 
-fn display_name(app: &DirectoryObject) -> &str {
+pub(super) fn avatar(visit: &Visit, app: &DirectoryObject) -> Avatar {
+    Avatar::of_app(display_name(app), icon::url(visit, &app.id))
+}
+
+pub(super) fn display_name(app: &DirectoryObject) -> &str {
     match app.text(APP_NAME) {
         "" => app.name(),
         name => name,
@@ -256,7 +279,7 @@ fn settings(
         };
     }
     let addresses = kinds.contains(&Kind::App).then(|| {
-        PageSection::new("If the app asks for each address")
+        PageSection::new("Endpoints")
             .setting("Authorization", issuer.url(AUTHORIZE_PATH))
             .setting("Token", issuer.url(TOKEN_PATH))
             .setting("User info", issuer.url(USERINFO_PATH))
@@ -279,69 +302,77 @@ pub(super) async fn page(
         .permissions()
         .allowed_actions(&visit.caller, &app)
         .await?;
-    let mut page = Page::new(display_name(&app)).link("All apps", Url::AllApps);
+    let mut page = Page::new(display_name(&app));
+    page.avatar = Some(avatar(visit, &app));
+    if !reading.lets_in(&app) {
+        page.badges.push(Tone::Bad.badge("disabled"));
+    }
     if !app.text(APP_ADDRESS).is_empty() {
-        page = page.link("Open the app", app.text(APP_ADDRESS));
+        page = page.button("Open the app", app.text(APP_ADDRESS));
     }
     if is_app(&app) {
         page = page.link("Icon", Url::SetIcon(app.id));
     }
-    let account = subject::path(app.kind, app.id);
-    page = page
-        .link("Deliveries", Url::Receivers(app.id))
-        .link("Service account", account)
-        .link("History", Url::AccountHistory(app.id));
+    page = page.link("Service account", subject::path(app.kind, app.id));
     page.links.extend(reports::link(visit, &page, &app));
+    page = page.danger("Delete", Url::DeleteApp(app.id));
 
-    let picker = GroupPicker::read(visit, &reading).await?;
-    let parsed = App::parse(&app);
-    let kinds = parsed.kinds();
-    page.sections.extend(tried::section(&app));
-    let mut rest = Vec::new();
-    if kinds == [Kind::Machine] {
-        page = page.section(apis(&reading, &app)?);
-    } else {
-        let (groups, opening) = access::groups(&reading, &app, &picker).await?;
-        let (scopes, roles) = grants::sections(visit, &reading, &app, &picker).await?;
-        page = page.section(groups);
-        page.sections.extend(scopes);
-        rest.extend(roles.map(|roles| roles.folded_unless(was_used(visit, Path::Grants, GRANTED))));
-        rest.extend(opening.map(PageSection::folded));
-    }
-    let (settings, addresses) = settings(visit, &app, None)?;
+    let (settings, endpoints) = settings(visit, &app, None)?;
     let presets = presets::settings(visit, &app, None)?;
     let settings = if presets.is_empty() {
         settings
     } else {
         settings.folded()
     };
-    page.sections.extend(presets);
-    page = page.section(settings);
-    page.sections.extend(addresses.map(PageSection::folded));
-    if !parsed.is_public && parsed.protocol == Protocol::Oauth {
-        page = page.section(secrets(visit, named, &app).await?);
-    }
-    page.sections.extend(rest);
-    if parsed.protocol == Protocol::Oauth {
-        page = page.section(access::flows(&app).folded());
-    }
-    let details = details::section(visit, &reading, &app, &allowed.attributes, given.as_ref())?;
-    Ok(page
-        .section(preview::section(visit, &reading, &app).await?.folded())
-        .section(details.folded_unless(given.is_some()))
-        .section(
-            subject::delete_section(visit, Language::ENGLISH, Url::DeleteApp(app.id), &app)
-                .folded(),
-        ))
-}
+    let setup = tried::section(&app)
+        .into_iter()
+        .chain(presets)
+        .chain([settings]);
+    page.add_tab(
+        "setup",
+        "Setup",
+        setup.chain(endpoints.map(PageSection::folded)),
+    );
 
-/// Whether the visitor comes from the form at `path`: with its refusal, or with `done` after its success.
-fn was_used(visit: &Visit, path: Path, done: &str) -> bool {
-    visit.query.get("done") == done
-        || visit
-            .route
-            .as_ref()
-            .is_some_and(|(route, _)| *route == path)
+    let parsed = App::parse(&app);
+    let mut assignments = Vec::new();
+    if parsed.kinds() == [Kind::Machine] {
+        assignments.push(apis(&reading, &app)?);
+    } else {
+        let picker = GroupPicker::read(visit, &reading).await?;
+        let (groups, opening) = access::groups(&reading, &app, &picker).await?;
+        let (scopes, roles) = grants::sections(visit, &reading, &app, &picker).await?;
+        assignments.push(groups);
+        assignments.extend(scopes.into_iter().chain(roles).chain(opening));
+    }
+    page.add_tab("access", "Access", assignments);
+    let is_oauth = parsed.protocol == Protocol::Oauth;
+    if !parsed.is_public && is_oauth {
+        page.add_tab(
+            "credentials",
+            "Credentials",
+            [secrets(visit, named, &app).await?],
+        );
+    }
+    let claims = [preview::section(visit, &reading, &app).await?].into_iter();
+    page.add_tab(
+        "claims",
+        "Claims",
+        claims.chain(is_oauth.then(|| access::flows(&app))),
+    );
+    let details = details::section(visit, &reading, &app, &allowed.attributes, given.as_ref())?;
+    page.add_tab("options", "Options", [details]);
+    page.tabs
+        .push(PageLink::new("Provisioning", Url::Receivers(app.id)));
+    page.tabs
+        .push(PageLink::new("Activity", Url::AccountHistory(app.id)));
+    let tab = if given.is_some() {
+        "options"
+    } else {
+        visit.tab()
+    };
+    page.open_tab(&path(&app.id).to_string(), tab);
+    Ok(page)
 }
 
 /// Creates the page section with the APIs that a machine calls.
@@ -371,11 +402,9 @@ async fn secrets(
     let lead = "To replace a client secret without an interruption: create another one, put it into the program, and \
                 revoke the old one.";
     let mut table = tokens::table(visit, named, TokenPurpose::ClientSecret, &to).await?;
-    let needs_one = is_app(app) && !App::parse(app).has_key;
-    if !needs_one {
+    if !is_app(app) || App::parse(app).has_key {
         table.empty = "There is none.";
     }
-    let is_missing = needs_one && table.rows.is_empty();
     let form = PageForm {
         to,
         fields: confirmation::field(visit).into_iter().collect(),
@@ -385,8 +414,7 @@ async fn secrets(
     Ok(PageSection::new("Client secrets")
         .lead(lead)
         .table(table)
-        .form(form)
-        .folded_unless(is_missing || was_used(visit, Path::Secrets, SECRET_REVOKED)))
+        .form(form))
 }
 
 /// Creates or revokes a client secret.

@@ -17,7 +17,7 @@ use super::{Reply, not_found_page, site::backups, visit::Visit};
 use crate::{
     html::{
         chart,
-        page::{HtmlTable, HtmlTableCell, Page, PageSection, Tone, time},
+        page::{Card, HtmlTable, HtmlTableCell, Page, PageLink, PageSection, Tone, day, time},
     },
     url::Url,
 };
@@ -26,9 +26,10 @@ pub(super) async fn show(visit: &Visit) -> Result<Reply, ServiceError> {
     let web = &visit.web;
     let all = web.all_servers().await?;
     let mut page = Page::new("Cluster").with_success(success_message(visit.query.get("done")));
-    page = page.link("Elections", Url::Elections);
     if visit.has(Role::Operator) {
         page = page.button("Invite a server", Url::Invite);
+    } else {
+        page = page.link("Elections", Url::Elections);
     }
     page = page.section(servers(&all));
     if visit.has(Role::Operator) {
@@ -53,7 +54,7 @@ pub(super) async fn show(visit: &Visit) -> Result<Reply, ServiceError> {
             .fact("Objects", status.accounts + status.groups)
             .fact("Revision", status.applied_index)
             .fact("Feature level", status.level);
-        page = page.section(directory);
+        page = page.section(directory.folded());
     }
     Ok(Reply::Page(Page {
         is_live: true,
@@ -90,59 +91,73 @@ fn leads(all: &ClusterStatusReport) -> String {
     }
 }
 
+/// Says how many more servers may fail before the majority is lost.
+fn health(all: &ClusterStatusReport) -> String {
+    let voters = all.members.iter().filter(|it| it.member.voter);
+    let running = voters.clone().filter(|it| it.status_report.is_ok()).count();
+    let majority = voters.count() / 2 + 1;
+    let is_whole = all.members.iter().all(|it| it.status_report.is_ok());
+    let state = if is_whole { "Healthy" } else { "Degraded" };
+    match running
+        .checked_sub(majority)
+        .filter(|_| all.cluster.leader.is_some())
+    {
+        None => "Unavailable: changes wait for a leader".to_owned(),
+        Some(0) if is_whole => "Running, without redundancy".to_owned(),
+        Some(0) => "Degraded: cannot lose another server".to_owned(),
+        Some(1) => format!("{state}: survives the loss of 1 server"),
+        Some(spare) => format!("{state}: survives the loss of {spare} servers"),
+    }
+}
+
+/// Creates the dashboard's section, with the health of the cluster and the role of each server.
+pub(super) fn summary(all: &ClusterStatusReport) -> PageSection {
+    let mut section = servers(all).lead(differences(all).unwrap_or_default());
+    for card in &mut section.cards {
+        card.lines.clear();
+    }
+    section
+}
+
 fn servers(all: &ClusterStatusReport) -> PageSection {
-    let committed = all.committed();
-    let rows = all.members.iter().map(|it| {
-        let name = &it.member.server.name;
-        let to = Url::Server(name).into();
-        let name = HtmlTableCell::link(name.clone(), to);
-        let status = match &it.status_report {
-            Ok(said) => &said.status,
-            Err(why) => {
-                let silent = HtmlTableCell {
-                    badge: Some(Tone::Bad.badge("does not answer")),
-                    ..HtmlTableCell::text(why)
-                };
-                let rest = [(); 4].map(|()| HtmlTableCell::default());
-                return [name, silent].into_iter().chain(rest).collect();
-            }
-        };
-        let leads = all.cluster.leader == Some(it.member.id);
-        let tone = if leads { Tone::Good } else { Tone::Plain };
-        let is_this = it.member.id == all.cluster.this;
-        let role = HtmlTableCell {
-            badge: Some(tone.badge(role(all, it, status))),
-            ..HtmlTableCell::lines(Vec::from_iter(
-                is_this.then(|| "shows this page".to_owned()),
-            ))
-        };
-        let behind = committed.saturating_sub(status.applied_index);
-        let mut ends = vec![time(first_end(status))];
-        let is_soon = status.certificate_expires_soon || status.public_certificate_expires_soon;
-        ends.extend(is_soon.then(|| "soon".to_owned()));
-        vec![
-            name,
-            role,
-            HtmlTableCell::text(behind.to_string()),
-            HtmlTableCell::lines(free_space_lines(status)),
-            HtmlTableCell::lines(ends),
-            HtmlTableCell::text(status.version.clone()),
-        ]
-    });
-    let head = &[
-        "Server",
-        "Role",
-        "Changes behind",
-        "Free disk space",
-        "Certificate expires",
-        "Version",
-    ];
     let lead = [Some(leads(all)), differences(all)];
     let lead: Vec<_> = lead.into_iter().flatten().collect();
-    let table = HtmlTable::new(head, "", rows);
-    PageSection::new("Servers")
-        .lead(lead.join(" "))
-        .table(table)
+    PageSection {
+        cards: all.members.iter().map(|server| card(all, server)).collect(),
+        ..PageSection::new(&health(all)).lead(lead.join(" "))
+    }
+}
+
+fn card(all: &ClusterStatusReport, server: &ClusterMemberStatusReport) -> Card {
+    let name = &server.member.server.name;
+    let link = PageLink::new(name, Url::Server(name));
+    let status = match &server.status_report {
+        Ok(report) => &report.status,
+        Err(why) => {
+            let badge = Tone::Bad.badge("does not answer");
+            return Card {
+                link,
+                badge,
+                lines: vec![why.clone()],
+            };
+        }
+    };
+    let leads = all.cluster.leader == Some(server.member.id);
+    let tone = if leads { Tone::Good } else { Tone::Plain };
+    let is_soon = status.certificate_expires_soon || status.public_certificate_expires_soon;
+    let soon = if is_soon { " soon" } else { "" };
+    let mut lines = vec![
+        match all.committed().saturating_sub(status.applied_index) {
+            0 => "In sync".to_owned(),
+            behind => format!("Changes behind: {behind}"),
+        },
+        format!("Free disk space: {}", free_space_lines(status).join(", ")),
+        format!("Certificate expires{soon}: {}", day(first_end(status))),
+        format!("Version {}", status.version),
+    ];
+    lines.extend((server.member.id == all.cluster.this).then(|| "Serves this page".to_owned()));
+    let badge = tone.badge(role(all, server, status));
+    Card { link, badge, lines }
 }
 
 fn role(
@@ -197,7 +212,7 @@ pub(super) fn mebibytes(bytes: u64) -> String {
 
 /// Advice for operators about versions, feature levels, clocks, time-outs and disks of the servers. `None` if nothing needs
 /// attention.
-pub(super) fn differences(all: &ClusterStatusReport) -> Option<String> {
+fn differences(all: &ClusterStatusReport) -> Option<String> {
     let said = || {
         all.members
             .iter()

@@ -1,135 +1,205 @@
-//! The navigation of the console: the pages of the visitor's roles, and below them the visitor's own.
+//! The navigation of the console. Each entry is an area with one page, or with several as tabs.
 
-use quorid_directory::Role;
-use quorid_languages::Language;
+use quorid_directory::{REAL_NAME, Role};
+use quorid_service::ReadConsistency;
 
 use super::visit::Visit;
 use crate::{
     html::{
         icons::Icon,
-        page::{NavigationBar, NavigationGroup, PageLink},
+        page::{Avatar, NavigationBar, NavigationEntry, PageLink},
     },
     url::{CONSOLE, Url},
 };
 
+/// An entry of the navigation. It leads to the first of its pages.
+struct Area {
+    name: &'static str,
+    icon: Icon,
+    pages: Vec<(&'static str, Url<'static>)>,
+}
+
 pub(super) fn frame(visit: &Visit) -> NavigationBar {
-    NavigationBar {
-        name: visit.visitor.account.login_name().to_owned(),
-        groups: groups(visit),
+    let account = &visit.visitor.account;
+    let is_admitted = !visit.visitor.must_add_factor;
+    let mut frame = NavigationBar {
+        name: account.login_name().to_owned(),
+        avatar: Avatar::of_account(account.login_name(), account.text(REAL_NAME)),
+        is_staff: is_admitted && visit.is_staff(),
+        entries: Vec::new(),
+        own: Vec::new(),
+        tabs: Vec::new(),
+        breadcrumb: Vec::new(),
+        search: if visit.path == "search" {
+            visit.query.get("q")
+        } else {
+            ""
+        }
+        .to_owned(),
         language: visit.language,
         seal: visit.seal.clone(),
+    };
+    if !is_admitted {
+        return frame;
+    }
+    let mut areas = own_areas(visit);
+    if frame.is_staff {
+        let own = areas.drain(..);
+        frame.own = own
+            .map(|area| PageLink::new(area.name, area.pages[0].1))
+            .collect();
+    }
+    areas.extend(shared_areas(visit));
+    let parent = parent(visit);
+    let is_top = parent == format!("{CONSOLE}/{}", visit.path).trim_end_matches('/');
+    for area in areas {
+        let links = area.pages.iter().map(|(name, url)| PageLink {
+            is_here: url.to_string() == parent,
+            ..PageLink::new(name, *url)
+        });
+        let mut links = Vec::from_iter(links);
+        let link = PageLink::new(area.name, area.pages[0].1);
+        let is_here = links.iter().any(|link| link.is_here);
+        if is_here && is_top && links.len() > 1 {
+            frame.tabs = links;
+        } else if is_here && !is_top && frame.is_staff {
+            links.retain(|page| page.is_here && page.to != link.to);
+            frame.breadcrumb = vec![PageLink::new(&link.name, &link.to)];
+            frame.breadcrumb.append(&mut links);
+        }
+        let waiting = visit
+            .waiting_requests
+            .get()
+            .filter(|_| link.to == Url::Requests.to_string());
+        frame.entries.push(NavigationEntry {
+            icon: area.icon,
+            count: waiting.copied().unwrap_or(0),
+            link: PageLink { is_here, ..link },
+        });
+    }
+    frame
+}
+
+/// Counts the requests that the visitor may answer. A page is worth showing without the number, so errors are ignored.
+pub(super) async fn count_requests(visit: &Visit) {
+    if visit.waiting_requests.get().is_some() {
+        return;
+    }
+    let delegation = visit.service().delegation();
+    let requests = delegation.membership_requests(&visit.caller, ReadConsistency::Stale);
+    if let Ok(requests) = requests.await {
+        let waiting = requests.value.iter().filter(|shown| shown.may_answer);
+        visit.waiting_requests.get_or_init(|| waiting.count());
     }
 }
 
-fn groups(visit: &Visit) -> Vec<NavigationGroup> {
-    if visit.visitor.must_add_factor {
-        return Vec::new();
-    }
-    let helps = visit.has(Role::HelpDesk);
-    let audits = visit.has(Role::Auditor);
-    let (operates, language) = (visit.has(Role::Operator), visit.language);
-    let own = [
-        (
-            language.text("frame-apps"),
+/// Creates an area from its pages, each with whether the visitor may open it. `None` if there is no such page.
+fn area(
+    visit: &Visit,
+    name: &'static str,
+    icon: Icon,
+    pages: &[(&'static str, Url<'static>, bool)],
+) -> Option<Area> {
+    let open = pages.iter().filter(|(.., is_open)| *is_open);
+    let pages = Vec::from_iter(open.map(|(name, url, _)| (*name, *url)));
+    let name = visit.language.text(name);
+    (!pages.is_empty()).then_some(Area { name, icon, pages })
+}
+
+fn own_areas(visit: &Visit) -> Vec<Area> {
+    let areas = [
+        area(
+            visit,
+            "frame-apps",
             Icon::Apps,
-            Url::OwnApps,
-            visit.has_apps(),
+            &[("", Url::OwnApps, visit.has_apps())],
         ),
-        (
-            language.text("frame-account"),
+        area(
+            visit,
+            "frame-account",
             Icon::Person,
-            Url::Profile,
-            true,
-        ),
-        (
-            language.text("frame-users"),
-            Icon::List,
-            Url::Accounts,
-            !helps,
-        ),
-        (
-            language.text("frame-groups"),
-            Icon::Group,
-            Url::Groups,
-            !helps,
+            &[("", Url::Profile, true)],
         ),
     ];
-    let desk = [
+    areas.into_iter().flatten().collect()
+}
+
+/// The tabs of pages that are only in English are in English too.
+fn shared_areas(visit: &Visit) -> Vec<Area> {
+    let helps = visit.has(Role::HelpDesk);
+    let audits = visit.has(Role::Auditor);
+    let manages = visit.has(Role::UserManager);
+    let operates = visit.has(Role::Operator);
+    let delegation = visit.service().delegation();
+    let has_requests = manages
+        || delegation
+            .has_delegated_groups(&visit.visitor.account.id)
+            .unwrap_or(false);
+    let text = |id| visit.language.text(id);
+    let users = [
+        (text("frame-all-users"), Url::Accounts, true),
+        (text("desk-invitations"), Url::Invitations, helps),
         (
-            language.text("desk-overview"),
-            Icon::Gauge,
-            Url::Console,
-            helps,
-        ),
-        (
-            language.text("frame-users"),
-            Icon::List,
-            Url::Accounts,
-            helps,
-        ),
-        (
-            language.text("frame-groups"),
-            Icon::Group,
-            Url::Groups,
-            helps,
-        ),
-        (
-            language.text("frame-service-accounts"),
-            Icon::Terminal,
+            text("frame-service-accounts"),
             Url::ServiceAccounts,
             helps || audits,
         ),
-        (
-            language.text("desk-invitations"),
-            Icon::Plane,
-            Url::Invitations,
-            helps,
+        (text("frame-inactive"), Url::Dormant, manages),
+        (text("frame-deleted"), Url::Deleted, audits),
+    ];
+    let apps = [
+        ("All applications", Url::AllApps, audits),
+        ("Provisioning", Url::Deliveries, operates),
+    ];
+    let logs = [
+        ("Logins", Url::Logins, audits),
+        ("Activity", Url::Changes, audits),
+    ];
+    let cluster = [
+        ("Servers", Url::Cluster, operates),
+        ("Elections", Url::Elections, operates),
+    ];
+    let settings = [
+        ("Appearance", Url::Appearance, operates),
+        ("Email", Url::Mail, operates),
+        ("Authentication policies", Url::Requirements, operates),
+        ("Roles", Url::Roles, operates),
+        ("Identity providers", Url::Providers, operates),
+        ("Sources", Url::Sources, operates),
+        ("Backups", Url::Backups, operates),
+    ];
+    let areas = [
+        area(
+            visit,
+            "frame-dashboard",
+            Icon::Gauge,
+            &[("", Url::Console, helps)],
         ),
+        area(visit, "frame-users", Icon::List, &users),
+        area(
+            visit,
+            "frame-groups",
+            Icon::Group,
+            &[("", Url::Groups, true)],
+        ),
+        area(visit, "frame-applications", Icon::Plug, &apps),
+        area(
+            visit,
+            "frame-requests",
+            Icon::Inbox,
+            &[("", Url::Requests, has_requests)],
+        ),
+        area(
+            visit,
+            "frame-reports",
+            Icon::Key,
+            &[("", Url::Report, audits)],
+        ),
+        area(visit, "frame-logs", Icon::Clock, &logs),
+        area(visit, "frame-cluster", Icon::Servers, &cluster),
+        area(visit, "frame-settings", Icon::Sliders, &settings),
     ];
-    let directory = [
-        ("Apps and APIs", Icon::Plug, Url::AllApps, audits),
-        ("Sources", Icon::Inbox, Url::Sources, operates),
-        ("Deliveries", Icon::Arrows, Url::Deliveries, operates),
-        ("Access report", Icon::Key, Url::Report, audits),
-        ("Logins", Icon::Door, Url::Logins, audits),
-        ("Changes", Icon::Clock, Url::Changes, audits),
-        ("Deleted", Icon::Bin, Url::Deleted, audits),
-    ];
-    let site = [
-        ("Roles", Icon::Star, Url::Roles, operates),
-        ("Login rules", Icon::Shield, Url::Requirements, operates),
-        ("Providers", Icon::Door, Url::Providers, operates),
-        ("Mail", Icon::Envelope, Url::Mail, operates),
-        ("Backups", Icon::Box, Url::Backups, operates),
-        ("Appearance", Icon::Drop, Url::Appearance, operates),
-        ("Cluster", Icon::Servers, Url::Cluster, operates),
-    ];
-    let here = entry(visit);
-    let english = Language::ENGLISH;
-    let groups = [
-        (&desk[..], language),
-        (&directory, english),
-        (&site, english),
-        (&own, language),
-    ]
-    .map(|(entries, language)| {
-        let shown = entries.iter().filter(|(.., is_shown)| *is_shown);
-        let links = shown.map(|(name, icon, url, _)| {
-            let link = PageLink {
-                is_here: url.to_string() == here,
-                ..PageLink::new(name, *url)
-            };
-            (*icon, link)
-        });
-        NavigationGroup {
-            language,
-            links: links.collect(),
-        }
-    });
-    groups
-        .into_iter()
-        .filter(|it| !it.links.is_empty())
-        .collect()
+    areas.into_iter().flatten().collect()
 }
 
 /// The page on which a visitor lands after a login.
@@ -150,19 +220,19 @@ pub(super) fn home(visit: &Visit) -> Home {
     }
 }
 
-/// Returns the path of the entry to which the visitor's page belongs.
-fn entry(visit: &Visit) -> String {
+/// Returns the path of the page in the navigation that the visitor's page is, or is below.
+fn parent(visit: &Visit) -> String {
     let (first, rest) = visit.path.split_once('/').unwrap_or((&visit.path, ""));
     let url = match first {
         "" if home(visit) == Home::Apps => Url::OwnApps,
         "" if home(visit) == Home::Overview => Url::Console,
-        "" | "password" | "factors" | "sessions" | "access" | "links" | "requests" => Url::Profile,
+        "" | "password" | "factors" | "sessions" | "access" | "links" => Url::Profile,
         "new-provider" => Url::Providers,
         "new-source" => Url::Sources,
         "apps" if !rest.is_empty() => Url::AllApps,
-        "import" | "dormant" => Url::Accounts,
+        "import" => Url::Accounts,
         "public-name" => Url::Appearance,
-        "elections" | "invite" | "servers" => Url::Cluster,
+        "invite" | "servers" => Url::Cluster,
         first => return format!("{CONSOLE}/{first}"),
     };
     url.into()

@@ -45,7 +45,7 @@ pub(super) fn or_refusal(answer: Result<Reply, Error>) -> Result<Reply, ServiceE
         Ok(reply) => Ok(reply),
         Err(Error::Service(error)) => Err(error),
         Err(error) => Ok(refuse(
-            Page::new("Providers").link("Back", Url::Providers),
+            Page::new("Identity providers").link("Back", Url::Providers),
             &error,
         )),
     }
@@ -88,7 +88,7 @@ pub(super) async fn list(visit: &Visit) -> Result<Reply, Error> {
             Url::NewProvider.with_query(format!("preset={}", it.as_str())),
         )
     });
-    Ok(Page::new("Providers")
+    Ok(Page::new("Identity providers")
         .lead("People log in with their accounts at a provider, and workloads with its tokens.")
         .with_success(if visit.query.get("done") == "removed" {
             "The provider was removed. For a while, you can restore it on the page Deleted."

@@ -76,7 +76,7 @@ pub(super) async fn list(visit: &Visit) -> Result<Page, ServiceError> {
         "No app gets deliveries yet.",
         rows,
     );
-    let page = Page::new("Deliveries")
+    let page = Page::new("Provisioning")
         .lead("By SCIM, an app's own accounts are created, changed and deactivated. A webhook gets every change of the directory.")
         .button("Add a SCIM receiver", of(Url::NewReceiver, Protocol::Scim))
         .link("Add a webhook", of(Url::NewReceiver, Protocol::Webhook))
@@ -162,9 +162,7 @@ fn new_page(visit: &Visit, protocol: Protocol) -> (ReceiverSpec, Page) {
         submit: "Add",
         ..PageForm::default()
     };
-    let page = Page::new(title)
-        .link("All deliveries", Url::Deliveries)
-        .section(PageSection::default().lead(lead).form(form));
+    let page = Page::new(title).section(PageSection::default().lead(lead).form(form));
     (spec, page)
 }
 
@@ -242,9 +240,8 @@ pub(super) async fn app_page(visit: &Visit, app: ObjectId) -> Result<Page, Servi
     } else {
         ""
     };
-    let mut page = Page::new(format!("Deliveries to {name}"))
+    let mut page = Page::new(format!("Provisioning of {name}"))
         .with_success(done)
-        .link("All deliveries", Url::Deliveries)
         .link("Service account", subject::path(ObjectKind::Service, app));
     for protocol in Protocol::ALL {
         match receivers.iter().find(|it| it.id.protocol == protocol) {

@@ -27,7 +27,7 @@ use super::{
         objects, suggestions,
     },
     navigation::{self, Home},
-    not_found_page, overview, permissions, providers, provisioning,
+    not_found_page, overview, permissions, providers, provisioning, search,
     self_service::{own, own_apps, own_links, profile},
     site::{appearance, backups, mail, public_name, sources},
     visit::Visit,
@@ -132,6 +132,7 @@ routes! {
         GET: objects::deletion_page(visit, named, Url::DeleteAccount(id)).await?,
         POST: objects::delete(visit, named).await?,
     }
+    DisableAccount for Admitted { GET: account::disable_page(visit, named).await? }
     GroupsOf for Admitted { POST: objects::after_form(visit, named, memberships::change_groups(visit, named).await?).await? }
     SetPassword for Admitted {
         GET: account::password_page(visit, named).await?,
@@ -160,6 +161,7 @@ routes! {
     }
     Members for Admitted { POST: objects::after_form(visit, named, memberships::change_members(visit, named).await?).await? }
 
+    Search for Admitted { GET: search::page(visit).await? }
     Suggestions for Admitted { GET: suggestions::list(visit).await? }
     Import for Admitted { GET | POST: importing::route(visit).await? }
     Dormant for Admitted { GET | POST: dormant::answer(visit).await? }

@@ -1,6 +1,6 @@
 //! Visitor and form data of a web console request.
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use http::HeaderMap;
 use quorid_api::Client;
@@ -18,6 +18,7 @@ use crate::{
         cookies,
         forms::{self, FormValues},
         local_time::VisitorTimeZone,
+        page::TAB,
         prefix::ProxyPathPrefix,
     },
     login::session,
@@ -50,6 +51,8 @@ pub(super) struct Visit {
     /// CSRF token, which is derived from the session and part of every form. Pages of other web sites cannot read the
     /// token.
     pub(super) seal: String,
+    /// Number of access requests that the visitor may answer, for the navigation.
+    pub(super) waiting_requests: OnceLock<usize>,
 }
 
 impl Visit {
@@ -76,6 +79,7 @@ impl Visit {
             query: FormValues::default(),
             form: FormValues::default(),
             prefix: ProxyPathPrefix::of(headers),
+            waiting_requests: OnceLock::new(),
             seal: forms::form_token(session),
             receipt: session::receipt(headers).to_owned(),
         }
@@ -91,6 +95,11 @@ impl Visit {
     pub(super) fn has_csrf_token(&self) -> bool {
         let sent = self.form.get("seal").as_bytes();
         sent.ct_eq(self.seal.as_bytes()).into()
+    }
+
+    /// Key of the tab that the visitor has asked for, or has sent a form from.
+    pub(super) fn tab(&self) -> &str {
+        self.form.find(TAB).unwrap_or(self.query.get(TAB))
     }
 
     /// Formats a time in the visitor's time zone.
@@ -125,6 +134,11 @@ impl Visit {
     /// Whether the visitor has this role, or one that includes it.
     pub(super) fn has(&self, role: Role) -> bool {
         self.visitor.roles.iter().any(|own| own.includes(role))
+    }
+
+    /// Whether the visitor works with the console, and not only with the own account and apps.
+    pub(super) fn is_staff(&self) -> bool {
+        self.has(Role::HelpDesk) || self.has(Role::Auditor)
     }
 
     /// Returns the client of this web console request with another login of the same visitor, such as a password that

@@ -1,30 +1,34 @@
-//! Bar charts of the last hour or day for the web console. The server draws them as SVG, so they need no script.
+//! Bar charts for the web console. The server draws them as SVG, so they need no script.
 
 use std::fmt::Write as _;
 
 use quorid_frontend::metrics::{MINUTES, OneMinuteServerStatistics};
 use quorid_service::LoginCounts;
 
-/// Width of a chart's bar including the gap after it, and width of the gap, in SVG units.
+use super::local_time::VisitorTimeZone;
+
+/// Width of a minute's bar including the gap after it, in SVG units.
 const STEP: usize = 5;
-const GAP: usize = 1;
 const HEIGHT: f64 = 60.0;
+const DAYS: usize = 7;
 
 /// Bar chart of a metric over time.
 #[derive(Debug)]
-pub(crate) struct LastHourMetricChart {
+pub(crate) struct BarChart {
     pub(crate) name: &'static str,
-    /// Current value and maximum of the chart as text, which screen readers can read too.
+    /// The chart in words, which screen readers can read too.
     pub(crate) said: String,
-    /// SVG path data that draws the bars of the chart.
+    /// SVG path data of the bars.
     pub(crate) bars: String,
-    /// Label of the left end of the time axis.
-    pub(crate) since: &'static str,
-    /// Whether the bars count failures.
-    pub(crate) is_bad: bool,
+    /// SVG path data of the parts of the bars that count failures.
+    pub(crate) failures: String,
+    /// Labels of the vertical axis, from the top.
+    pub(crate) scale: [String; 3],
+    /// Labels of the time axis: its two ends, or one for each bar.
+    pub(crate) labels: Vec<String>,
 }
 
-impl LastHourMetricChart {
+impl BarChart {
     /// Draws a bar chart with one value for each minute. The last value is that of the current minute.
     fn new(name: &'static str, unit: &str, values: &[f64]) -> Self {
         let most = values.iter().copied().fold(0.0, f64::max);
@@ -36,25 +40,40 @@ impl LastHourMetricChart {
             1 => format!("; maximum {}, a minute ago", rounded(most)),
             ago => format!("; maximum {}, {ago} minutes ago", rounded(most)),
         };
+        let top = top_of_scale(most);
         Self {
             name,
             said: format!("{} {unit}{when}", rounded(now)),
-            bars: bars(values, MINUTES + 1),
-            since: "an hour ago",
-            is_bad: false,
+            bars: bars(values, MINUTES + 1, top),
+            failures: String::new(),
+            scale: scale(top),
+            labels: vec!["an hour ago".to_owned(), "now".to_owned()],
         }
     }
 }
 
+/// The lowest round number that is at least `most`. Half of it is round too.
+fn top_of_scale(most: f64) -> f64 {
+    let power = 10_f64.powf(most.max(1.0).log10().floor());
+    let mut tops = [2.0, 4.0, 6.0, 8.0].into_iter().map(|step| step * power);
+    tops.find(|top| *top >= most).unwrap_or(10.0 * power)
+}
+
+fn scale(top: f64) -> [String; 3] {
+    [top, top / 2.0, 0.0].map(rounded)
+}
+
 /// Draws the last values of a chart that has room for `places` bars.
-fn bars(values: &[f64], places: usize) -> String {
-    let most = values.iter().copied().fold(0.0, f64::max);
-    let (mut bars, whole) = (String::new(), (MINUTES + 1) * STEP);
+fn bars(values: &[f64], places: usize, top: f64) -> String {
+    let mut bars = String::new();
+    let whole = (MINUTES + 1) * STEP;
+    let margin = whole / places / 5;
     for (place, value) in (places.saturating_sub(values.len())..).zip(values) {
         if *value > 0.0 {
             // In the chart, every value above zero gets a visible bar.
-            let height = (HEIGHT * value / most).max(1.0);
-            let (left, width) = (place * whole / places, whole / places - GAP);
+            let height = (HEIGHT * value / top).max(0.5);
+            let left = place * whole / places + margin;
+            let width = whole / places - 2 * margin;
             let drawn = write!(bars, "M{left} {HEIGHT}v-{height:.1}h{width}V{HEIGHT}z");
             drawn.expect("writing to memory");
         }
@@ -62,33 +81,30 @@ fn bars(values: &[f64], places: usize) -> String {
     bars
 }
 
-/// Creates the charts of logins and failed logins, with one bar for each hour.
-pub(crate) fn of_logins(hours: &[LoginCounts]) -> Vec<LastHourMetricChart> {
-    let chart = |name, is_bad, count: fn(&LoginCounts) -> u64| {
-        let counts: Vec<_> = hours.iter().map(count).collect();
-        let values = counts
-            .iter()
-            .map(|it| f64::from(u32::try_from(*it).unwrap_or(u32::MAX)));
-        let (total, most) = (
-            counts.iter().sum::<u64>(),
-            counts.iter().max().unwrap_or(&0),
-        );
-        LastHourMetricChart {
-            name,
-            said: if total == 0 {
-                "none".to_owned()
-            } else {
-                format!("{total}, up to {most} in an hour")
-            },
-            bars: bars(&values.collect::<Vec<_>>(), hours.len().max(1)),
-            since: "24 hours ago",
-            is_bad,
-        }
+/// Creates the chart of today's logins and those of the six days before, on one scale with the failed ones.
+pub(crate) fn of_logins(hours: &[LoginCounts], zone: &VisitorTimeZone) -> BarChart {
+    let weekday = |hour: &LoginCounts| zone.weekday(hour.start);
+    let days = Vec::from_iter(hours.chunk_by(|one, other| weekday(one) == weekday(other)));
+    let days = &days[days.len().saturating_sub(DAYS)..];
+    let sums = |count: fn(&LoginCounts) -> u64| {
+        let sums = days.iter().map(|day| day.iter().map(count).sum::<u64>());
+        Vec::from_iter(sums.map(|sum| f64::from(u32::try_from(sum).unwrap_or(u32::MAX))))
     };
-    vec![
-        chart("Logins", false, |it| it.succeeded),
-        chart("Failed logins", true, |it| it.failed),
-    ]
+    let all = sums(|hour| hour.succeeded + hour.failed);
+    let failed = sums(|hour| hour.failed);
+    let top = top_of_scale(all.iter().copied().fold(0.0, f64::max));
+    let failures: f64 = failed.iter().sum();
+    BarChart {
+        name: "Last 7 days",
+        said: format!(
+            "{} successful, {failures} failed",
+            all.iter().sum::<f64>() - failures
+        ),
+        bars: bars(&all, DAYS, top),
+        failures: bars(&failed, DAYS, top),
+        scale: scale(top),
+        labels: days.iter().map(|day| weekday(&day[0])).collect(),
+    }
 }
 
 /// Width and height of all charts, for the SVG attribute `viewBox`.
@@ -97,20 +113,20 @@ pub(crate) fn size() -> String {
 }
 
 /// Creates the charts of this server's metrics in the last hour.
-pub(crate) fn of_last_hour(minutes: &[OneMinuteServerStatistics]) -> Vec<LastHourMetricChart> {
+pub(crate) fn of_last_hour(minutes: &[OneMinuteServerStatistics]) -> Vec<BarChart> {
     let values = |value: fn(&OneMinuteServerStatistics) -> f64| {
         minutes.iter().map(value).collect::<Vec<_>>()
     };
     let elections = values(|it| f64::from(u32::try_from(it.elections).unwrap_or(u32::MAX)));
     vec![
-        LastHourMetricChart::new("Changes", "per second", &values(|it| it.changes)),
-        LastHourMetricChart::new("Look-ups", "per second", &values(|it| it.look_ups)),
-        LastHourMetricChart::new(
+        BarChart::new("Changes", "per second", &values(|it| it.changes)),
+        BarChart::new("Look-ups", "per second", &values(|it| it.look_ups)),
+        BarChart::new(
             "Look-up time, 99th percentile",
             "ms",
             &values(|it| it.look_up_ms.unwrap_or(0.0)),
         ),
-        LastHourMetricChart::new("Elections", "in the current minute", &elections),
+        BarChart::new("Elections", "in the current minute", &elections),
     ]
 }
 
@@ -140,7 +156,7 @@ mod tests {
                 "0 per second; maximum 7, 3 minutes ago",
             ),
         ] {
-            let chart = LastHourMetricChart::new("Changes", "per second", values);
+            let chart = BarChart::new("Changes", "per second", values);
             assert_eq!(chart.said, said);
             let bars = values.iter().filter(|it| **it > 0.0).count();
             assert_eq!(chart.bars.matches('M').count(), bars, "{}", chart.bars);
@@ -148,11 +164,29 @@ mod tests {
     }
 
     #[test]
+    fn failed_logins_share_the_scale_of_their_day() {
+        const HOUR_MS: u64 = 3_600_000;
+        let hours = Vec::from_iter((12..180).map(|hour| LoginCounts {
+            start: quorid_directory::Time(hour * HOUR_MS),
+            succeeded: if hour == 179 { 5 } else { 0 },
+            failed: u64::from(hour == 170 || hour == 12),
+        }));
+        let chart = of_logins(&hours, &VisitorTimeZone::UTC);
+        assert_eq!(chart.said, "5 successful, 1 failed");
+        assert_eq!(
+            chart.labels,
+            ["Fri", "Sat", "Sun", "Mon", "Tue", "Wed", "Thu"]
+        );
+        assert_eq!(chart.scale, ["6", "3", "0"]);
+        assert!(chart.bars.contains("v-60.0") && chart.failures.contains("v-10.0"));
+    }
+
+    #[test]
     fn bar_of_the_current_minute_is_at_the_right_edge() {
         let hour = vec![1.0; MINUTES + 1];
         for values in [&hour[..], &hour[..1]] {
-            let bars = LastHourMetricChart::new("Changes", "per second", values).bars;
-            assert!(bars.ends_with("M295 60v-60.0h4V60z"), "{bars}");
+            let bars = BarChart::new("Changes", "per second", values).bars;
+            assert!(bars.ends_with("M296 60v-30.0h3V60z"), "{bars}");
         }
     }
 }

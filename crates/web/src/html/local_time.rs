@@ -39,6 +39,16 @@ impl VisitorTimeZone {
         )
     }
 
+    /// The English abbreviation of a time's weekday, such as `Mon`.
+    pub(crate) fn weekday(&self, time: Time) -> String {
+        let ms = i64::try_from(time.0).unwrap_or_default();
+        let timestamp = Timestamp::from_millisecond(ms).unwrap_or_default();
+        timestamp
+            .to_zoned_datetime(self.0.clone())
+            .strftime("%a")
+            .to_string()
+    }
+
     /// Like [`format`](Self::format), for the value of an attribute.
     pub(crate) fn format_value(&self, value: &str) -> String {
         value.parse().map_or_else(

@@ -1,10 +1,13 @@
 //! Content of web console pages, which one template converts to HTML. So all pages have labels, work by keyboard and
 //! fit a telephone. Values from the directory are escaped.
 
+mod access_map;
 mod binding;
 mod branding;
 mod form;
+mod frame;
 mod table;
+mod tabs;
 mod widgets;
 
 use std::fmt::Display;
@@ -17,36 +20,47 @@ use quorid_languages::Language;
 use quorid_service::{Fault, ServiceError};
 
 pub(crate) use self::{
+    access_map::{AccessMap, Node},
     binding::BoundFields,
     branding::WebPageBranding,
     form::{ButtonForm, FormInputType, HtmlFormField, PageForm, PasskeyFormAction, SuggestionKind},
+    frame::{NavigationBar, NavigationEntry},
     table::{HtmlTable, HtmlTableCell, UnfinishedSearchNotice},
-    widgets::{Badge, Figure, Step, Tone},
+    tabs::TAB,
+    widgets::{Avatar, Badge, Card, Figure, Step, Tone},
 };
 use super::{
-    chart::{self, LastHourMetricChart},
+    chart::{self, BarChart},
     icons::Icon,
     local_time::VisitorTimeZone,
     prefix::ProxyPathPrefix,
 };
 use crate::{Web, url::Url};
 
+/// Number of actions beside a title above which they need a menu.
+const ACTIONS_MAX: usize = 3;
+
 /// Content of a web console page, without the navigation bar.
 #[derive(Debug, Default)]
 pub(crate) struct Page {
     pub(crate) title: String,
+    pub(crate) avatar: Option<Avatar>,
     /// States that are shown beside the title.
     pub(crate) badges: Vec<Badge>,
     /// Sentence below the title of a web console page.
     pub(crate) lead: Option<String>,
     /// Message on a web console page about the result of an action, or about an error.
     pub(crate) notice: Option<WebPageNotice>,
+    /// A problem of the page's object, with a link to its details.
+    pub(crate) warning: Option<(String, PageLink)>,
+    pub(crate) tabs: Vec<PageLink>,
+    /// Key of the tab whose sections are shown.
+    pub(crate) current_tab: Option<&'static str>,
     pub(crate) sections: Vec<PageSection>,
-    /// Links below the title. On a page with a navigation, they look like buttons.
+    /// Actions beside the title. If there are many, all but the primary one are in a menu.
     pub(crate) links: Vec<PageLink>,
     /// Actions that follow the links, and take effect at once.
     pub(crate) buttons: Vec<ButtonForm>,
-    pub(crate) figures: Vec<Figure>,
     /// Whether browsers that have the page open update it when its content changes.
     pub(crate) is_live: bool,
     /// Revision of the directory that a live page shows, if the page depends on nothing else.
@@ -73,6 +87,8 @@ pub(crate) struct WebPageNotice {
 pub(crate) struct PageSection {
     /// Class of the element, for the style sheet and the script.
     pub(crate) class: Option<&'static str>,
+    /// Key of the tab that the section belongs to.
+    pub(crate) tab: Option<&'static str>,
     pub(crate) title: Option<String>,
     /// `Some` if a click on the title shows and hides the rest: whether it is shown at first.
     pub(crate) is_unfolded: Option<bool>,
@@ -84,8 +100,11 @@ pub(crate) struct PageSection {
     /// Links that look like buttons of equal rank.
     pub(crate) choices: Vec<PageLink>,
     pub(crate) steps: Vec<Step>,
+    pub(crate) figures: Vec<Figure>,
+    pub(crate) cards: Vec<Card>,
+    pub(crate) map: Option<AccessMap>,
     pub(crate) qr_code: Option<QrCodeImage>,
-    pub(crate) charts: Vec<LastHourMetricChart>,
+    pub(crate) charts: Vec<BarChart>,
     pub(crate) form: Option<PageForm>,
     pub(crate) table: Option<HtmlTable>,
     /// Link at the end of the section, which looks like a button.
@@ -122,13 +141,8 @@ pub(crate) struct AppLinkTile {
 }
 
 impl AppLinkTile {
-    fn drawing(&self) -> Option<&'static str> {
-        quorid_presets::icon(&self.name)
-    }
-
-    fn initial(&self) -> String {
-        let first = self.name.chars().next();
-        first.map_or_else(String::new, |first| first.to_uppercase().collect())
+    fn avatar(&self) -> Avatar {
+        Avatar::of_app(&self.name, self.icon.clone())
     }
 
     /// Host name in the app's URL, which the tile shows below the app's name.
@@ -146,6 +160,8 @@ pub(crate) struct PageLink {
     pub(crate) is_here: bool,
     /// Whether the link is the main action of its page.
     pub(crate) is_primary: bool,
+    /// Whether the link leads to a destructive action.
+    pub(crate) is_danger: bool,
 }
 
 impl PageSection {
@@ -237,6 +253,7 @@ impl PageLink {
             to: to.into(),
             is_here: false,
             is_primary: false,
+            is_danger: false,
         }
     }
 }
@@ -287,6 +304,15 @@ impl Page {
     pub(crate) fn button(mut self, name: &str, to: impl Into<String>) -> Self {
         self.links.push(PageLink {
             is_primary: true,
+            ..PageLink::new(name, to)
+        });
+        self
+    }
+
+    /// Adds the link to the page that confirms a destructive action.
+    pub(crate) fn danger(mut self, name: &str, to: impl Into<String>) -> Self {
+        self.links.push(PageLink {
+            is_danger: true,
             ..PageLink::new(name, to)
         });
         self
@@ -362,23 +388,6 @@ pub(crate) fn shortened(text: &str, chars_max: usize) -> String {
     }
 }
 
-/// Navigation bar of the web console, with the visitor's name.
-#[derive(Debug)]
-pub(crate) struct NavigationBar {
-    pub(crate) name: String,
-    pub(crate) groups: Vec<NavigationGroup>,
-    pub(crate) language: Language,
-    /// CSRF token of the session. Every form of the web console contains it.
-    pub(crate) seal: String,
-}
-
-/// Links of the navigation that belong together.
-#[derive(Debug)]
-pub(crate) struct NavigationGroup {
-    pub(crate) language: Language,
-    pub(crate) links: Vec<(Icon, PageLink)>,
-}
-
 #[derive(Template)]
 #[template(path = "console.html")]
 struct WebConsolePageTemplate<'a> {
@@ -395,6 +404,27 @@ impl WebConsolePageTemplate<'_> {
             Some(prefix) => prefix.add_to_url(&url),
             None => url,
         }
+    }
+
+    /// Class of the body.
+    fn layout(&self) -> &'static str {
+        match &self.frame {
+            Some(frame) if frame.is_staff => "console",
+            Some(_) => "portal",
+            None => "card",
+        }
+    }
+
+    /// The page's own tabs, or else those of its part of the console.
+    fn tabs(&self) -> &[PageLink] {
+        match &self.frame {
+            Some(frame) if self.page.tabs.is_empty() => &frame.tabs,
+            Some(_) | None => &self.page.tabs,
+        }
+    }
+
+    fn has_menu(&self) -> bool {
+        self.layout() == "console" && self.page.links.len() + self.page.buttons.len() > ACTIONS_MAX
     }
 
     fn select_label(&self, name: &str) -> String {
@@ -421,16 +451,17 @@ impl WebConsolePageTemplate<'_> {
 
 #[cfg(test)]
 mod tests {
+    use std::fs;
+
     use super::*;
 
     #[test]
     fn every_url_in_the_templates_gets_the_prefix() {
-        let templates = concat!(
-            include_str!("../../templates/console.html"),
-            include_str!("../../templates/button.html"),
-            include_str!("../../templates/form.html"),
-            include_str!("../../templates/logo.html")
-        );
+        let folder = fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/templates"));
+        let files = folder.expect("a folder").flatten();
+        let templates: String = files
+            .flat_map(|file| fs::read_to_string(file.path()))
+            .collect();
         for attribute in [" href=\"", " action=\"", " src=\"", " srcset=\"", "; url="] {
             assert!(templates.contains(attribute), "{attribute}");
             for value in templates.split(attribute).skip(1) {
@@ -475,7 +506,18 @@ mod tests {
                 ],
                 ..PageForm::default()
             });
-        let page = Page::new(hostile).section(section).link(hostile, hostile);
+        let node = || Node::new(hostile, Avatar::of_user(hostile));
+        let map = AccessMap::new(["A", "B", "C"], node(), vec![(node(), vec![node()])]);
+        let mut page = Page::new(hostile).link(hostile, hostile);
+        page.avatar = Some(Avatar::of_app(hostile, Some(hostile.to_owned())));
+        page.add_tab(
+            "one",
+            hostile,
+            [PageSection {
+                map: Some(map),
+                ..section
+            }],
+        );
         let page = page.error(StatusCode::NOT_FOUND, hostile);
         let html = page.html(None, None).expect("a page");
         assert!(html.contains("alert(1)"));

@@ -35,6 +35,43 @@ function latestLoader() {
   };
 }
 
+// Tabs switch without a request, because the page has the sections of all of them.
+for (const link of document.querySelectorAll(".tabs a")) {
+  const panels = [...document.querySelectorAll("[data-tab]")];
+  const own = panels.find((panel) => panel.dataset.tab === new URL(link.href).searchParams.get("tab"));
+  if (!own) continue;
+  link.addEventListener("click", (event) => {
+    if (event.ctrlKey || event.metaKey || event.shiftKey) return;
+    event.preventDefault();
+    for (const panel of panels) panel.hidden = panel !== own;
+    for (const tab of link.parentNode.children) tab.ariaCurrent = tab === link ? "page" : null;
+    history.replaceState(null, "", link.href);
+  });
+}
+
+// A menu closes when the visitor clicks or tabs elsewhere, or presses Escape.
+for (const type of ["click", "focusin", "keydown"]) {
+  document.addEventListener(type, (event) => {
+    for (const menu of document.querySelectorAll(".menu[open]")) {
+      if (event.key === "Escape") menu.querySelector("summary").focus();
+      if (event.key === "Escape" || !menu.contains(event.target)) menu.open = false;
+    }
+  });
+}
+
+// Ctrl+K or Cmd+K moves the focus to the search in the top bar.
+for (const field of document.querySelectorAll(".finder input")) {
+  const hint = Object.assign(document.createElement("kbd"), { ariaHidden: "true" });
+  hint.textContent = navigator.platform.startsWith("Mac") ? "\u2318K" : "Ctrl K";
+  field.after(hint);
+  document.addEventListener("keydown", (event) => {
+    if (event.key !== "k" || !(event.ctrlKey || event.metaKey)) return;
+    event.preventDefault();
+    field.select();
+    field.focus();
+  });
+}
+
 // Adds a box that selects all rows of a list. The form below the list counts the selected rows, and is not sent if its
 // action lacks accounts or a group.
 function enhanceSelection() {

@@ -164,7 +164,7 @@ async fn a_new_machine_gets_the_scopes_that_the_page_of_the_api_grants() {
     console.create("new", PORTAL).await;
     let expected = [
         "<i>Billing</i>|API|billing|everybody with a scope|active",
-        "portal|App|portal|everybody|active",
+        "portal|OpenID Connect|portal|everybody|active",
         "reports|Machine|reports|active",
     ];
     assert_rows(&console.get("/console/apps/all").await, &expected);

@@ -225,14 +225,17 @@ async fn the_fields_for_login_requirements_name_their_consequence() {
         let list = server
             .get_with(&format!("/console/{list}"), &[&cookie])
             .await;
-        let link = format!("<div><a href=\"/console/{kind}s/");
+        let link = format!("</span><a href=\"/console/{kind}s/");
         let (_, rest) = list.split_once(&link).unwrap_or_else(|| panic!("{list}"));
         let id = rest.split('"').next().expect("an id");
         let form = if kind == "group" { "/edit" } else { "" };
         let page = server
             .get_with(&format!("/console/{kind}s/{id}{form}"), &[&cookie])
             .await;
-        for text in [consequence, "Login rules shows whom this affects"] {
+        for text in [
+            consequence,
+            "Authentication policies page shows whom this affects",
+        ] {
             assert!(page.contains(text), "{text}: {page}");
         }
     }

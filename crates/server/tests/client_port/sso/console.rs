@@ -54,14 +54,14 @@ async fn each_role_has_its_start_page() {
         ("opal", "operator", true, true),
     ] {
         let (_, home) = staff(&testbed, name, role).await;
-        assert_eq!(title(&home), "Overview");
-        assert_eq!(home.contains("Failed logins"), has_charts, "{role}");
-        assert_eq!(home.contains("Still to set up"), has_checklist, "{role}");
+        assert_eq!(title(&home), "Dashboard");
+        assert_eq!(home.contains("Last 7 days"), has_charts, "{role}");
+        assert_eq!(home.contains("Finish setup"), has_checklist, "{role}");
     }
 }
 
 #[tokio::test]
-async fn the_overview_counts_failures_and_names_what_is_missing() {
+async fn the_dashboard_counts_failures_and_names_what_is_missing() {
     let testbed = SsoTestbed::start().await;
     let mut guesser = testbed.browser();
     let login = open(&mut guesser, "/console").await;
@@ -71,23 +71,19 @@ async fn the_overview_counts_failures_and_names_what_is_missing() {
 
     let (_, home) = staff(&testbed, "opal", "operator").await;
 
-    assert!(home.contains("Failed logins: <strong>1,"), "{home}");
-    assert!(
-        home.contains("1 of 1") && home.contains("healthy"),
-        "{home}"
-    );
-    let checklist = section(&home, "Still to set up");
-    for missing in ["Email", "Backups", "Quorum", "Admin MFA"] {
-        assert!(
-            checklist.contains(&format!("<strong>{missing}<")),
-            "{missing}: {checklist}"
-        );
-    }
-    for done in ["Users", "First app"] {
-        assert!(
-            checklist.contains(&format!("\"done\"><div>{done}<")),
-            "{done}: {checklist}"
-        );
+    assert!(home.contains("<strong>1 successful, 1 failed<"), "{home}");
+    assert!(home.contains("Running, without redundancy"), "{home}");
+    let checklist = section(&home, "Needs attention") + &section(&home, "Finish setup");
+    for (check, is_open) in [
+        ("Email", true),
+        ("Backups", true),
+        ("Quorum", true),
+        ("Admin MFA", true),
+        ("Users", false),
+        ("First app", false),
+    ] {
+        let title = format!("<strong><bdi>{check}<");
+        assert_eq!(checklist.contains(&title), is_open, "{check}: {checklist}");
     }
     assert!(
         checklist.contains("Admins without MFA: opal.<"),
@@ -145,7 +141,7 @@ async fn another_person_sees_no_logins_and_no_buttons() {
 
     let page = open(&mut ben, &path).await;
 
-    assert_eq!(title(&page), "ana");
+    assert_eq!(title(&page), "Ana Lima");
     for hidden in [
         "Recent logins",
         "Ways to log in",
@@ -162,7 +158,11 @@ async fn buttons_disable_and_enable_an_account() {
     let testbed = SsoTestbed::start().await;
     let (mut mona, _) = staff(&testbed, "mona", "user_manager").await;
     let path = path_of(&mut mona, "accounts", "ana").await;
-    let mut page = open(&mut mona, &path).await;
+    let mut page = open(&mut mona, &format!("{path}/disable")).await;
+    assert!(
+        section(&page, "Effects on access").contains("gitea"),
+        "{page}"
+    );
     for (button, badge, is_let_in) in [
         ("Disable", "bad\">disabled", false),
         ("Enable", "good\">active", true),
@@ -173,6 +173,52 @@ async fn buttons_disable_and_enable_an_account() {
         assert_eq!(home.contains("/console/logout"), is_let_in, "{home}");
     }
     assert!(section(&open(&mut mona, &path).await, "Recent logins").contains("disabled"));
+}
+
+#[tokio::test]
+async fn an_offboarding_needs_attention_until_its_tasks_are_done() {
+    let testbed = SsoTestbed::start().await;
+    let (mut mona, home) = staff(&testbed, "mona", "user_manager").await;
+    let (mut hedy, _) = staff(&testbed, "hedy", "help_desk").await;
+    let path = path_of(&mut mona, "accounts", "ana").await;
+    assert!(section(&home, "Needs attention").contains("Nothing needs"));
+    assert_eq!(hedy.open(&format!("{path}/disable")).await.page().0, 403);
+
+    testbed.set("ana", "disabled", "true").await;
+
+    let task = "Offboarding of ana";
+    assert!(open(&mut mona, "/console").await.contains(task));
+    assert!(!open(&mut hedy, "/console").await.contains(task));
+    let mut page = open(&mut mona, &path).await;
+    for warning in ["2 applications may still", "1 application may still"] {
+        assert!(page.contains(warning), "{page}");
+        (_, page) = mona.press(&page, "Mark as done", &[]).await.page();
+        assert!(
+            page.contains("data-tab=\"apps\">"),
+            "the tab stays open: {page}"
+        );
+    }
+    assert!(!page.contains("may still have"), "{page}");
+    assert!(!open(&mut mona, "/console").await.contains(task));
+}
+
+#[tokio::test]
+async fn the_search_finds_applications_only_for_those_who_may_list_them() {
+    let testbed = SsoTestbed::start().await;
+    testbed.create_person("gitte").await;
+    testbed.create_group("Digital", None, "gitte").await;
+    for (name, role, finds_apps) in [("hedy", "help_desk", false), ("audrey", "auditor", true)] {
+        let (mut browser, _) = staff(&testbed, name, role).await;
+        let page = open(&mut browser, "/console/search?q=GIT").await;
+        assert!(section(&page, "Users").contains(">gitte<"));
+        assert!(section(&page, "Groups").contains(">Digital<"));
+        assert_eq!(page.contains(">Gitea<"), finds_apps, "{page}");
+        let page = open(&mut browser, "/console/search?q=%22%3E%3Cb%3E").await;
+        assert!(
+            page.contains("Nothing was found") && !page.contains("<b>"),
+            "{page}"
+        );
+    }
 }
 
 #[tokio::test]
@@ -203,7 +249,7 @@ async fn boxes_change_only_what_was_touched() {
         let form = open(&mut opal, &format!("{path}/edit")).await;
         let (_, page) = opal.press(&form, "Save", ticked).await.page();
         assert_eq!(
-            page.contains("Saved."),
+            page.contains("role=\"status\""),
             change.is_some(),
             "{ticked:?}: {page}"
         );

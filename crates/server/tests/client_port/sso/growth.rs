@@ -358,7 +358,7 @@ async fn count_forms(
         group.expect("created").into_inner().id
     );
     press(&group, "Add", &[("add", name)]).await;
-    press(&account, "Disable", &[]).await;
+    press(&format!("{account}/disable"), "Disable", &[]).await;
     press(&account, "Enable", &[]).await;
 }
 

@@ -1,11 +1,14 @@
 //! The page of an account, which answers the help desk's questions and has the actions at the top, and its page for a new
 //! password.
 
+mod access;
 mod activity;
 mod logins;
 
+use http::StatusCode;
+use quorid_api::Draft;
 use quorid_directory::{
-    DEPARTMENT, DISABLED, DirectoryObject, HOLDS, Hold, MAIL, ObjectKind, ObjectSelector,
+    DEPARTMENT, DISABLED, DirectoryObject, HOLDS, Hold, MAIL, ObjectId, ObjectKind, ObjectSelector,
     REAL_NAME, Role, app::App, has_second_factor, is_oauth_client, providers::is_provider,
 };
 use quorid_languages::Language;
@@ -26,9 +29,17 @@ use crate::{
         provisioning,
         visit::Visit,
     },
-    html::page::{ButtonForm, Page, PageForm, PageSection},
+    html::page::{ButtonForm, Page, PageForm, PageLink, PageSection, TAB},
     url::Url,
 };
+
+const APPS_TAB: &str = "apps";
+const SECURITY_TAB: &str = "security";
+
+/// Returns the URL of the tab with a user's applications and offboarding tasks.
+pub(crate) fn apps_url(account: ObjectId) -> String {
+    Url::Account(account).with_query(format_args!("{TAB}={APPS_TAB}"))
+}
 
 pub(crate) async fn page(visit: &Visit, subject: &Subject) -> Result<Page, ServiceError> {
     let Subject {
@@ -36,11 +47,18 @@ pub(crate) async fn page(visit: &Visit, subject: &Subject) -> Result<Page, Servi
         object: account,
         allowed,
     } = subject;
-    let about = [REAL_NAME, DEPARTMENT, MAIL].map(|it| account.text(it));
-    let about: Vec<_> = about.into_iter().filter(|it| !it.is_empty()).collect();
-    let mut page = Page::new(account.name())
-        .language(visit.language)
+    let language = visit.language;
+    let full_name = account.text(REAL_NAME);
+    let (title, username) = match full_name {
+        "" => (account.name(), ""),
+        _ => (full_name, account.name()),
+    };
+    let mut about = vec![username, account.text(MAIL), account.text(DEPARTMENT)];
+    about.retain(|text| !text.is_empty());
+    let mut page = Page::new(title)
+        .language(language)
         .lead(about.join(" \u{b7} "));
+    page.avatar = Some(subject::avatar(account));
     let state = AccountState::of(reading, account);
     page.badges
         .extend(state.map(|it| it.badge(visit.language, account)));
@@ -55,12 +73,46 @@ pub(crate) async fn page(visit: &Visit, subject: &Subject) -> Result<Page, Servi
     }
     if account.id != visit.visitor.account.id {
         page.buttons
-            .extend(switches(visit.language, reading, account, allowed));
+            .extend(switches(language, reading, account, allowed));
+        if allowed.attributes.contains(&DISABLED) && !account.is_set(DISABLED) {
+            page = page.danger(
+                language.text("desk-disable"),
+                Url::DisableAccount(account.id),
+            );
+        }
+        if allowed.delete {
+            page = page.danger(language.text("desk-delete"), Url::DeleteAccount(account.id));
+        }
     }
-    page = page.section(subject::facts(visit, reading, account)?);
-    activity::add(&mut page, visit, subject).await?;
-    provisioning::receipt::add(&mut page, visit, account).await?;
-    Ok(page.section(memberships::groups(visit, reading, account)?))
+    let activity = activity::read(&mut page, visit, subject).await?;
+    let details = subject::facts(visit, reading, account)?;
+    let profile = match activity.methods {
+        Some(methods) => vec![details.half(), methods.half()],
+        None => vec![details],
+    };
+    page.add_tab("profile", language.text("desk-profile"), profile);
+    let groups = memberships::groups(visit, reading, account)?;
+    page.add_tab("groups", language.text("frame-groups"), [groups]);
+    let tasks = provisioning::receipt::read_for(&mut page, visit, account).await?;
+    let map = access::section(visit, account).await?;
+    let apps = tasks.into_iter().chain(map).chain(activity.apps);
+    page.add_tab(APPS_TAB, language.text("frame-applications"), apps);
+    page.add_tab(
+        SECURITY_TAB,
+        language.text("desk-security"),
+        activity.security,
+    );
+    if allowed.history {
+        let history = Url::AccountHistory(account.id);
+        page.tabs
+            .push(PageLink::new(language.text("desk-activity"), history));
+    }
+    let tab = match visit.query.get("done") {
+        "disabled" if page.warning.is_some() => APPS_TAB,
+        _ => visit.tab(),
+    };
+    page.open_tab(&Url::Account(account.id).to_string(), tab);
+    Ok(page)
 }
 
 fn with_links(
@@ -88,15 +140,10 @@ fn with_links(
         );
     }
     if allowed.history {
-        page = page
-            .link(
-                visit.language.text("profile-history"),
-                Url::AccountHistory(account.id),
-            )
-            .link(
-                visit.language.text("profile-tokens"),
-                Url::Tokens(account.id),
-            );
+        page = page.link(
+            visit.language.text("profile-tokens"),
+            Url::Tokens(account.id),
+        );
     }
     page.links.extend(reports::link(visit, &page, account));
     if is_provider(account) && visit.has(Role::Operator) {
@@ -112,7 +159,7 @@ fn with_links(
     page
 }
 
-/// Creates the buttons that unlock, disable or enable an account. Each sends one field of the form behind *Edit*.
+/// Creates the buttons that unlock or enable an account. Each sends one field of the form behind *Edit*.
 fn switches(
     language: Language,
     reading: &Reader,
@@ -136,12 +183,8 @@ fn switches(
     if may_change("locked_until") && account.is_locked(reading.now()) {
         buttons.push(button(language.text("desk-unlock"), "a-locked_until", ""));
     }
-    if may_change("disabled") {
-        buttons.push(if account.is_set(DISABLED) {
-            button(language.text("desk-enable"), "a-disabled", "")
-        } else {
-            button(language.text("desk-disable"), "a-disabled", "true")
-        });
+    if may_change("disabled") && account.is_set(DISABLED) {
+        buttons.push(button(language.text("desk-enable"), "a-disabled", ""));
     }
     // Without a manual hold, the user is enabled as soon as the source lifts its own.
     let holds = account.holds();
@@ -184,6 +227,38 @@ pub(crate) async fn password_page(
             .lead(lead)
             .form(form),
     ))
+}
+
+/// Creates the page that shows what an account would lose, with the button that disables it.
+pub(crate) async fn disable_page(
+    visit: &Visit,
+    named: &ObjectSelector,
+) -> Result<Page, ServiceError> {
+    let Subject {
+        object, allowed, ..
+    } = Subject::read(visit, named).await?;
+    let language = visit.language;
+    let page = action_page(language, "desk-disable", &object);
+    if !allowed.attributes.contains(&DISABLED) {
+        return Ok(page.error(StatusCode::FORBIDDEN, language.text("problem-forbidden")));
+    }
+    let client = visit.client(visit.caller.clone());
+    let draft = Draft::default();
+    let drafted = reports::draft_disabling(&client.drafting(&draft), &object, true).await;
+    let form = PageForm {
+        to: Url::Account(object.id).into(),
+        hidden: vec![
+            ("version", object.version.etag()),
+            ("a-disabled", "true".to_owned()),
+        ],
+        submit: language.text("desk-disable"),
+        is_danger: true,
+        ..PageForm::default()
+    };
+    let effects = reports::effects(&client, &draft, drafted).await;
+    Ok(page
+        .lead(language.text("desk-disable-lead"))
+        .section(effects.form(form)))
 }
 
 /// Creates the page that asks before the second factors of an account are reset.

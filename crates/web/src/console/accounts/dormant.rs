@@ -19,7 +19,7 @@ const DAY_MS: u64 = 24 * 60 * 60 * 1_000;
 const ROWS_MAX: usize = 500;
 
 pub(crate) async fn answer(visit: &Visit) -> Result<Reply, ServiceError> {
-    let mut page = Page::new("Dormant accounts").link("All accounts", Url::Accounts);
+    let mut page = Page::new("Inactive users");
     if visit.is_form() {
         let Err(error) = save(visit).await else {
             return Ok(Reply::To(Url::Dormant.into()));

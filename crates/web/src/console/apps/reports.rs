@@ -4,7 +4,8 @@ use std::time::{Duration, UNIX_EPOCH};
 
 use http::StatusCode;
 use quorid_api::{
-    AccountName, Client, DeleteAccount, DeleteGroup, Draft, GroupName,
+    AccountName, AttributeEdit, Client, DeleteAccount, DeleteGroup, Draft, GroupName,
+    UpdateAccount,
     proto::{AccessQuery, ListAccessChangesRequest, ListAccessRequest},
 };
 use quorid_directory::{DirectoryObject, ObjectKind, Role, Time, is_api, is_app};
@@ -232,6 +233,23 @@ pub(crate) async fn effects(
         Ok(items) => PageSection { items, ..section },
         Err(error) => section.lead(format!("They are not known: {}.", error.message)),
     }
+}
+
+/// Adds to the draft of a client that an account is disabled or enabled.
+pub(crate) async fn draft_disabling(
+    drafting: &Client,
+    account: &DirectoryObject,
+    is_disabled: bool,
+) -> quorid_plans::Result {
+    let update = UpdateAccount {
+        edits: vec![AttributeEdit::replace(
+            "disabled",
+            [is_disabled.to_string()],
+        )],
+        ..UpdateAccount::of(AccountName::Id(account.id.uuid()))
+    };
+    drafting.update_account(update).await?;
+    Ok(())
 }
 
 /// Adds the deletion of an object to the draft of a client.

@@ -156,7 +156,7 @@ pub(crate) async fn page(visit: &Visit) -> Result<Page, ServiceError> {
 }
 
 async fn list(visit: &Visit, reading: &Reader) -> Result<Page, ServiceError> {
-    let mut page = Page::new("Login rules").lead(
+    let mut page = Page::new("Authentication policies").lead(
         "A person who has a passkey or an authenticator app is always asked for it. These rules make people add one, or \
          log in again before an app opens.",
     );

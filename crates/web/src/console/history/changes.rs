@@ -47,7 +47,7 @@ pub(crate) async fn history(visit: &Visit, named: &ObjectSelector) -> Result<Rep
             .history()
             .of_object(&visit.caller, named, from, PAGE, ReadConsistency::Stale);
     let history = history.await?.value;
-    let mut page = Page::new("History");
+    let mut page = Page::new("Activity");
     let (is_group, id) = match named {
         ObjectSelector::AccountId(id) => (false, *id),
         ObjectSelector::GroupId(id) => (true, *id),
@@ -114,7 +114,7 @@ pub(crate) async fn latest(visit: &Visit) -> Result<Reply, ServiceError> {
     Ok(Reply::Page(Page {
         is_live: visit.query.is_empty(),
         revision: Some(latest.revision),
-        ..Page::new("Changes").section(section)
+        ..Page::new("Activity").section(section)
     }))
 }
 

@@ -256,7 +256,7 @@ fn requirement_help(row: &SchemaAttribute, object: &DirectoryObject) -> Option<S
         .find(|it| it.attribute() == row.number)?;
     let consequence = consequence(requirement, object.kind != ObjectKind::Group);
     Some(format!(
-        "{consequence} The page Login rules shows whom this affects."
+        "{consequence} The Authentication policies page shows whom this affects."
     ))
 }
 

@@ -16,7 +16,7 @@ use self::{
     query::{LAST_LOGINS, ListQuery},
     scan::{FoundPage, ListPosition},
 };
-use super::subject::path;
+use super::subject::{avatar, path};
 use crate::{
     console::{Reply, visit::Visit},
     html::page::{
@@ -34,6 +34,7 @@ pub(crate) async fn search(visit: &Visit, kind: ListKind) -> Result<Reply, Servi
     let language = visit.language;
     let reading = visit.reading().await?;
     let columns = ListColumn::visible(visit, &reading, kind)?;
+    let total = total(visit, &reading, kind).await?;
     let table = match query.filter(&reading)? {
         Some(filter) => {
             let key = visit.query.get("from").to_owned();
@@ -45,13 +46,22 @@ pub(crate) async fn search(visit: &Visit, kind: ListKind) -> Result<Reply, Servi
                 .map(|id| ListPosition { key, id });
             let found = scan::find(&reading, &query, filter, after.clone(), PAGE).await?;
             let mut table = table(visit, &reading, &query, &columns, &found.objects)?;
-            add_continuation(language, &mut table, &query, after.as_ref(), &found);
+            let skipped = visit.query.get("skipped").parse::<u32>().unwrap_or(0) as usize;
+            add_continuation(
+                language,
+                &mut table,
+                &query,
+                (after.as_ref(), skipped),
+                &found,
+            );
+            let total = total.filter(|_| !query.has_conditions());
+            table.range = range(language, skipped, &found, total);
             table
         }
         None => HtmlTable::new(&[], language.text("desk-no-such-group"), [].into_iter()),
     };
     let mut page = Page::translated(language, kind.title());
-    if let Some(total) = total(visit, &reading, kind).await? {
+    if let Some(total) = total {
         page.badges
             .push(Tone::Plain.badge(language.plural("desk-total", total, &[])));
     }
@@ -62,8 +72,7 @@ pub(crate) async fn search(visit: &Visit, kind: ListKind) -> Result<Reply, Servi
         page = match kind {
             ListKind::Users => page
                 .button(language.text("desk-new-account"), Url::NewAccount)
-                .link(language.text("desk-import"), Url::Import)
-                .link(language.text("desk-dormant"), Url::Dormant),
+                .link(language.text("desk-import"), Url::Import),
             ListKind::ServiceAccounts => page.button(
                 language.text("desk-new-service-account"),
                 Url::NewAccount.with_query("kind=service"),
@@ -90,7 +99,7 @@ async fn total(
         return Ok(None);
     }
     Ok(match kind {
-        ListKind::Users => Some(reading.user_count().await? as u64),
+        ListKind::Users => Some(reading.count_users(&[]).await? as u64),
         ListKind::ServiceAccounts => None,
         ListKind::Groups => Some(visit.service().cluster().status()?.groups),
     })
@@ -176,17 +185,12 @@ fn table(
             checkbox: Some((object.id.to_string(), object.name().to_owned())),
             ..HtmlTableCell::default()
         }));
-        row.push(HtmlTableCell::link(
-            object.name(),
-            path(object.kind, object.id).into(),
-        ));
+        row.push(
+            HtmlTableCell::link(object.name(), path(object.kind, object.id).into())
+                .with_avatar(avatar(object)),
+        );
         for column in &columns[1..] {
-            row.push(
-                match AccountState::of(reading, object).filter(|_| *column == ListColumn::State) {
-                    Some(state) => HtmlTableCell::badge(state.badge(language, object)),
-                    None => HtmlTableCell::lines(column.lines(reading, object)?),
-                },
-            );
+            row.push(column.cell(language, reading, object)?);
         }
         rows.push(row);
     }
@@ -213,22 +217,44 @@ fn table(
             is_descending: is_sorted && !query.is_descending,
             ..query.clone()
         };
-        heading.sort_to = Some(sorted.url(&[]));
+        heading.sort_to = column.is_sortable().then(|| sorted.url(&[]));
     }
     table.selection = selects.then(|| selection::form(visit, query));
     Ok(table)
 }
 
-/// Adds the link to the next page, and the notice of an unfinished search.
+/// Describes the positions of a page's rows. `total` is the size of the list, if it was counted.
+fn range(
+    language: Language,
+    skipped: usize,
+    found: &FoundPage,
+    total: Option<u64>,
+) -> Option<String> {
+    let last = skipped + found.objects.len();
+    let range = format!("{}\u{2013}{last}", skipped + 1);
+    let is_last_page = found.next.is_none() && !found.is_unfinished;
+    let text = match total.or(is_last_page.then_some(last as u64)) {
+        Some(total) => language.plural("desk-range", total, &[("range", &range)]),
+        None => range,
+    };
+    (!found.objects.is_empty()).then_some(text)
+}
+
+/// Adds the links to other pages, and the notice of an unfinished search.
 fn add_continuation(
     language: Language,
     table: &mut HtmlTable,
     query: &ListQuery,
-    after: Option<&ListPosition>,
+    (after, skipped): (Option<&ListPosition>, usize),
     found: &FoundPage,
 ) {
-    let url = |query: &ListQuery, after: Option<&ListPosition>| match after {
-        Some(ListPosition { key, id }) => query.url(&[("from", key), ("after", &id.to_string())]),
+    table.first = after.map(|_| PageLink::new(language.text("desk-first-page"), query.url(&[])));
+    let url = |query: &ListQuery, after: Option<&ListPosition>, skipped: usize| match after {
+        Some(ListPosition { key, id }) => query.url(&[
+            ("from", key),
+            ("after", &id.to_string()),
+            ("skipped", &skipped.to_string()),
+        ]),
         None => query.url(&[]),
     };
     let name = if found.is_unfinished {
@@ -239,7 +265,7 @@ fn add_continuation(
     table.more = found
         .next
         .as_ref()
-        .map(|next| PageLink::new(name, url(query, Some(next))));
+        .map(|next| PageLink::new(name, url(query, Some(next), skipped + found.objects.len())));
     if found.is_unfinished {
         let complete = ListQuery {
             is_complete: true,
@@ -248,7 +274,10 @@ fn add_continuation(
         table.empty = language.text("desk-nothing-so-far");
         table.unfinished = Some(UnfinishedSearchNotice {
             text: language.text("desk-unfinished"),
-            link: PageLink::new(language.text("desk-search-all"), url(&complete, after)),
+            link: PageLink::new(
+                language.text("desk-search-all"),
+                url(&complete, after, skipped),
+            ),
         });
     }
 }

@@ -3,8 +3,8 @@
 use http::StatusCode;
 use quorid_api::Draft;
 use quorid_directory::{
-    LOGIN_NAME, MEMBER_RULE, ObjectKind, ObjectSelector, Revision, Role, app::App,
-    delegation::Review,
+    DESCRIPTION, DISABLED, LOGIN_NAME, MEMBER_RULE, ObjectKind, ObjectSelector, Revision, Role,
+    app::App, delegation::Review,
 };
 use quorid_languages::Language;
 use quorid_service::{ChangeRequest, CreateRequest, DeleteRequest, PasswordChange, ServiceError};
@@ -14,8 +14,8 @@ use super::{
     labels,
     lists::ListKind,
     subject::{
-        FormOutcome, Subject, delete_section, facts, is_app_page, is_profile, missing, path,
-        path_here, path_of,
+        FormOutcome, Subject, avatar, delete_section, facts, is_app_page, is_profile, missing,
+        path, path_here, path_of,
     },
 };
 use crate::{
@@ -29,7 +29,10 @@ use crate::{
         visit::Visit,
     },
     html::{
-        page::{FormInputType, HtmlFormField, Page, PageForm, PageSection, SuggestionKind},
+        page::{
+            FormInputType, HtmlFormField, Page, PageForm, PageLink, PageSection, SuggestionKind,
+            shortened,
+        },
         problem,
     },
     url::Url,
@@ -46,6 +49,7 @@ pub(crate) async fn show(visit: &Visit, named: &ObjectSelector) -> Result<Reply,
 fn success_message(language: Language, what: &str) -> &'static str {
     match what {
         "saved" | apps::GRANTED | apps::SECRET_REVOKED => language.text("profile-saved"),
+        "disabled" => language.text("desk-was-disabled"),
         "created" => language.text("desk-was-created"),
         "password" => language.text("profile-password-changed"),
         "sessions" => language.text("desk-sessions-ended"),
@@ -95,7 +99,11 @@ async fn group_page(visit: &Visit, subject: &Subject) -> Result<Page, ServiceErr
         object: group,
         allowed,
     } = subject;
-    let mut page = Page::new(group.name()).language(visit.language);
+    let language = visit.language;
+    let mut page = Page::new(group.name())
+        .language(language)
+        .lead(shortened(group.text(DESCRIPTION), 200));
+    page.avatar = Some(avatar(group));
     if !allowed.attributes.is_empty() {
         page = page.button(
             visit.language.text("profile-edit"),
@@ -108,17 +116,26 @@ async fn group_page(visit: &Visit, subject: &Subject) -> Result<Page, ServiceErr
     if allowed.members && Review::of(group).is_some() {
         page = page.link(visit.language.text("owners-title"), Url::Review(group.id));
     }
-    if allowed.history {
-        page = page.link(
-            visit.language.text("profile-history"),
-            Url::GroupHistory(group.id),
-        );
-    }
     page.links.extend(reports::link(visit, &page, group));
-    page.sections = memberships::members(visit, reading, group, allowed).await?;
-    Ok(page
-        .section(facts(visit, reading, group)?)
-        .section(memberships::groups(visit, reading, group)?))
+    if allowed.delete {
+        page = page.danger(language.text("desk-delete"), Url::DeleteGroup(group.id));
+    }
+    let members = memberships::members(visit, reading, group, allowed).await?;
+    page.add_tab("members", language.text("desk-members"), members);
+    let groups = memberships::groups(visit, reading, group)?;
+    page.add_tab("groups", language.text("desk-member-of"), [groups]);
+    page.add_tab(
+        "details",
+        language.text("profile-details"),
+        [facts(visit, reading, group)?],
+    );
+    if allowed.history {
+        let history = Url::GroupHistory(group.id);
+        page.tabs
+            .push(PageLink::new(language.text("desk-activity"), history));
+    }
+    page.open_tab(&Url::Group(group.id).to_string(), visit.tab());
+    Ok(page)
 }
 
 /// Creates the page behind *Edit*, with the attributes that the visitor may change.
@@ -245,7 +262,13 @@ pub(crate) async fn change(visit: &Visit, named: &ObjectSelector) -> Result<Repl
             }
             match changed {
                 Ok(_) if warnings.is_empty() => {
-                    return Ok(Reply::To(path_here(visit, named).done("saved")));
+                    let is_disabled =
+                        changed.is_ok_and(|changed| changed.value.object.is_set(DISABLED));
+                    let is_new = is_disabled
+                        && !object.is_set(DISABLED)
+                        && object.kind == ObjectKind::Person;
+                    let done = if is_new { "disabled" } else { "saved" };
+                    return Ok(Reply::To(path_here(visit, named).done(done)));
                 }
                 Ok(_) => {
                     let page = page(visit, named, None)
@@ -387,7 +410,7 @@ async fn new_page(
         )
     } else {
         (
-            "New account",
+            "New user",
             Url::NewAccount,
             &["login_name", "real_name", "mail"],
         )

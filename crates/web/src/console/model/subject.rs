@@ -3,7 +3,7 @@
 use http::StatusCode;
 use quorid_directory::{
     DISABLED, DirectoryObject, GROUP_NAME, GroupName, HOLDS, Hold, LOGIN_NAME, ObjectId,
-    ObjectKind, ObjectSelector, PROVIDER_LINK, Rejection, Role, SECOND_FACTORS,
+    ObjectKind, ObjectSelector, PROVIDER_LINK, REAL_NAME, Rejection, Role, SECOND_FACTORS,
 };
 use quorid_languages::Language;
 use quorid_service::{AllowedObjectActions, Reader, ServiceError};
@@ -11,7 +11,10 @@ use quorid_service::{AllowedObjectActions, Reader, ServiceError};
 use super::{fields, labels};
 use crate::{
     console::{Reply, visit::Visit},
-    html::page::{PageAction, PageForm, PageSection, day},
+    html::{
+        icons::Icon,
+        page::{Avatar, PageAction, PageForm, PageSection, day},
+    },
     url::Url,
 };
 
@@ -48,6 +51,14 @@ pub(crate) fn path(kind: ObjectKind, id: ObjectId) -> Url<'static> {
     match kind {
         ObjectKind::Person | ObjectKind::Service => Url::Account(id),
         ObjectKind::Group => Url::Group(id),
+    }
+}
+
+pub(crate) fn avatar(object: &DirectoryObject) -> Avatar {
+    match object.kind {
+        ObjectKind::Person => Avatar::of_account(object.name(), object.text(REAL_NAME)),
+        ObjectKind::Service => Avatar::with_icon(object.name(), Icon::Terminal),
+        ObjectKind::Group => Avatar::with_icon(object.name(), Icon::Group),
     }
 }
 

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use quorid_directory::{DirectoryObject, ObjectId, ObjectKind, ObjectSelector, Role};
+use quorid_languages::Language;
 use quorid_service::{
     ServiceError,
     provisioning::{Answer, Confirmation, Receipt},
@@ -11,10 +12,10 @@ use strum::{Display, EnumString};
 
 use super::{actions::refuse, label};
 use crate::{
-    console::{Reply, model::subject, visit::Visit},
+    console::{Reply, accounts::account::apps_url, model::subject, visit::Visit},
     html::{
         forms::ACTION,
-        page::{ButtonForm, HtmlTable, HtmlTableCell, Page, PageForm, PageSection, Tone},
+        page::{ButtonForm, HtmlTable, HtmlTableCell, Page, PageForm, PageLink, PageSection, Tone},
         problem,
     },
     url::Url,
@@ -32,25 +33,30 @@ enum Action {
     Undo,
 }
 
-/// Adds the receipt to an account's page, for a visitor who may read it.
-pub(crate) async fn add(
+/// Creates the section of an account's page, for a visitor who may read it. Adds a warning about open tasks to the page.
+pub(crate) async fn read_for(
     page: &mut Page,
     visit: &Visit,
     account: &DirectoryObject,
-) -> Result<(), ServiceError> {
+) -> Result<Option<PageSection>, ServiceError> {
     if !visit.has(Role::UserManager) {
-        return Ok(());
+        return Ok(None);
     }
     let receipt = read(visit, account.id).await?;
-    if !receipt.confirmations.is_empty() || !receipt.by_hand.is_empty() {
-        let lead = format!(
-            "Which apps have the account as it is since {}.",
-            visit.time(account.changed.time)
-        );
-        page.sections
-            .push(section(visit, account.id, &receipt).lead(lead));
+    if receipt.open_tasks() > 0 {
+        let link = PageLink::new(visit.language.text("desk-show-tasks"), apps_url(account.id));
+        page.warning = Some((open_tasks(visit.language, &receipt), link));
     }
-    Ok(())
+    let has_lines = !receipt.confirmations.is_empty() || !receipt.by_hand.is_empty();
+    let lead = format!(
+        "The user was last changed at {}.",
+        visit.time(account.changed.time)
+    );
+    Ok(has_lines.then(|| section(visit, account.id, &receipt).lead(lead)))
+}
+
+pub(crate) fn open_tasks(language: Language, receipt: &Receipt) -> String {
+    language.plural("desk-open-tasks", receipt.open_tasks() as u64, &[])
 }
 
 /// Shows the receipt by itself, as a deleted account needs it, and takes the forms of all receipts.
@@ -85,7 +91,7 @@ pub(crate) async fn page(visit: &Visit, account: ObjectId) -> Result<Reply, Serv
         }
     }
     let receipt = read(visit, account).await?;
-    let page = Page::new(format!("Receipt of {}", receipt.login_name))
+    let page = Page::new(format!("Offboarding of {}", receipt.login_name))
         .section(section(visit, account, &receipt));
     Ok(match refusal {
         Some(error) => refuse(page, &error),
@@ -113,15 +119,16 @@ fn section(visit: &Visit, account: ObjectId, receipt: &Receipt) -> PageSection {
         row
     });
     let head: &[_] = if has_actions {
-        &["App", "By", "State", "Details", "Action"]
+        &["App", "Method", "Status", "Details", "Action"]
     } else {
-        &["App", "By", "State", "Details"]
+        &["App", "Method", "Status", "Details"]
     };
-    let section = PageSection::new("Deliveries").table(HtmlTable::new(
-        head,
-        "No app has to do with this account.",
-        rows,
-    ));
+    let section = PageSection::new(if receipt.has_left {
+        "Offboarding checklist"
+    } else {
+        "Provisioning status"
+    })
+    .table(HtmlTable::new(head, "No application is affected.", rows));
     if !has_actions || receipt.confirmations.is_empty() {
         return section;
     }
@@ -142,7 +149,7 @@ fn row(visit: &Visit, line: &Confirmation) -> Vec<HtmlTableCell> {
             (Tone::Plain.badge("no account found"), remark.clone())
         }
         (_, Some(tick)) if line.protocol.is_some() => (
-            Tone::Warning.badge("ticked off"),
+            Tone::Warning.badge("marked as done"),
             format!(
                 "by {} at {}, though not confirmed: {obstacle}",
                 tick.by,
@@ -150,7 +157,7 @@ fn row(visit: &Visit, line: &Confirmation) -> Vec<HtmlTableCell> {
             ),
         ),
         (_, Some(tick)) => (
-            Tone::Plain.badge("ticked off"),
+            Tone::Plain.badge("marked as done"),
             format!("by {} at {}", tick.by, visit.time(tick.time)),
         ),
         _ if line.is_pending() => (Tone::Warning.badge("waiting"), obstacle),
@@ -159,7 +166,7 @@ fn row(visit: &Visit, line: &Confirmation) -> Vec<HtmlTableCell> {
     };
     vec![
         HtmlTableCell::text(&line.app),
-        HtmlTableCell::text(line.protocol.map_or("Hand", label)),
+        HtmlTableCell::text(line.protocol.map_or("Manual", label)),
         HtmlTableCell::badge(badge),
         HtmlTableCell::text(if details.is_empty() {
             details
@@ -171,9 +178,9 @@ fn row(visit: &Visit, line: &Confirmation) -> Vec<HtmlTableCell> {
 
 fn button(account: ObjectId, line: &Confirmation) -> Option<ButtonForm> {
     let (name, action) = if line.tick.is_some() {
-        ("Open again", Action::Undo)
+        ("Reopen", Action::Undo)
     } else {
-        ("Tick off", Action::Tick)
+        ("Mark as done", Action::Tick)
     };
     line.answer.obstacle().map(|_| ButtonForm {
         name,

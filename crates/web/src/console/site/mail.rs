@@ -14,7 +14,7 @@ use crate::{
 
 /// Shows the page, after sending the test mail that its form asks for.
 pub(crate) async fn answer(visit: &Visit) -> Result<Reply, ServiceError> {
-    let page = Page::new("Mail").lead("Quorid mails invitations, links for forgotten passwords, and notices about changed credentials.");
+    let page = Page::new("Email").lead("Quorid mails invitations, links for forgotten passwords, and notices about changed credentials.");
     let Some(mail) = visit.web.mail() else {
         let section = PageSection::new("Mail is not set up")
             .lead(format!("The server {} sends no mail.", visit.web.name));

@@ -1,6 +1,6 @@
 //! Tables on a page.
 
-use super::{Badge, ButtonForm, PageForm, PageLink};
+use super::{Avatar, Badge, ButtonForm, PageForm, PageLink};
 
 /// Table on a page of the web console. On small screens, each cell is shown with its column heading.
 #[derive(Debug, Default)]
@@ -11,6 +11,10 @@ pub(crate) struct HtmlTable {
     pub(crate) empty: &'static str,
     /// Link to the next rows of the table.
     pub(crate) more: Option<PageLink>,
+    /// Link back to the first rows.
+    pub(crate) first: Option<PageLink>,
+    /// The positions of the shown rows, such as `41–80 of 297`.
+    pub(crate) range: Option<String>,
     pub(crate) unfinished: Option<UnfinishedSearchNotice>,
     /// Form for an action on the rows whose boxes are ticked.
     pub(crate) selection: Option<PageForm>,
@@ -38,6 +42,7 @@ pub(crate) struct UnfinishedSearchNotice {
 #[derive(Debug, Default)]
 pub(crate) struct HtmlTableCell {
     pub(crate) column: &'static str,
+    pub(crate) avatar: Option<Avatar>,
     pub(crate) lines: Vec<String>,
     /// State that is shown before the lines.
     pub(crate) badge: Option<Badge>,
@@ -66,6 +71,13 @@ impl HtmlTableCell {
         Self {
             to: Some(to),
             ..Self::text(text)
+        }
+    }
+
+    pub(crate) fn with_avatar(self, avatar: Avatar) -> Self {
+        Self {
+            avatar: Some(avatar),
+            ..self
         }
     }
 

@@ -1,8 +1,66 @@
-//! Parts of a page that show a state at a glance: badges, figures and checklists.
+//! Parts of a page that show a state at a glance: avatars, badges, figures, cards and tasks.
 
 use strum::IntoStaticStr;
 
 use super::PageLink;
+use crate::html::icons::Icon;
+
+/// Number of colours that the style sheet has for avatars.
+const HUES: u32 = 8;
+
+/// Small picture of a user, a group or an app. Its colour follows from the name.
+#[derive(Debug, Clone)]
+pub(crate) struct Avatar {
+    /// URL of an uploaded icon.
+    pub(super) image: Option<String>,
+    /// SVG path, which is shown if there is no image.
+    pub(super) drawing: Option<&'static str>,
+    /// Letters that are shown if there is no drawing either.
+    pub(super) initials: String,
+    pub(super) hue: u32,
+    pub(super) is_round: bool,
+}
+
+impl Avatar {
+    pub(crate) fn of_user(name: &str) -> Self {
+        let words = name.split([' ', '.', '_', '-']);
+        let mut letters = words.filter_map(|word| word.chars().find(|it| it.is_alphabetic()));
+        let initials = letters.next().into_iter().chain(letters.next_back());
+        Self {
+            image: None,
+            drawing: None,
+            initials: initials.filter_map(|it| it.to_uppercase().next()).collect(),
+            hue: crc32fast::hash(name.as_bytes()) % HUES,
+            is_round: true,
+        }
+    }
+
+    /// Uses the username for an account without a full name.
+    pub(crate) fn of_account(username: &str, full_name: &str) -> Self {
+        Self::of_user(if full_name.is_empty() {
+            username
+        } else {
+            full_name
+        })
+    }
+
+    /// Shows the app's own icon, or else that of a known app with this name.
+    pub(crate) fn of_app(name: &str, image: Option<String>) -> Self {
+        Self {
+            image,
+            drawing: quorid_presets::icon(name),
+            is_round: false,
+            ..Self::of_user(name)
+        }
+    }
+
+    pub(crate) fn with_icon(name: &str, icon: Icon) -> Self {
+        Self {
+            drawing: Some(icon.path()),
+            ..Self::of_user(name)
+        }
+    }
+}
 
 /// Short state of something, such as `disabled`, on a coloured ground.
 #[derive(Debug, Clone)]
@@ -40,15 +98,22 @@ impl Tone {
 pub(crate) struct Figure {
     pub(crate) name: &'static str,
     pub(crate) value: String,
-    pub(crate) badge: Option<Badge>,
     pub(crate) to: String,
 }
 
-/// Entry of a checklist. Text and action are shown until it is done.
+/// Box with the state of a server.
+#[derive(Debug)]
+pub(crate) struct Card {
+    pub(crate) link: PageLink,
+    pub(crate) badge: Badge,
+    pub(crate) lines: Vec<String>,
+}
+
+/// An open task, with the link to the page that completes it.
 #[derive(Debug)]
 pub(crate) struct Step {
-    pub(crate) title: &'static str,
+    pub(crate) title: String,
     pub(crate) text: String,
     pub(crate) action: PageLink,
-    pub(crate) is_done: bool,
+    pub(crate) tone: Tone,
 }

@@ -254,7 +254,7 @@ async fn the_help_desk_resets_factors_with_an_audit_line() {
     let (testbed, _, mut own) = ana_with_totp(SsoTestbed::start().await).await;
     let (mut helper, account) = help_desk_at_ana(&testbed, &mut own, "factors").await;
 
-    let reset = helper.press(&account, "Reset second factors", &[]).await;
+    let reset = helper.press(&account, "Reset MFA", &[]).await;
     assert_page(reset, 200, "because no mail server is configured");
 
     let mut audit = testbed.servers[0].audit();

@@ -27,29 +27,37 @@ use crate::{
 /// Maximum number of rows in each table.
 pub(super) const ROWS_MAX: usize = 20;
 
-/// Adds the sections that the visitor may see, and the button that ends all sessions.
-pub(super) async fn add(
+/// The sections that the visitor may see.
+#[derive(Default)]
+pub(super) struct Activity {
+    pub(super) methods: Option<PageSection>,
+    pub(super) security: Vec<PageSection>,
+    pub(super) apps: Option<PageSection>,
+}
+
+/// Reads the sections. Adds the button that ends all sessions to the page, and a warning if the last login failed.
+pub(super) async fn read(
     page: &mut Page,
     visit: &Visit,
     subject: &Subject,
-) -> Result<(), ServiceError> {
+) -> Result<Activity, ServiceError> {
     let (account, allowed) = (&subject.object, &subject.allowed);
     let is_person = account.kind == ObjectKind::Person;
+    let mut activity = Activity::default();
     if is_person && (allowed.logins || !visit.visitor.roles.is_empty()) {
-        let details = page.sections.pop();
-        page.sections.extend(details.map(PageSection::half));
-        page.sections
-            .push(credentials(visit, account).await?.half());
-        page.sections
+        activity.methods = Some(credentials(visit, account).await?);
+        activity
+            .security
             .extend(providers::links_section(visit, subject).await?);
     }
     if !allowed.logins {
-        return Ok(());
+        return Ok(activity);
     }
-    page.sections
-        .push(super::logins::section(visit, account).await?);
+    activity
+        .security
+        .insert(0, super::logins::section(page, visit, account).await?);
     if !is_person {
-        return Ok(());
+        return Ok(activity);
     }
     let (service, caller) = (visit.service(), &visit.caller);
     let sessions = service.sessions().list(caller, &account.id).await?;
@@ -68,20 +76,16 @@ pub(super) async fn add(
         visit.language.text("sessions-since"),
         visit.language.text("sessions-last-use"),
     ];
-    page.sections.push(
-        first_rows(
-            visit.language,
-            visit.language.text("sessions-title"),
-            head,
-            visit.language.text("desk-no-sessions"),
-            rows,
-        )
-        .half(),
-    );
+    activity.security.push(first_rows(
+        visit.language,
+        visit.language.text("sessions-title"),
+        head,
+        visit.language.text("desk-no-sessions"),
+        rows,
+    ));
     if apps.is_empty() {
-        page.sections
-            .push(former_apps(visit, account).await?.half());
-        return Ok(());
+        activity.apps = Some(former_apps(visit, account).await?);
+        return Ok(activity);
     }
     let rows = apps.iter().map(|(app, grants)| {
         let latest = grants.iter().map(|it| it.token.created.time).max();
@@ -94,17 +98,9 @@ pub(super) async fn add(
         visit.language.text("desk-app"),
         visit.language.text("desk-last-login"),
     ];
-    page.sections.push(
-        first_rows(
-            visit.language,
-            visit.language.text("desk-apps"),
-            head,
-            "",
-            rows,
-        )
-        .half(),
-    );
-    Ok(())
+    let title = visit.language.text("desk-apps");
+    activity.apps = Some(first_rows(visit.language, title, head, "", rows));
+    Ok(activity)
 }
 
 /// Lists the apps whose access has ended, but that may still treat the account as logged in, as `quorid disable` does.

@@ -6,13 +6,16 @@ use quorid_service::{
     Interface, LoginEntry, LoginFailure, LoginWay, ReadConsistency, RecentLogins, ServiceError,
 };
 
-use super::activity::ROWS_MAX;
+use super::{SECURITY_TAB, activity::ROWS_MAX};
 use crate::{
     console::visit::Visit,
-    html::page::{HtmlTable, HtmlTableCell, PageSection, Tone},
+    html::page::{HtmlTable, HtmlTableCell, Page, PageLink, PageSection, TAB, Tone},
+    url::Url,
 };
 
+/// Creates the section, and adds a warning to the page if the last login failed.
 pub(super) async fn section(
+    page: &mut Page,
     visit: &Visit,
     account: &DirectoryObject,
 ) -> Result<PageSection, ServiceError> {
@@ -23,6 +26,18 @@ pub(super) async fn section(
         .await?
         .value;
     let language = visit.language;
+    if let Some(last) = recent.entries.iter().max_by_key(|entry| entry.time)
+        && let Some(failure) = last.failure
+    {
+        let time = visit.translated_time(last.time);
+        let values = [
+            ("time", &*time),
+            ("why", language.text(failure_message(failure))),
+        ];
+        let to = Url::Account(account.id).with_query(format_args!("{TAB}={SECURITY_TAB}"));
+        let link = PageLink::new(language.text("desk-show-logins"), to);
+        page.warning = Some((language.format("desk-last-login-failed", &values), link));
+    }
     let kept = language.duration(RecentLogins::KEPT_MS);
     let mut lead = language.plural(
         "desk-logins-lead",

@@ -25,7 +25,7 @@ pub(super) const SHOWN_MAX: usize = 100;
 
 /// Creates the web console page with the visitor's import, or with the form to upload a file.
 pub(super) fn page(visit: &Visit) -> Page {
-    let page = Page::new("Import accounts").link("All accounts", Url::Accounts);
+    let page = Page::new("Import users");
     if !visit.has(Role::UserManager) {
         let text = "Only user managers can do this. If you need this role, ask an operator.";
         return page.error(StatusCode::FORBIDDEN, text);

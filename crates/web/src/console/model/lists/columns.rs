@@ -2,7 +2,8 @@
 
 use quorid_directory::{
     AttributeNumber, DEPARTMENT, DESCRIPTION, DISABLED, DirectoryObject, FeatureLevel, MAIL,
-    ObjectKind, REAL_NAME, ROLE, Role, has_credential,
+    OPENS_APP, ObjectKind, REAL_NAME, ROLE, Role, SECOND_FACTORS, has_credential,
+    has_second_factor,
 };
 use quorid_languages::Language;
 use quorid_service::{Reader, ServiceError};
@@ -11,14 +12,16 @@ use unicode_normalization::{UnicodeNormalization as _, char::is_combining_mark};
 
 use super::ListKind;
 use crate::{
-    console::visit::Visit,
-    html::page::{Badge, Tone, day, shortened},
+    console::{apps, visit::Visit},
+    html::page::{Badge, HtmlTableCell, Tone, day, non_empty, shortened},
 };
 
 /// Maximum length of a text in a list, and of a sort key, in characters.
 const CHARS_MAX: usize = 100;
 /// Maximum number of values in a cell of a list.
 const VALUES_MAX: usize = 4;
+/// Maximum number of members that a list counts for a group.
+const MEMBERS_MAX: usize = 1_000;
 
 /// Column of a list of accounts or groups.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -28,22 +31,32 @@ pub(super) enum ListColumn {
     Mail,
     Department,
     State,
+    Mfa,
     LastLogin,
     GroupName,
     Description,
+    Members,
+    Apps,
     Roles,
 }
 
 impl ListColumn {
-    const OF_ACCOUNTS: [Self; 6] = [
+    const OF_ACCOUNTS: [Self; 7] = [
         Self::LoginName,
         Self::RealName,
         Self::Mail,
         Self::Department,
         Self::State,
+        Self::Mfa,
         Self::LastLogin,
     ];
-    const OF_GROUPS: [Self; 3] = [Self::GroupName, Self::Description, Self::Roles];
+    const OF_GROUPS: [Self; 5] = [
+        Self::GroupName,
+        Self::Description,
+        Self::Members,
+        Self::Apps,
+        Self::Roles,
+    ];
 
     /// The columns of a list whose values the visitor may see.
     pub(super) fn visible(
@@ -52,15 +65,17 @@ impl ListColumn {
         kind: ListKind,
     ) -> Result<Vec<Self>, ServiceError> {
         if kind == ListKind::Groups {
-            return Ok(Self::OF_GROUPS.into());
+            let is_visible = |column: &Self| visit.is_staff() || column.is_sortable();
+            return Ok(Self::OF_GROUPS.into_iter().filter(is_visible).collect());
         }
         let shows_logins = Role::ALL.into_iter().any(|role| visit.has(role))
             && visit.service().cluster().status()?.level >= FeatureLevel::LAST_LOGINS;
         let is_visible = |column: &Self| match (column, column.attribute()) {
-            (Self::RealName | Self::Department, _) if kind != ListKind::Users => false,
+            (Self::RealName | Self::Department | Self::Mfa, _) if kind != ListKind::Users => false,
             (_, Some(attribute)) => reading.shows_of_persons(attribute),
             (Self::LastLogin, _) => shows_logins,
             (Self::State, _) => reading.shows_of_persons(DISABLED),
+            (Self::Mfa, _) => reading.shows_of_persons(SECOND_FACTORS),
             _ => true,
         };
         Ok(Self::OF_ACCOUNTS.into_iter().filter(is_visible).collect())
@@ -70,7 +85,12 @@ impl ListColumn {
         Self::OF_ACCOUNTS
             .into_iter()
             .chain(Self::OF_GROUPS)
-            .find(|it| it.as_str() == text)
+            .find(|it| it.as_str() == text && it.is_sortable())
+    }
+
+    /// The other columns need further reads for each row.
+    pub(super) fn is_sortable(self) -> bool {
+        !matches!(self, Self::Members | Self::Apps)
     }
 
     /// Value of the parameter `sort`.
@@ -89,6 +109,9 @@ impl ListColumn {
             Self::Mail => ("mail", "desk-mail"),
             Self::Department => ("department", "profile-department"),
             Self::State => ("state", "desk-state"),
+            Self::Mfa => ("mfa", "desk-mfa"),
+            Self::Members => ("members", "desk-members"),
+            Self::Apps => ("apps", "frame-applications"),
             Self::LastLogin => ("last_login", "desk-last-login"),
             Self::GroupName => ("group_name", "desk-name"),
             Self::Description => ("description", "profile-description"),
@@ -103,12 +126,33 @@ impl ListColumn {
             Self::Department => Some(DEPARTMENT),
             Self::Description => Some(DESCRIPTION),
             Self::Roles => Some(ROLE),
-            Self::LoginName | Self::GroupName | Self::State | Self::LastLogin => None,
+            Self::LoginName
+            | Self::GroupName
+            | Self::State
+            | Self::Mfa
+            | Self::LastLogin
+            | Self::Members
+            | Self::Apps => None,
         }
     }
 
-    /// The lines of an object's cell in this column.
-    pub(super) fn lines(
+    pub(super) fn cell(
+        self,
+        language: Language,
+        reading: &Reader,
+        object: &DirectoryObject,
+    ) -> Result<HtmlTableCell, ServiceError> {
+        Ok(match (self, AccountState::of(reading, object)) {
+            (Self::State, Some(state)) => HtmlTableCell::badge(state.badge(language, object)),
+            (Self::Mfa, _) if has_second_factor(object) => {
+                HtmlTableCell::badge(Tone::Good.badge(language.text("desk-on")))
+            }
+            _ => HtmlTableCell::lines(self.lines(reading, object)?),
+        })
+    }
+
+    /// The English texts of an object's cell in this column.
+    fn lines(
         self,
         reading: &Reader,
         object: &DirectoryObject,
@@ -124,6 +168,30 @@ impl ListColumn {
                 AccountState::of(reading, object).map(|it| it.label(Language::ENGLISH).to_owned()),
             ),
             (Self::LastLogin, _) => Vec::from_iter(reading.last_login(&object.id)?.map(day)),
+            (Self::Mfa, _) => Vec::from_iter(has_second_factor(object).then(|| "on".to_owned())),
+            (Self::Members, _) => {
+                let step = reading.members_step(&object.id, None, MEMBERS_MAX)?;
+                let more = if step.next.is_some() { "+" } else { "" };
+                vec![format!("{}{more}", step.members.len())]
+            }
+            (Self::Apps, _) => {
+                let mut names = Vec::new();
+                for value in object.values(OPENS_APP) {
+                    let app = value
+                        .to_string()
+                        .parse()
+                        .ok()
+                        .filter(|_| names.len() < VALUES_MAX);
+                    let app = app.map(|id| reading.object(&id)).transpose()?.flatten();
+                    names.extend(app.map(|app| apps::display_name(&app).to_owned()));
+                }
+                let more = if object.values(OPENS_APP).len() > VALUES_MAX {
+                    ", \u{2026}"
+                } else {
+                    ""
+                };
+                Vec::from_iter(non_empty(names.join(", ") + more))
+            }
             _ => vec![object.name().to_owned()],
         })
     }

@@ -123,6 +123,11 @@ impl ListQuery {
         self.kind == ListKind::Groups
     }
 
+    pub(super) fn has_conditions(&self) -> bool {
+        let texts = [&self.text, &self.group, &self.department, &self.last_login];
+        self.state.is_some() || texts.iter().any(|text| !text.is_empty())
+    }
+
     /// The column by which the list is sorted. `None` for the results of a text, whose best matches are first.
     pub(super) fn sorted_by(&self) -> Option<ListColumn> {
         let name = if self.is_of_groups() {
@@ -180,9 +185,18 @@ impl ListQuery {
             let rows = SEARCHED
                 .iter()
                 .filter_map(|name| reading.schema().by_name(name).ok());
-            let like = rows.map(|row| SearchFilter::Like {
-                attribute: row.number,
-                like: WildcardTextPattern::new("", &[word], ""),
+            let rows = rows.filter(|row| row.kinds.iter().any(|kind| kinds.contains(kind)));
+            let like = rows.map(|row| {
+                let like = SearchFilter::Like {
+                    attribute: row.number,
+                    like: WildcardTextPattern::new("", &[word], ""),
+                };
+                if kinds != ObjectKind::PERSONS || reading.shows_of_persons(row.number) {
+                    return like;
+                }
+                // Only the visitor can match by a hidden attribute. Saying so lets the search use the index.
+                let own = SearchFilter::Ids(reading.own_id().into_iter().collect());
+                SearchFilter::And(vec![own, like])
             });
             filter.push(SearchFilter::Or(like.collect()));
         }

@@ -2,7 +2,7 @@
 
 use futures_util::{StreamExt as _, stream};
 use http::StatusCode;
-use quorid_api::{AccountName, Client, Draft, MemberChanges, MemberName, UpdateAccount};
+use quorid_api::{AccountName, Client, Draft, MemberChanges, MemberName};
 use quorid_directory::{
     AttributeEdit, AttributeValue, DISABLED, DirectoryObject, EditAction, GroupMemberEdits,
     ObjectKind, ObjectSelector, Role,
@@ -326,16 +326,7 @@ async fn draft_action(
         if action == SelectionAction::Delete {
             reports::draft_deletion(drafting, account).await?;
         } else {
-            let edit = quorid_api::AttributeEdit::replace(
-                "disabled",
-                [(action == SelectionAction::Disable).to_string()],
-            );
-            drafting
-                .update_account(UpdateAccount {
-                    edits: vec![edit],
-                    ..UpdateAccount::of(name(account))
-                })
-                .await?;
+            reports::draft_disabling(drafting, account, action == SelectionAction::Disable).await?;
         }
     }
     Ok(())

@@ -1,0 +1,106 @@
+//! The picture of a user's access. It has the entries of the access report, so it shows what a login would decide.
+
+use std::{collections::BTreeMap, pin::pin};
+
+use futures_util::TryStreamExt as _;
+use quorid_api::{
+    AccountName,
+    proto::{AccessQuery, ListAccessRequest},
+};
+use quorid_directory::{DirectoryObject, ObjectKind, ObjectSelector, Role};
+use quorid_service::ServiceError;
+
+use crate::{
+    console::{apps, model::subject, visit::Visit},
+    html::{
+        icons::Icon,
+        page::{AccessMap, Avatar, Node, PageSection},
+        problem,
+    },
+};
+
+/// Number of entries above which the picture is incomplete.
+const ENTRIES_MAX: usize = 40;
+
+/// `None` for a visitor who may not read the access report, and for a service account.
+pub(super) async fn section(
+    visit: &Visit,
+    user: &DirectoryObject,
+) -> Result<Option<PageSection>, ServiceError> {
+    if !visit.has(Role::Auditor) || user.kind != ObjectKind::Person {
+        return Ok(None);
+    }
+    let language = visit.language;
+    let mut section = PageSection::new(language.text("desk-access"));
+    let request = ListAccessRequest {
+        query: Some(AccessQuery {
+            account: AccountName::Id(user.id.uuid()).to_string(),
+            ..AccessQuery::default()
+        }),
+        ..ListAccessRequest::default()
+    };
+    let client = visit.client(visit.caller.clone());
+    let mut entries = match pin!(client.access(request)).try_next().await {
+        Ok(response) => response.unwrap_or_default().entries,
+        Err(error) => return Ok(Some(section.lead(problem::of_plan(&error.into())?.1))),
+    };
+    entries.retain(|entry| {
+        entry
+            .resource
+            .as_ref()
+            .is_some_and(|resource| resource.kind != "group")
+    });
+    if entries.is_empty() {
+        return Ok(Some(section.lead(language.text("desk-no-access"))));
+    }
+    if entries.len() > ENTRIES_MAX {
+        let shown = ENTRIES_MAX.to_string();
+        section = section.lead(language.plural(
+            "desk-first-rows",
+            entries.len() as u64,
+            &[("shown", &shown)],
+        ));
+    }
+    let reading = visit.reading().await?;
+    // The empty path stands for the apps that all users have.
+    let mut by_path = BTreeMap::<Vec<String>, Vec<Node>>::new();
+    for entry in entries.into_iter().take(ENTRIES_MAX) {
+        let resource = entry.resource.unwrap_or_default();
+        let app = resource
+            .id
+            .parse()
+            .ok()
+            .map(|id| reading.find(&ObjectSelector::AccountId(id)));
+        let app = app.transpose()?.flatten();
+        let node = || match &app {
+            Some(app) => Node::new(apps::display_name(app), apps::avatar(visit, app)),
+            None => {
+                let name = language.format("desk-role", &[("role", &resource.name)]);
+                Node::new(&name, Avatar::with_icon(&name, Icon::Key))
+            }
+        };
+        let everybody = entry.paths.is_empty().then(Vec::new);
+        for path in entry
+            .paths
+            .into_iter()
+            .map(|path| path.groups)
+            .chain(everybody)
+        {
+            by_path.entry(path).or_default().push(node());
+        }
+    }
+    let groups = by_path.into_iter().map(|(path, apps)| {
+        let name = match path.as_slice() {
+            [] => language.text("frame-all-users").to_owned(),
+            groups => groups.join(" \u{2192} "),
+        };
+        (
+            Node::new(&name, Avatar::with_icon(&name, Icon::Group)),
+            apps,
+        )
+    });
+    let names = ["frame-users", "frame-groups", "frame-applications"].map(|id| language.text(id));
+    let user = Node::new(user.name(), subject::avatar(user));
+    section.map = Some(AccessMap::new(names, user, groups.collect()));
+    Ok(Some(section))
+}

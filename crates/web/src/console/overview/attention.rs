@@ -1,0 +1,165 @@
+//! The list *Needs attention*: failed checks of `quorid doctor`, offboarding tasks, requests and invitations.
+
+use quorid_directory::{ObjectKind, Role, has_second_factor};
+use quorid_frontend::{
+    doctor::{Check, Status, Topic},
+    servers::FRESH,
+};
+use quorid_languages::Language;
+use quorid_service::ServiceError;
+
+use crate::{
+    console::{accounts::account, navigation, provisioning::receipt, visit::Visit},
+    html::{
+        page::{PageLink, PageSection, Step, Tone},
+        problem,
+    },
+    url::Url,
+};
+
+/// Maximum number of offboardings in the list. The next ones move up.
+const OFFBOARDINGS_MAX: usize = 3;
+
+/// Creates the list, and for an admin the list of the remaining setup steps.
+pub(super) async fn sections(
+    visit: &Visit,
+    language: Language,
+) -> Result<(PageSection, Option<PageSection>), ServiceError> {
+    let mut checks = Vec::new();
+    if visit.has(Role::Operator) {
+        checks = Box::pin(visit.web.run_checks(&visit.caller, FRESH)).await?;
+    }
+    let with_status = |status, tone| {
+        let checks = checks.iter().filter(move |check| check.status == status);
+        checks.map(move |check| step(visit, check, tone))
+    };
+    let mut section = PageSection::new(language.text("desk-attention"));
+    section.steps.extend(with_status(Status::Failed, Tone::Bad));
+    section.steps.extend(tasks(visit, language).await?);
+    section
+        .steps
+        .extend(with_status(Status::Warning, Tone::Warning));
+    if section.steps.is_empty() {
+        section = section.lead(language.text("desk-no-attention"));
+    }
+    let steps = Vec::from_iter(with_status(Status::Todo, Tone::Plain));
+    let passed = checks.iter().filter(|check| check.status == Status::Ok);
+    let lead = format!("{} of {} checks pass.", passed.count(), checks.len());
+    let setup = (!steps.is_empty()).then(|| PageSection {
+        steps,
+        ..PageSection::new("Finish setup").lead(lead)
+    });
+    Ok((section, setup))
+}
+
+/// The open tasks that the visitor may complete.
+async fn tasks(visit: &Visit, language: Language) -> Result<Vec<Step>, ServiceError> {
+    let service = visit.service();
+    let mut steps = Vec::new();
+    if visit.has(Role::UserManager) {
+        let open = service
+            .deliveries()
+            .open_offboardings(&visit.caller)
+            .await?;
+        let reading = visit.reading().await?;
+        for (id, receipt) in open.iter().take(OFFBOARDINGS_MAX) {
+            let to = match reading.name_of(ObjectKind::Person, id)? {
+                Some(_) => account::apps_url(*id),
+                None => Url::Receipt(*id).into(),
+            };
+            steps.push(Step {
+                title: format!("Offboarding of {}", receipt.login_name),
+                text: receipt::open_tasks(language, receipt),
+                action: PageLink::new(language.text("desk-show-tasks"), to),
+                tone: Tone::Bad,
+            });
+        }
+    }
+    navigation::count_requests(visit).await;
+    let requests = visit
+        .waiting_requests
+        .get()
+        .map_or(0, |count| *count as u64);
+    let invitations = service.account_invitations().counts()?;
+    let undelivered = invitations.deferred + invitations.failed;
+    let pending = invitations.waiting + invitations.sent;
+    for (count, title, text, action, url, tone) in [
+        (
+            requests,
+            "frame-requests",
+            "desk-waiting-requests",
+            "desk-review",
+            Url::Requests,
+            Tone::Warning,
+        ),
+        (
+            undelivered,
+            "desk-invitations",
+            "desk-undelivered",
+            "desk-show-invitations",
+            Url::Invitations,
+            Tone::Warning,
+        ),
+        (
+            pending,
+            "desk-invitations",
+            "desk-pending",
+            "desk-show-invitations",
+            Url::Invitations,
+            Tone::Plain,
+        ),
+    ] {
+        steps.extend((count > 0).then(|| Step {
+            title: language.text(title).to_owned(),
+            text: language.plural(text, count, &[]),
+            action: PageLink::new(language.text(action), url),
+            tone,
+        }));
+    }
+    Ok(steps)
+}
+
+fn step(visit: &Visit, check: &Check, tone: Tone) -> Step {
+    let mut text = problem::sentence(&check.summary);
+    let action = action(visit, check).unwrap_or_else(|| {
+        text += &format!(" Fix: {}", check.fix);
+        PageLink::new("Show servers", Url::Cluster)
+    });
+    Step {
+        title: check.topic.title().to_owned(),
+        text,
+        action,
+        tone,
+    }
+}
+
+/// Returns the page with the fix, if the console has one.
+fn action(visit: &Visit, check: &Check) -> Option<PageLink> {
+    let is_setup = check.status == Status::Todo;
+    Some(match check.topic {
+        Topic::Quorum if visit.service().cluster().watch().borrow().servers.len() < 3 => {
+            PageLink::new("Add a server", Url::Invite)
+        }
+        Topic::PublicUrl | Topic::Failover if is_setup => {
+            PageLink::new("Set the URL", Url::Appearance)
+        }
+        Topic::Backups => PageLink::new("Set up backups", Url::Backups),
+        Topic::Sources => PageLink::new("Show sources", Url::Sources),
+        Topic::Email if is_setup => PageLink::new("Show users", Url::Accounts),
+        Topic::Email => PageLink::new("Set up email", Url::Mail),
+        Topic::Organization => PageLink::new("Set the name", Url::Appearance),
+        Topic::Users => PageLink::new("Import users", Url::Import),
+        Topic::Apps => PageLink::new("Add an app", Url::NewApp),
+        Topic::AdminMfa if has_second_factor(&visit.visitor.account) => {
+            PageLink::new("Require them", Url::Requirements.with_query("scope=roles"))
+        }
+        Topic::AdminMfa => PageLink::new("Add yours", Url::Factors),
+        Topic::Quorum
+        | Topic::PublicUrl
+        | Topic::Failover
+        | Topic::Certificates
+        | Topic::CaRecovery
+        | Topic::Clocks
+        | Topic::Disks => return None,
+    })
+}
