@@ -132,7 +132,7 @@ def warnings() -> None:
 def expect_warnings(recipient: str, ends: dict[str, float], expected: Counter[str]) -> None:
     def received() -> Counter[str]:
         text = "".join(mail.text for mail in network.inbox if mail.recipient == recipient)
-        items = re.findall("^- .*", text, re.MULTILINE)
+        items = re.findall("^Problem: .*", text, re.MULTILINE)
         return Counter(thing for item in items for thing in ends if thing in item.split())
 
     wait_for(lambda: received() >= expected, f"emails to {recipient}: {dict(expected)}")

@@ -261,7 +261,7 @@ def start_wiki(reader, settings):
 def accept_invitation(reader):
     (mail,) = [mail for mail in reader.mails("s1") if mail["to"] == "ana@example.org"]
     expect("Example Ltd" in mail["subject"], f"the subject does not name the site: {mail['subject']}")
-    link = re.search(rf"https://{NAME}/\S+", mail.get_content())[0]
+    link = re.search(rf"https://{NAME}/\S+", mail.get_body(("plain",)).get_content())[0]
     ana = reader.browser("ana")
     ana.open_link(link)
     ana.click("button", CREATE_PASSKEY)

@@ -146,7 +146,8 @@ class Month:
     def mailed_link(self, address, count):
         def links():
             mails = [mail for mail in self.reader.mails("s2") if mail["to"] == address]
-            found = [link for mail in mails for link in re.findall(r"https://\S+/new-password/\S+", mail.get_content())]
+            texts = [mail.get_body(("plain",)).get_content() for mail in mails]
+            found = [link for text in texts for link in re.findall(r"https://\S+/new-password/\S+", text)]
             return found if len(found) >= count else None
 
         return wait_for(links, f"a link for {address}")

@@ -31,9 +31,29 @@ impl Client {
         account: &AccountName,
         request: Option<Uuid>,
     ) -> Result<ResetFactorsResponse, Error> {
+        self.send_factor_reset(account, request, false).await
+    }
+
+    /// Like [`reset_factors`](Self::reset_factors), before an invitation. A user whom a change of domain has locked out
+    /// gets no email about the reset, because the invitation explains it.
+    pub async fn reset_factors_to_reinvite(
+        &self,
+        account: &AccountName,
+        request: Option<Uuid>,
+    ) -> Result<ResetFactorsResponse, Error> {
+        self.send_factor_reset(account, request, true).await
+    }
+
+    async fn send_factor_reset(
+        &self,
+        account: &AccountName,
+        request: Option<Uuid>,
+        reinvite: bool,
+    ) -> Result<ResetFactorsResponse, Error> {
         let request = ResetFactorsRequest {
             account: account.to_string(),
             request_id: request_id(request),
+            reinvite,
         };
         // The server answers after its mail server has. A short time limit for each try would
         // cancel the mail, or send it several times.

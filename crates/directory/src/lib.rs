@@ -171,6 +171,7 @@ pub use site::{
     BackupSchedule, Bucket, BucketRole, FormerHost, Site, SiteMail, SiteText,
     acme::{Acme, AcmeAccount, AcmeAttempts, AcmeOrder, AcmeSettings, PublicCertificate},
     certificates::{AdminCertificate, Certificates, Expiring, Renewals, SealedKey, SentWarning},
+    color::RgbColor,
     settings::{DirectorySetting, InvalidSettingChangeReason, SettingChange, SettingValueUnit},
 };
 pub use sources::{

@@ -9,6 +9,7 @@
 
 pub(crate) mod acme;
 pub(crate) mod certificates;
+pub(crate) mod color;
 pub(crate) mod settings;
 
 use strum::IntoStaticStr;
@@ -125,6 +126,13 @@ impl Site {
         hosts
             .find(|former| time < former.until)
             .map(|former| former.host.as_str())
+    }
+
+    /// The time at which the issuer first had its present `host`.
+    pub fn first_at(&self, host: &str) -> Time {
+        let hosts = self.former_hosts.iter();
+        let earlier = hosts.take_while(|former| former.host != host).last();
+        earlier.map_or(Time(0), |former| former.until)
     }
 
     /// Records that the issuer leaves a host.

@@ -1,6 +1,7 @@
 //! Reset of an account's second factors, with a mail to its owner. The web console and the API share it.
 
 use quorid_directory::{ObjectSelector, RequestId};
+use quorid_outbound::mail::Email;
 use quorid_service::{AtRevision, Caller, SecondFactorReset, ServiceError};
 use tracing::{info, warn};
 
@@ -11,7 +12,7 @@ use super::Frontend;
 pub enum FactorResetMailOutcome {
     /// The mail server has accepted the mail.
     Sent,
-    /// The account had no second factor, so nothing has changed.
+    /// The account had no second factor, or an invitation will tell its owner.
     NotNeeded,
     /// No mail was sent, for this reason.
     NotSent(String),
@@ -30,11 +31,44 @@ impl Frontend {
             .factors()
             .reset(caller, account, request)
             .await?;
-        if !reset.value.had_factors || caller.dry_run {
-            return Ok((reset, FactorResetMailOutcome::NotNeeded));
+        let outcome = self.tell_owner(caller, &reset.value).await;
+        Ok((reset, outcome))
+    }
+
+    /// Like [`Self::reset_factors`], but leaves it to the invitation to tell a user whom a new domain has locked out.
+    pub async fn reset_factors_to_reinvite(
+        &self,
+        caller: &Caller,
+        account: ObjectSelector,
+        request: Option<RequestId>,
+    ) -> Result<(AtRevision<SecondFactorReset>, FactorResetMailOutcome), ServiceError> {
+        let reset = self
+            .service
+            .factors()
+            .reset(caller, account, request)
+            .await?;
+        let outcome = if self
+            .service
+            .accounts()
+            .awaits_reinvitation(&reset.value.account)?
+        {
+            FactorResetMailOutcome::NotNeeded
+        } else {
+            self.tell_owner(caller, &reset.value).await
+        };
+        Ok((reset, outcome))
+    }
+
+    async fn tell_owner(
+        &self,
+        caller: &Caller,
+        reset: &SecondFactorReset,
+    ) -> FactorResetMailOutcome {
+        if !reset.had_factors || caller.dry_run {
+            return FactorResetMailOutcome::NotNeeded;
         }
-        let account = &reset.value.login_name;
-        let outcome = match self.mail_reset(&reset.value).await {
+        let account = &reset.owner.login_name;
+        match self.mail_reset(reset).await {
             Ok(()) => {
                 info!(
                     event = "reset_mailed",
@@ -49,23 +83,24 @@ impl Frontend {
                 );
                 FactorResetMailOutcome::NotSent(why)
             }
-        };
-        Ok((reset, outcome))
+        }
     }
 
     async fn mail_reset(&self, reset: &SecondFactorReset) -> Result<(), String> {
         let mail = self.mail().ok_or("no mail server is configured")?;
-        if reset.mail_address.is_empty() {
+        let owner = &reset.owner;
+        if owner.address.is_empty() {
             return Err("the account has no mail address".to_owned());
         }
-        let (language, site) = (mail.language(&reset.locale), mail.site(&self.service));
-        let values = [("name", reset.login_name.as_str()), ("site", &site)];
-        let text = language.format("notice-factors-reset-mail", &values) + "\n";
-        let sent = mail.send(
-            &reset.mail_address,
-            language.text("notice-factors-reset"),
-            text,
-        );
+        let language = mail.language(&owner.locale);
+        let brand = mail.brand(&self.service);
+        let email = Email::new(language, language.text("notice-factors-reset"))
+            .greet(&owner.name)
+            .paragraph(&language.format("notice-factors-reset-lead", &[("site", &brand.name)]))
+            .paragraph(language.text("notice-factors-reset-next"))
+            .paragraph(language.text("notice-factors-reset-unexpected"))
+            .fact(language.text("email-username"), &owner.login_name);
+        let sent = mail.send(&owner.address, &brand, &email);
         sent.await.map_err(|why| why.to_string())
     }
 }

@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use quorid_languages::Language;
+use quorid_outbound::mail::Email;
 use quorid_service::{Caller, ServiceError};
 use tokio::time::timeout;
 use tracing::{info, warn};
@@ -35,12 +37,14 @@ impl Frontend {
 
     async fn deliver_test_mail(&self, to: &str) -> Result<(), String> {
         let mail = self.mail().ok_or("no mail server is configured")?;
-        let name = &self.name;
-        let subject = format!("Test mail from the Quorid server {name}");
-        let text = format!(
-            "An operator has asked the server {name} for this mail. Its mail settings work.\n"
-        );
-        match timeout(SENT_WITHIN, mail.send(to, &subject, text)).await {
+        let brand = mail.brand(&self.service);
+        let email = Email::new(
+            Language::ENGLISH,
+            &format!("Test email from {}", brand.name),
+        )
+        .paragraph("An admin requested this test. Your email settings work.")
+        .fact("Sent by server", &self.name.to_string());
+        match timeout(SENT_WITHIN, mail.send(to, &brand, &email)).await {
             Ok(sent) => sent.map_err(|why| why.to_string()),
             Err(_) => Err(format!(
                 "the mail server has not answered within {} s; port 465 needs the setting mail.tls = \"implicit\"",

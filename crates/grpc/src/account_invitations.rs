@@ -6,7 +6,7 @@ use quorid_api::proto::{
     account_invitations_server::AccountInvitations,
 };
 use quorid_directory::{AccountInvitation, InvitationStage, ObjectSelector};
-use quorid_service::{InvitationList, InvitationOutcome, InvitationQuery, ShownInvitation};
+use quorid_service::{InvitationList, InvitationOutcome, InvitationQuery, Issuer, ShownInvitation};
 
 use super::{
     RequestError,
@@ -71,7 +71,8 @@ impl GrpcCall<'_> {
         let consistency = convert::consistency(request.read)?;
         let invitations = self.service.account_invitations();
         let listed = invitations.list(self.caller, query, consistency);
-        Ok(listed.await?.map(list))
+        let sso = self.frontend.issuer();
+        Ok(listed.await?.map(|listed| list(listed, sso.as_deref())))
     }
 }
 
@@ -105,9 +106,16 @@ fn results(outcomes: Vec<InvitationOutcome>) -> InvitationResults {
     }
 }
 
-fn list(InvitationList { page, counts }: InvitationList) -> ListInvitationsResponse {
+fn list(
+    InvitationList { page, counts }: InvitationList,
+    sso: Option<&Issuer>,
+) -> ListInvitationsResponse {
     ListInvitationsResponse {
-        invitations: page.items.into_iter().map(invitation).collect(),
+        invitations: page
+            .items
+            .into_iter()
+            .map(|shown| invitation(shown, sso))
+            .collect(),
         next_page_token: pages::INVITATIONS.token(page.next),
         counts: Some(proto::InvitationCounts {
             waiting: counts.waiting,
@@ -119,7 +127,7 @@ fn list(InvitationList { page, counts }: InvitationList) -> ListInvitationsRespo
     }
 }
 
-fn invitation(shown: ShownInvitation) -> proto::AccountInvitation {
+fn invitation(shown: ShownInvitation, sso: Option<&Issuer>) -> proto::AccountInvitation {
     proto::AccountInvitation {
         account_id: shown.invitation.account.to_string(),
         state: shown.state_name().to_owned(),
@@ -127,6 +135,9 @@ fn invitation(shown: ShownInvitation) -> proto::AccountInvitation {
         create_time: Some(timestamp(shown.invitation.requested.time)),
         update_time: Some(timestamp(shown.time())),
         expire_time: shown.expires().map(timestamp),
+        host: sso
+            .filter(|_| shown.expires().is_some())
+            .map_or_else(String::new, |sso| sso.passkey_host(shown.time()).to_owned()),
         login_name: shown.login_name,
         mail_address: shown.invitation.address,
     }

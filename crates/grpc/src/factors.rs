@@ -32,10 +32,15 @@ impl GrpcCall<'_> {
     ) -> GrpcResult<ResetFactorsResponse> {
         let account = convert::account_name(&request.account)?;
         let id = convert::request_id(&request.request_id)?;
-        let (reset, mail) = self
-            .frontend
-            .reset_factors(self.caller, account, id)
-            .await?;
+        let (reset, mail) = if request.reinvite {
+            self.frontend
+                .reset_factors_to_reinvite(self.caller, account, id)
+                .await?
+        } else {
+            self.frontend
+                .reset_factors(self.caller, account, id)
+                .await?
+        };
         Ok(reset.map(|reset| convert::factor_reset(reset, mail)))
     }
 }

@@ -15,6 +15,7 @@ macro_rules! files {
             "consent",
             "desk",
             "device",
+            "email",
             "factors",
             "frame",
             "home",

@@ -1,7 +1,10 @@
 //! Sends mail through the configured mail server. Without one, no mail is sent.
 
+mod brand;
+mod email;
 pub mod groups;
 pub mod invitations;
+mod layout;
 mod mailer;
 pub mod notices;
 mod settings;
@@ -19,11 +22,11 @@ use lettre::{
     address::AddressError,
     message::{
         Mailbox,
-        header::{ContentType, HeaderName, HeaderValue},
+        header::{HeaderName, HeaderValue},
     },
 };
 use quorid_api::pem::PemError;
-use quorid_directory::Time;
+use quorid_directory::{LoginPageAppearance, Time};
 use quorid_languages::Language;
 use quorid_runtime::{
     http_client::Client,
@@ -34,6 +37,8 @@ use tokio::sync::{Semaphore, SemaphorePermit};
 
 use self::smtp::{Mail, Transport};
 pub use self::{
+    brand::Brand,
+    email::Email,
     mailer::Mailer,
     settings::{
         INVITATIONS_PER_MINUTE_MAX, InvalidMailSetting, MailSettings, MailTlsMode, OauthSettings,
@@ -72,6 +77,9 @@ pub enum MailError {
     /// The mail message could not be created.
     #[error("cannot write the message: {0}")]
     Message(#[from] lettre::error::Error),
+    /// The HTML part could not be rendered.
+    #[error("cannot write the message: {0}")]
+    Layout(#[from] askama::Error),
     /// The trusted authorities or the name of the mail server are unusable.
     #[error("cannot set up TLS: {0}")]
     Tls(lettre::transport::smtp::Error),
@@ -114,6 +122,7 @@ impl MailError {
             | Self::Pem(_)
             | Self::Address(_)
             | Self::Message(_)
+            | Self::Layout(_)
             | Self::Tls(_)
             | Self::Lacks(_)
             | Self::InternationalAddress => false,
@@ -181,14 +190,21 @@ impl MailClient {
         Language::find(locale).unwrap_or(self.settings.language)
     }
 
-    /// Returns the name by which mails call the site: that of the login page, or else that of the sender.
+    /// Returns the site's present branding. Without single sign-on, emails call the site by the name of their sender.
     #[must_use]
-    pub fn site(&self, service: &DirectoryService) -> String {
+    pub fn brand(&self, service: &DirectoryService) -> Brand {
         if let Ok(SsoAvailability::Ready(sso)) = service.sso().availability() {
-            return sso.organisation().to_owned();
+            return Brand::new(sso.organisation(), &sso.appearance);
         }
         let name = self.from.name.as_deref();
-        name.unwrap_or(self.from.email.domain()).to_owned()
+        let name = name.unwrap_or(self.from.email.domain());
+        Brand::new(name, &LoginPageAppearance::default())
+    }
+
+    /// Returns the time until `expires`, in ms.
+    #[must_use]
+    pub fn time_left_ms(&self, expires: Time) -> u64 {
+        expires.0.saturating_sub(self.clock.now().0)
     }
 
     /// Reserves a slot for sending one mail. Returns none if too many mails are being sent. The
@@ -202,8 +218,8 @@ impl MailClient {
         self.transport.test(&self.from.email).await
     }
 
-    /// Sends a plain text mail. Returns once the mail server has accepted it.
-    pub async fn send(&self, to: &str, subject: &str, text: String) -> Result<(), MailError> {
+    /// Sends an email as text and HTML. Returns once the mail server has accepted it.
+    pub async fn send(&self, to: &str, brand: &Brand, email: &Email) -> Result<(), MailError> {
         let mut random = [0; 16];
         self.entropy.fill(&mut random);
         let id = u128::from_be_bytes(random);
@@ -212,14 +228,13 @@ impl MailClient {
         let automatic = HeaderName::new_from_ascii_str("Auto-Submitted");
         let to = with_ascii_domain(&to.parse()?)?;
         let message = Message::builder()
-            .from(self.from.clone())
+            .from(brand.sender(&self.from))
             .to(Mailbox::new(None, to.clone()))
-            .subject(subject)
+            .subject(&email.subject)
             .date(SystemTime::UNIX_EPOCH + now)
             .message_id(Some(format!("<{id:032x}@{}>", self.from.email.domain())))
             .raw_header(HeaderValue::new(automatic, "auto-generated".to_owned()))
-            .header(ContentType::TEXT_PLAIN)
-            .body(text)?;
+            .multipart(layout::body(brand, email)?)?;
         let mail = Mail {
             from: &self.from.email,
             to: &to,
@@ -229,13 +244,24 @@ impl MailClient {
     }
 }
 
-/// Formats a time for a mail, in UTC and without seconds.
+/// Formats a time for an email, in UTC and without seconds: `January 11, 2027 at 22:13 UTC`.
+fn time(language: Language, time: Time) -> String {
+    let time = utc(time);
+    let month = language.plural("email-month", time.month().unsigned_abs().into(), &[]);
+    let values = [
+        ("year", &*time.year().to_string()),
+        ("month", &month),
+        ("day", &time.day().to_string()),
+        ("clock", &time.strftime("%H:%M").to_string()),
+    ];
+    language.format("email-time", &values)
+}
+
+/// Converts a time to the date and the time of day in UTC.
 #[must_use]
-pub fn time(language: Language, time: Time) -> String {
+pub fn utc(time: Time) -> jiff::civil::DateTime {
     let time = jiff::Timestamp::from_millisecond(time.0.cast_signed()).unwrap_or_default();
-    let time = jiff::tz::Offset::UTC.to_datetime(time);
-    let date = language.date(time.year(), time.month(), time.day());
-    format!("{date} {} UTC", time.strftime("%H:%M"))
+    jiff::tz::Offset::UTC.to_datetime(time)
 }
 
 /// Converts an international domain to its form with `xn--`, for which a mail server needs no SMTPUTF8 (RFC 6531, 3.2).

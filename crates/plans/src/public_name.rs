@@ -1,8 +1,10 @@
-//! A new public name: whom it locks out, and their way back. A passkey works only at the host where it was made.
+//! A new public name: whom it locks out, and their way back. A passkey works only at the host where it was made,
+//! and an invitation links to the host at which it was sent.
 
 use futures_util::{StreamExt as _, TryStreamExt as _};
 use quorid_api::{
-    Account, AccountName, Client, PasswordChange, Read, UpdateAccount, proto::SecondFactor,
+    Account, AccountName, Client, Code, INVITATIONS_MAX, PasswordChange, Read, UpdateAccount,
+    proto::{AccountInvitation, InvitationResult, SecondFactor},
 };
 use quorid_directory::{AccountBar, MAIL, SECOND_FACTORS, SecondFactorKind};
 use quorid_oidc::OidcIssuerUrl;
@@ -24,6 +26,8 @@ pub struct Stranded {
     pub others: usize,
     /// Login names of those among the others who have no password. Their codes are of no use without one.
     pub without_password: Vec<String>,
+    /// Pending invitations whose link has another host.
+    pub invitations: Vec<AccountInvitation>,
 }
 
 /// A person who is locked out.
@@ -62,7 +66,10 @@ impl Stranded {
         };
         let holders = client.accounts_where(&filter, Read::Linearizable);
         let mut holders = holders.map_ok(with_factors).try_buffered(IN_FLIGHT).boxed();
-        let mut stranded = Self::default();
+        let mut stranded = Self {
+            invitations: invitations_elsewhere(issuer.host(), client).await?,
+            ..Self::default()
+        };
         while let Some((account, listed)) = holders.try_next().await? {
             let text = |attribute| {
                 names
@@ -123,7 +130,34 @@ impl Stranded {
                 first_of(self.without_password.iter().map(String::as_str))
             ));
         }
+        if !self.invitations.is_empty() {
+            warnings.push(format!(
+                "pending invitations link to the old domain, so resend them afterwards with `quorid sso reinvite`: {}",
+                self.invited_names()
+            ));
+        }
         warnings
+    }
+
+    /// The first usernames of those whose invitation has another host.
+    #[must_use]
+    pub fn invited_names(&self) -> String {
+        first_of(
+            self.invitations
+                .iter()
+                .map(|invitation| invitation.login_name.as_str()),
+        )
+    }
+
+    /// Sends the pending invitations again, with the present host. Returns a result for each.
+    pub async fn resend_invitations(&self, client: &Client) -> Result<Vec<InvitationResult>> {
+        let mut results = Vec::new();
+        for batch in self.invitations.chunks(INVITATIONS_MAX) {
+            let ids = batch.iter().map(|invitation| &invitation.account_id);
+            let accounts = Vec::from_iter(ids.map(|id| AccountName::meant_by(id)));
+            results.extend(client.send_invitations(&accounts, true, None).await?);
+        }
+        Ok(results)
     }
 
     /// The first login names of those who are locked out.
@@ -135,6 +169,27 @@ impl Stranded {
                 .map(|person| person.login_name.as_str()),
         )
     }
+}
+
+/// The invitations that were sent at another host and have not expired.
+async fn invitations_elsewhere(host: &str, client: &Client) -> Result<Vec<AccountInvitation>> {
+    let sent = client.invitations("sent", Read::Linearizable);
+    let mut invitations: Vec<_> = match sent.try_collect().await {
+        Ok(invitations) => invitations,
+        // A client may preview a file without the permission to read invitations, and early servers have none.
+        Err(quorid_api::Error::Rejected(why))
+            if matches!(why.code, Code::PermissionDenied | Code::Unimplemented) =>
+        {
+            Vec::new()
+        }
+        Err(error) => return Err(error.into()),
+    };
+    // A server before version 0.5 names no host.
+    invitations.retain(|invitation| {
+        invitation.state == "sent" && !["", host].contains(&invitation.host.as_str())
+    });
+    invitations.sort_by(|one, other| one.login_name.cmp(&other.login_name));
+    Ok(invitations)
 }
 
 fn first_of<'a>(names: impl ExactSizeIterator<Item = &'a str>) -> String {
@@ -175,7 +230,7 @@ impl Person {
             };
             client.update_account(change).await?;
         }
-        client.reset_factors(&account[0], None).await?;
+        client.reset_factors_to_reinvite(&account[0], None).await?;
         // From here on, a later run does not find the person.
         let why = match client.send_invitations(&account, true, None).await {
             Ok(mut results) => results

@@ -2,9 +2,11 @@
 //! owner.
 
 pub(crate) mod account_invitations;
+pub(crate) mod domain_change;
 pub(crate) mod dormancy;
 pub(crate) mod last_login;
 pub(crate) mod owner_notices;
+pub(crate) mod recipient;
 pub(crate) mod unused_invitations;
 
 use parking_lot::Mutex;

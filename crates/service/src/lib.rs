@@ -31,10 +31,12 @@ pub use self::{
         Accounts,
         account_invitations::{
             AccountInvitations, InvitationCounts, InvitationList, InvitationMail,
-            InvitationOutcome, InvitationQuery, ShownInvitation,
+            InvitationOccasion, InvitationOutcome, InvitationQuery, ShownInvitation,
         },
+        domain_change::DomainChange,
         dormancy::{DormancyReport, DormantAccount},
         owner_notices::{CredentialChange, OwnerNotice},
+        recipient::Recipient,
     },
     apps::{
         reports,

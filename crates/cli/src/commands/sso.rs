@@ -71,7 +71,7 @@ pub(crate) enum SsoCliCommand {
     /// Changes the name, colour, logos and texts on the login page
     #[command(alias = "set", after_help = MODIFY_EXAMPLES)]
     Modify(ClientArgs<AppearanceOptions>),
-    /// Invites again those whom a new public name has locked out
+    /// Reinvites locked-out users and resends pending invitations after a change of domain
     #[command(after_help = public_name::EXAMPLES)]
     Reinvite(ClientArgs<public_name::ReinviteArgs>),
     /// Replaces all keys at once, so that people must log in to their apps again
@@ -230,9 +230,9 @@ async fn init(args: InitSsoArgs, context: &Context) -> CommandResult {
         replace_issuer: args.replace,
         ..args.appearance.change()?
     };
-    let mut locks_out = None;
+    let mut affected = None;
     if args.replace {
-        locks_out = public_name::confirm(&change.issuer, args.dry_run, args.yes, context).await?;
+        affected = public_name::confirm(&change.issuer, args.dry_run, args.yes, context).await?;
         if args.dry_run {
             return Ok(());
         }
@@ -247,10 +247,10 @@ async fn init(args: InitSsoArgs, context: &Context) -> CommandResult {
     out.note(&format!(
         "make sure that browsers reach the servers at {issuer}"
     ));
-    match locks_out {
+    match affected {
         None => out.note("then add an app, such as: quorid app add gitea --url https://git.example.org"),
         Some(0) => {}
-        Some(_) => out.note("once the new name works and is to stay, let those who are locked out in again: quorid sso reinvite"),
+        Some(_) => out.note("once the new name works and is to stay, reinvite locked-out users and resend pending invitations: quorid sso reinvite"),
     }
     Ok(())
 }

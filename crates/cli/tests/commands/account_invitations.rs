@@ -82,7 +82,7 @@ async fn a_new_person_gets_in_by_the_mail_and_is_not_warned_of_the_first_passwor
     let at = Server(&site.cluster, 0);
     succeed(&site, "create ana =1+1 --set mail=ana@example.org --invite");
     let invitation = mail.wait_for(1).await.remove(0);
-    for part in ["Subject: Your account at ", "1+1,\r\n", " ana\r\n"] {
+    for part in ["Subject: Set up your account at ", "1+1,\r\n", " ana\r\n"] {
         assert!(invitation.text.contains(part), "{part} in {invitation:?}");
     }
     assert_eq!(states(&site), ["ana sent"]);
@@ -104,7 +104,7 @@ async fn a_new_person_gets_in_by_the_mail_and_is_not_warned_of_the_first_passwor
     succeed(&site, "modify ana --set mail=lima@example.org");
     let notice = mail.wait_for(3).await.remove(2);
     assert!(
-        notice.text.contains("Subject: Your mail address"),
+        notice.text.contains("Subject: Your email address"),
         "{notice:?}"
     );
     let log = std::fs::read_to_string(site.cluster.log(0)).expect("a log");
@@ -152,7 +152,7 @@ async fn an_import_invites_each_person_once_and_reports_a_refused_address() {
     assert_eq!(states(&site), ["ana sent", "ben failed"]);
     let german = mail.wait_for(1).await.remove(0);
     assert!(
-        german.text.contains("Subject: Ihr Konto bei "),
+        german.text.contains("Subject: Richten Sie Ihr Konto bei "),
         "{german:?}"
     );
 

@@ -14,7 +14,7 @@ use crate::{
         view::{ObjectView, StateView},
     },
     history::recorded::DirectoryWideChange,
-    model::{Revision, Time, id::ObjectId, schema::LOGOUT_NOTICE_ADDRESS},
+    model::{Revision, Time, id::ObjectId, schema::LOGOUT_NOTICE_ADDRESS, syntax::AttributeSyntax},
     permissions::Action,
     site::{Site, SiteText},
 };
@@ -88,6 +88,16 @@ impl LoginPageAppearance {
     /// Returns one of the site's own texts.
     pub fn text(&self, text: SiteText) -> Option<&str> {
         self.texts.get(&text).map(String::as_str)
+    }
+
+    /// The target of a link to the help contact, if that is a URL or an email address.
+    pub fn help_link(&self) -> Option<String> {
+        let contact = self.text(SiteText::HelpContact)?;
+        if AttributeSyntax::WebAddress.parse(contact).is_ok() {
+            return Some(contact.to_owned());
+        }
+        let address = AttributeSyntax::Mail.parse(contact).ok()?;
+        Some(format!("mailto:{address}"))
     }
 
     /// Whether the icons are within both limits.

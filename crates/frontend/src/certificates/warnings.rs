@@ -1,11 +1,11 @@
 //! Emails admins before a certificate or a secret expires.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 
-use quorid_directory::{Expiring, MAIL, Time};
+use quorid_directory::{Expiring, Time};
 use quorid_languages::Language;
-use quorid_outbound::mail;
-use quorid_service::{IfNotLeader, ServiceError, SsoUpdateError};
+use quorid_outbound::mail::{self, Email};
+use quorid_service::{IfNotLeader, Recipient, ServiceError, SsoUpdateError};
 use tracing::{info, warn};
 
 use crate::{Frontend, servers::ClusterStatusReport};
@@ -37,22 +37,31 @@ pub async fn send_warnings(frontend: &Frontend) -> Result<(), SsoUpdateError> {
     if due.is_empty() {
         return Ok(());
     }
-    let site = mail.site(&frontend.service);
+    let brand = mail.brand(&frontend.service);
+    let site = &brand.name;
     let subject = format!("{site}: certificates or secrets expire soon");
-    let mut text = format!("These certificates or secrets of {site} expire soon.\n\n");
+    let mut email = Email::new(Language::ENGLISH, &subject)
+        .paragraph(&format!(
+            "These certificates or secrets of {site} need your attention."
+        ))
+        .note(
+            "You get this email because you are an admin. `quorid doctor` shows the current state.",
+        );
     for (item, _) in &due {
-        text += &format!("- {}.\n  Fix: {}\n\n", sentence(item, now), item.fix);
+        email = email
+            .fact("Problem", &sentence(item, now))
+            .fact("Fix", &item.fix);
     }
-    text +=
-        "You get this email because you are an admin. `quorid doctor` shows the current state.\n";
 
-    let admins = certificates.admins().await?;
-    let mut addresses = BTreeSet::from_iter(admins.iter().map(|admin| admin.text(MAIL)));
-    addresses.extend(stored.acme.iter().map(|acme| acme.settings.email.as_str()));
-    addresses.remove("");
+    let contact = stored.acme.iter().map(|acme| &acme.settings.email);
+    let mut emails = BTreeMap::from_iter(contact.map(|address| (address.clone(), email.clone())));
+    for admin in certificates.admins().await?.iter().map(Recipient::new) {
+        emails.insert(admin.address, email.clone().greet(&admin.name));
+    }
+    emails.remove("");
     let mut was_sent = false;
-    for address in addresses {
-        match mail.send(address, &subject, text.clone()).await {
+    for (address, email) in &emails {
+        match mail.send(address, &brand, email).await {
             Ok(()) => was_sent = true,
             Err(why) => warn!(event = "mail_failed", %why, "an expiry warning was not sent: {why}"),
         }
@@ -79,7 +88,7 @@ pub(crate) fn sentence(expiring: &Expiring, now: Time) -> String {
     } else {
         "expires"
     };
-    let time = mail::time(Language::ENGLISH, expiring.expires);
+    let time = mail::utc(expiring.expires).strftime("%F %H:%M UTC");
     format!("{} {verb} on {time}", expiring.item)
 }
 

@@ -51,9 +51,9 @@ pub(crate) fn factor_reset(
     mail: FactorResetMailOutcome,
 ) -> ResetFactorsResponse {
     ResetFactorsResponse {
-        login_name: reset.login_name,
+        login_name: reset.owner.login_name,
         had_factors: reset.had_factors,
-        mail_address: reset.mail_address,
+        mail_address: reset.owner.address,
         mail_sent: mail == FactorResetMailOutcome::Sent,
         mail_error: match mail {
             FactorResetMailOutcome::NotSent(why) => why,

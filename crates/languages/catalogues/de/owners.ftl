@@ -47,34 +47,21 @@ owners-already-member = Sie sind schon Mitglied dieser Gruppe.
 owners-already-asked = Sie haben diese Gruppe schon beantragt. Warten Sie auf die Antwort, oder einen Tag nach einer Ablehnung oder Rücknahme.
 owners-too-many = Sie oder diese Gruppe haben zu viele Anträge. Versuchen Sie es wieder, wenn einige beantwortet sind, oder morgen.
 owners-no-request = Dieser Antrag ist nicht mehr offen.
-owners-asked-subject = { $person } beantragt die Gruppe { $group }
-owners-asked-mail =
-    Guten Tag { $name },
-
-    { $person } möchte Mitglied Ihrer Gruppe { $group } bei { $site } werden.
-    Lesen Sie den Grund und antworten Sie bis { $time }:
-
-    { $link }
+owners-asked-subject = { $user } hat Zugriff auf { $group } beantragt
+owners-asked-lead = { $user } möchte Mitglied der Gruppe { $group } bei { $site } werden. Sie sind für diese Gruppe verantwortlich und können den Antrag genehmigen oder ablehnen.
+owners-asked-by = Beantragt von
+owners-asked-duration = Dauer des Zugriffs
+owners-asked-no-expiry = Unbefristet
+owners-asked-deadline = Antworten bis
+owners-asked-button = Antrag prüfen
 owners-approved-subject = Ihr Antrag für { $group } wurde genehmigt
-owners-approved-mail =
-    Guten Tag { $name },
-
-    Sie sind jetzt Mitglied der Gruppe { $group } bei { $site }.
-
-    { $link }
+owners-approved-lead = Sie sind jetzt Mitglied der Gruppe { $group } bei { $site }.
+owners-approved-expiry = Zugriff läuft ab
 owners-refused-subject = Ihr Antrag für { $group } wurde abgelehnt
-owners-refused-mail =
-    Guten Tag { $name },
-
-    Ihr Antrag für die Gruppe { $group } bei { $site } wurde abgelehnt.
-
-    { $link }
+owners-refused-lead = Ihr Antrag für die Gruppe { $group } bei { $site } wurde abgelehnt.
+owners-answered-button = Ihre Anträge ansehen
 owners-review-subject = Prüfen Sie die Mitglieder von { $group }
-owners-review-mail =
-    Guten Tag { $name },
-
-    Ihre Gruppe { $group } bei { $site } steht zur Prüfung an.
-    Mitgliedschaften, die bald enden: { $number }. Die erste endet am { $time }.
-    Verlängern Sie alle, die bleiben sollen:
-
-    { $link }
+owners-review-email-lead = Für Ihre Gruppe { $group } bei { $site } steht eine Zugriffsprüfung an. Verlängern Sie alle Mitglieder, die weiterhin Zugriff brauchen. Die übrigen Mitgliedschaften laufen ab.
+owners-review-count = Bald ablaufende Mitgliedschaften
+owners-review-first = Erster Ablauf
+owners-review-button = Mitglieder prüfen

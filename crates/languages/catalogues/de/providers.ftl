@@ -31,5 +31,5 @@ providers-link-taken = Dieses Konto beim Anbieter ist mit einem anderen Konto hi
 providers-linked-otherwise = Ihr Konto ist mit einem anderen bei diesem Anbieter verknüpft. Benutzen Sie dieses, oder entfernen Sie zuerst seine Verknüpfung.
 providers-account-off = Ihr Konto hier kann sich zurzeit nicht anmelden. Fragen Sie Ihren Administrator.
 providers-unverified = Bestätigen Sie zuerst Ihre Mailadresse beim Anbieter, und versuchen Sie es dann erneut.
-providers-notice-linked = Ein Konto bei einem anderen Anbieter wurde mit Ihrem verknüpft
-providers-notice-unlinked = Ein verknüpftes Konto wurde von Ihrem getrennt
+providers-notice-linked = Ein externes Konto wurde mit Ihrem Konto verknüpft
+providers-notice-unlinked = Ein externes Konto wurde von Ihrem Konto getrennt

@@ -1,12 +1,11 @@
-invitation-subject = Your account at { $site }
-invitation-text =
-    Hello { $name },
-
-    You have a new account at { $site }. Your login name is: { $login }
-
-    Open this link to choose how you log in, with a passkey or a password:
-
-    { $link }
-
-    The link works once, until { $until }. Do not pass it on.
-    If it has expired, ask your administrator for a new invitation.
+invitation-subject = Set up your account at { $site }
+invitation-lead = { $site } has created an account for you.
+invitation-choose = To get started, choose how you log in: with a passkey or a password.
+invitation-button = Set up account
+invitation-note = Do not share it. If it has expired, ask your admin for a new one.
+invitation-again-subject = Your invitation to { $site } has a new link
+invitation-again-lead = We have moved our login page from { $from } to { $to }. Use this invitation instead of the earlier one.
+invitation-moved-subject = Your { $site } login has moved
+invitation-moved-lead = We have moved our login page from { $from } to { $to }. Your account and your access stay the same.
+invitation-moved-why = Passkeys only work on the domain where they were created, so your old passkeys and any password have been removed. Set up a new passkey or password to log in again.
+invitation-moved-button = Set up login

@@ -47,34 +47,21 @@ owners-already-member = You are a member of this group already.
 owners-already-asked = You have asked for this group already. Wait for the answer, or for a day after a refusal or a withdrawal.
 owners-too-many = You or this group have too many requests. Ask again when some are answered, or tomorrow.
 owners-no-request = This request is no longer open.
-owners-asked-subject = { $person } asks to join { $group }
-owners-asked-mail =
-    Hello { $name },
-
-    { $person } asks to join your group { $group } at { $site }.
-    Read the reason and answer by { $time }:
-
-    { $link }
+owners-asked-subject = { $user } requested access to { $group }
+owners-asked-lead = { $user } wants to join the group { $group } at { $site }. As an owner of this group, you can approve or deny the request.
+owners-asked-by = Requested by
+owners-asked-duration = Access duration
+owners-asked-no-expiry = No expiry
+owners-asked-deadline = Respond by
+owners-asked-button = Review request
 owners-approved-subject = Your request for { $group } was approved
-owners-approved-mail =
-    Hello { $name },
-
-    you are now a member of the group { $group } at { $site }.
-
-    { $link }
-owners-refused-subject = Your request for { $group } was refused
-owners-refused-mail =
-    Hello { $name },
-
-    your request to join the group { $group } at { $site } was refused.
-
-    { $link }
+owners-approved-lead = You are now a member of the group { $group } at { $site }.
+owners-approved-expiry = Access expires
+owners-refused-subject = Your request for { $group } was denied
+owners-refused-lead = Your request to join the group { $group } at { $site } was denied.
+owners-answered-button = View your requests
 owners-review-subject = Review the members of { $group }
-owners-review-mail =
-    Hello { $name },
-
-    your group { $group } at { $site } is up for review.
-    Memberships that end soon: { $number }. The first ends at { $time }.
-    Renew those who should stay:
-
-    { $link }
+owners-review-email-lead = Your group { $group } at { $site } is due for an access review. Renew the members who still need access. The other memberships will expire.
+owners-review-count = Memberships expiring soon
+owners-review-first = First expiry
+owners-review-button = Review members

@@ -29,5 +29,5 @@ providers-link-taken = This account at the provider is linked to another account
 providers-linked-otherwise = Your account is linked to another one at this provider. Use that one, or remove its link first.
 providers-account-off = Your account here cannot log in at present. Ask your administrator.
 providers-unverified = Confirm your mail address at the provider first, then try again.
-providers-notice-linked = An account at another provider was linked to yours
-providers-notice-unlinked = A linked account was removed from yours
+providers-notice-linked = An external account was linked to your account
+providers-notice-unlinked = An external account was unlinked from your account

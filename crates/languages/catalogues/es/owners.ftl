@@ -47,34 +47,21 @@ owners-already-member = Ya es miembro de este grupo.
 owners-already-asked = Ya ha solicitado este grupo. Espere la respuesta, o un día tras un rechazo o una retirada.
 owners-too-many = Usted o este grupo tienen demasiadas solicitudes. Vuelva a intentarlo cuando se respondan algunas, o mañana.
 owners-no-request = Esta solicitud ya no está pendiente.
-owners-asked-subject = { $person } solicita unirse a { $group }
-owners-asked-mail =
-    Hola, { $name }:
-
-    { $person } solicita unirse a su grupo { $group } en { $site }.
-    Lea el motivo y responda antes del { $time }:
-
-    { $link }
-owners-approved-subject = Su solicitud para { $group } se ha aprobado
-owners-approved-mail =
-    Hola, { $name }:
-
-    Ya es miembro del grupo { $group } en { $site }.
-
-    { $link }
-owners-refused-subject = Su solicitud para { $group } se ha rechazado
-owners-refused-mail =
-    Hola, { $name }:
-
-    Su solicitud para unirse al grupo { $group } en { $site } se ha rechazado.
-
-    { $link }
-owners-review-subject = Revise los miembros de { $group }
-owners-review-mail =
-    Hola, { $name }:
-
-    Su grupo { $group } en { $site } necesita una revisión.
-    Pertenencias que terminan pronto: { $number }. La primera termina el { $time }.
-    Renueve a quienes deban quedarse:
-
-    { $link }
+owners-asked-subject = { $user } ha solicitado acceso a { $group }
+owners-asked-lead = { $user } quiere unirse al grupo { $group } de { $site }. Como responsable del grupo, puedes aprobar o rechazar la solicitud.
+owners-asked-by = Solicitado por
+owners-asked-duration = Duración del acceso
+owners-asked-no-expiry = Sin caducidad
+owners-asked-deadline = Responde antes del
+owners-asked-button = Revisar la solicitud
+owners-approved-subject = Tu solicitud para { $group } se ha aprobado
+owners-approved-lead = Ya eres miembro del grupo { $group } de { $site }.
+owners-approved-expiry = El acceso caduca
+owners-refused-subject = Tu solicitud para { $group } se ha rechazado
+owners-refused-lead = Tu solicitud para unirte al grupo { $group } de { $site } se ha rechazado.
+owners-answered-button = Ver tus solicitudes
+owners-review-subject = Revisa los miembros de { $group }
+owners-review-email-lead = Tu grupo { $group } de { $site } necesita una revisión de accesos. Renueva a los miembros que aún necesiten acceso. Las demás pertenencias caducarán.
+owners-review-count = Pertenencias que caducan pronto
+owners-review-first = Primera caducidad
+owners-review-button = Revisar los miembros

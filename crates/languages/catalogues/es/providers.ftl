@@ -31,5 +31,5 @@ providers-link-taken = Esta cuenta del proveedor está vinculada a otra cuenta d
 providers-linked-otherwise = Su cuenta está vinculada a otra de este proveedor. Use esa o elimine antes su vínculo.
 providers-account-off = Su cuenta de aquí no puede iniciar sesión por ahora. Consulte a su administrador.
 providers-unverified = Confirme antes su dirección de correo en el proveedor e inténtelo de nuevo.
-providers-notice-linked = Se vinculó a su cuenta una de otro proveedor
-providers-notice-unlinked = Se quitó de su cuenta una cuenta vinculada
+providers-notice-linked = Se ha vinculado una cuenta externa a tu cuenta
+providers-notice-unlinked = Se ha desvinculado una cuenta externa de tu cuenta

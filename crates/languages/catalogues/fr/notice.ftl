@@ -2,34 +2,20 @@
 
 notice-password-set = Votre mot de passe a été modifié
 notice-password-removed = Votre mot de passe a été supprimé
-notice-factor-added = Un second facteur a été ajouté à votre compte
-notice-factor-removed = Un second facteur a été supprimé de votre compte
+notice-factor-added = Une méthode MFA a été ajoutée à votre compte
+notice-factor-removed = Une méthode MFA a été supprimée de votre compte
 notice-recovery-codes = Vos codes de récupération ont été remplacés
 notice-address = Votre adresse e-mail a été modifiée
-notice-mail =
-    Bonjour { $name },
-
-    Ce message concerne votre compte { $site }.
-
-    { $change } le { $time }.
-
-    Si vous ne vous y attendiez pas, prévenez immédiatement votre administrateur.
+notice-lead = Ceci est une alerte de sécurité concernant votre compte { $site }.
+notice-unexpected = Si vous n’attendiez pas cette modification, contactez immédiatement votre administrateur. Sinon, vous n’avez rien à faire.
+notice-change = Modification
+notice-time = Date
 notice-dormant = Votre compte sera désactivé
-notice-dormant-mail =
-    Bonjour { $name },
-
-    Vous n’avez pas utilisé votre compte { $site } depuis longtemps.
-
-    Pour le conserver, connectez-vous avant le { $time }.
-
-    Il sera ensuite désactivé, et seul votre administrateur pourra le réactiver.
-notice-factors-reset = Vos seconds facteurs ont été réinitialisés
-notice-factors-reset-mail =
-    Bonjour { $name },
-
-    Un administrateur a supprimé les clés d’accès, l’application d’authentification et les codes
-    de récupération de votre compte { $site }, et a fermé ses sessions.
-    Connectez-vous avec votre mot de passe, puis ajoutez de nouveau un second facteur.
-    Si vous n’avez pas de mot de passe, demandez un nouveau lien à votre administrateur.
-
-    Si vous ne l’avez pas demandé, prévenez immédiatement votre administrateur.
+notice-dormant-lead = Votre compte { $site } est inactif depuis longtemps. Connectez-vous pour le conserver.
+notice-dormant-deadline = Connectez-vous avant le
+notice-dormant-button = Se connecter
+notice-dormant-note = Une fois le compte désactivé, seul un administrateur pourra le réactiver.
+notice-factors-reset = Vos méthodes MFA ont été réinitialisées
+notice-factors-reset-lead = Un administrateur a supprimé les clés d’accès, l’application d’authentification et les codes de récupération de votre compte { $site }, et a fermé toutes vos sessions.
+notice-factors-reset-next = Connectez-vous avec votre mot de passe et reconfigurez l’authentification multifacteur (MFA). Si vous n’avez pas de mot de passe, demandez un lien de réinitialisation à votre administrateur.
+notice-factors-reset-unexpected = Si vous ne l’avez pas demandé, contactez immédiatement votre administrateur.

@@ -47,34 +47,21 @@ owners-already-member = Vous êtes déjà membre de ce groupe.
 owners-already-asked = Vous avez déjà demandé ce groupe. Attendez la réponse, ou un jour après un refus ou un retrait.
 owners-too-many = Vous ou ce groupe avez trop de demandes. Réessayez quand certaines auront une réponse, ou demain.
 owners-no-request = Cette demande n’est plus en attente.
-owners-asked-subject = { $person } demande à rejoindre { $group }
-owners-asked-mail =
-    Bonjour { $name },
-
-    { $person } demande à rejoindre votre groupe { $group } chez { $site }.
-    Lisez le motif et répondez avant le { $time } :
-
-    { $link }
+owners-asked-subject = { $user } demande l’accès à { $group }
+owners-asked-lead = { $user } souhaite rejoindre le groupe { $group } chez { $site }. En tant que responsable de ce groupe, vous pouvez approuver ou refuser la demande.
+owners-asked-by = Demandé par
+owners-asked-duration = Durée de l’accès
+owners-asked-no-expiry = Sans expiration
+owners-asked-deadline = Répondre avant le
+owners-asked-button = Examiner la demande
 owners-approved-subject = Votre demande pour { $group } a été approuvée
-owners-approved-mail =
-    Bonjour { $name },
-
-    Vous êtes maintenant membre du groupe { $group } chez { $site }.
-
-    { $link }
+owners-approved-lead = Vous êtes maintenant membre du groupe { $group } chez { $site }.
+owners-approved-expiry = Expiration de l’accès
 owners-refused-subject = Votre demande pour { $group } a été refusée
-owners-refused-mail =
-    Bonjour { $name },
-
-    Votre demande pour rejoindre le groupe { $group } chez { $site } a été refusée.
-
-    { $link }
+owners-refused-lead = Votre demande pour rejoindre le groupe { $group } chez { $site } a été refusée.
+owners-answered-button = Voir vos demandes
 owners-review-subject = Vérifiez les membres de { $group }
-owners-review-mail =
-    Bonjour { $name },
-
-    Votre groupe { $group } chez { $site } doit être vérifié.
-    Appartenances qui prennent bientôt fin : { $number }. La première prend fin le { $time }.
-    Renouvelez les membres qui doivent rester :
-
-    { $link }
+owners-review-email-lead = Votre groupe { $group } chez { $site } doit faire l’objet d’une revue des accès. Renouvelez les membres qui ont encore besoin de l’accès. Les autres appartenances expireront.
+owners-review-count = Appartenances bientôt expirées
+owners-review-first = Première expiration
+owners-review-button = Vérifier les membres

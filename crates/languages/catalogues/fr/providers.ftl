@@ -31,5 +31,5 @@ providers-link-taken = Ce compte du fournisseur est associé à un autre compte 
 providers-linked-otherwise = Votre compte est associé à un autre chez ce fournisseur. Utilisez celui-là ou supprimez d’abord son association.
 providers-account-off = Votre compte ici ne peut pas se connecter actuellement. Adressez-vous à votre administrateur.
 providers-unverified = Confirmez d’abord votre adresse e-mail chez le fournisseur, puis réessayez.
-providers-notice-linked = Un compte d’un autre fournisseur a été associé au vôtre
-providers-notice-unlinked = Un compte associé a été retiré du vôtre
+providers-notice-linked = Un compte externe a été associé à votre compte
+providers-notice-unlinked = Un compte externe a été dissocié de votre compte

@@ -47,34 +47,21 @@ owners-already-member = Você já é membro deste grupo.
 owners-already-asked = Você já solicitou este grupo. Aguarde a resposta, ou um dia após uma recusa ou retirada.
 owners-too-many = Você ou este grupo têm solicitações demais. Tente de novo quando algumas forem respondidas, ou amanhã.
 owners-no-request = Esta solicitação não está mais pendente.
-owners-asked-subject = { $person } pede para entrar em { $group }
-owners-asked-mail =
-    Olá, { $name },
-
-    { $person } pede para entrar no seu grupo { $group } em { $site }.
-    Leia o motivo e responda até { $time }:
-
-    { $link }
+owners-asked-subject = { $user } solicitou acesso a { $group }
+owners-asked-lead = { $user } quer entrar no grupo { $group } em { $site }. Como responsável pelo grupo, você pode aprovar ou recusar a solicitação.
+owners-asked-by = Solicitado por
+owners-asked-duration = Duração do acesso
+owners-asked-no-expiry = Sem expiração
+owners-asked-deadline = Responda até
+owners-asked-button = Analisar a solicitação
 owners-approved-subject = Sua solicitação para { $group } foi aprovada
-owners-approved-mail =
-    Olá, { $name },
-
-    Agora você é membro do grupo { $group } em { $site }.
-
-    { $link }
+owners-approved-lead = Agora você é membro do grupo { $group } em { $site }.
+owners-approved-expiry = O acesso expira
 owners-refused-subject = Sua solicitação para { $group } foi recusada
-owners-refused-mail =
-    Olá, { $name },
-
-    Sua solicitação para entrar no grupo { $group } em { $site } foi recusada.
-
-    { $link }
+owners-refused-lead = Sua solicitação para entrar no grupo { $group } em { $site } foi recusada.
+owners-answered-button = Ver suas solicitações
 owners-review-subject = Revise os membros de { $group }
-owners-review-mail =
-    Olá, { $name },
-
-    Seu grupo { $group } em { $site } precisa de revisão.
-    Participações que terminam em breve: { $number }. A primeira termina em { $time }.
-    Renove quem deve ficar:
-
-    { $link }
+owners-review-email-lead = Seu grupo { $group } em { $site } precisa de uma revisão de acessos. Renove os membros que ainda precisam de acesso. As demais participações vão expirar.
+owners-review-count = Participações que expiram em breve
+owners-review-first = Primeira expiração
+owners-review-button = Revisar os membros

@@ -31,5 +31,5 @@ providers-link-taken = Esta conta do provedor está vinculada a outra conta daqu
 providers-linked-otherwise = Sua conta está vinculada a outra deste provedor. Use essa outra ou remova antes o vínculo dela.
 providers-account-off = Sua conta daqui não pode fazer login no momento. Fale com seu administrador.
 providers-unverified = Confirme antes seu endereço de e-mail no provedor e tente de novo.
-providers-notice-linked = Uma conta de outro provedor foi vinculada à sua
-providers-notice-unlinked = Uma conta vinculada foi removida da sua
+providers-notice-linked = Uma conta externa foi vinculada à sua conta
+providers-notice-unlinked = Uma conta externa foi desvinculada da sua conta

@@ -12,13 +12,12 @@ use quorid_directory::delegation::Notice;
 use quorid_languages::Language;
 use quorid_service::{
     DirectoryService, ServiceError,
-    delegation::{GroupMail, Topic},
+    delegation::{GroupMail, ShownRequest, Topic},
 };
 use tokio::time::{Instant, sleep};
 use tracing::{debug, info, warn};
 
-use super::{Mailer, invitations::LinkFormat, time};
-use crate::one_line;
+use super::{Email, Mailer, invitations::LinkFormat, time};
 
 /// Interval at which the leader looks at the queue.
 const LOOK: Duration = Duration::from_millis(500);
@@ -94,7 +93,7 @@ impl GroupMailSender {
             return Ok(Duration::ZERO);
         }
         let mail = service.delegation().group_mail(notice)?;
-        let site = client.site(&service);
+        let brand = client.brand(&service);
         drop(service);
         let mut is_deferred = false;
         if let Some(mail) = mail {
@@ -108,15 +107,10 @@ impl GroupMailSender {
                 }
                 let account = &recipient.login_name;
                 let group = &mail.group_name;
-                let (subject, text) = compose(
-                    client.language(&recipient.locale),
-                    &mail,
-                    account,
-                    &site,
-                    &link,
-                );
+                let language = client.language(&recipient.locale);
+                let email = compose(language, &mail, &brand.name, &link).greet(&recipient.name);
                 sleep(PACE).await;
-                if let Err(why) = client.send(&recipient.address, &subject, text).await {
+                if let Err(why) = client.send(&recipient.address, &brand, &email).await {
                     warn!(event = "mail_failed", account, %why, "a notice about {group:?} was not mailed for {account:?}: {why}");
                     // Further attempts could lock the mailbox.
                     if why.is_login_refused() {
@@ -150,55 +144,83 @@ impl GroupMailSender {
 
 fn path(mail: &GroupMail) -> String {
     match mail.topic {
-        Topic::Asked(_) | Topic::Approved | Topic::Refused => "requests".to_owned(),
+        Topic::Asked { .. } | Topic::Approved { .. } | Topic::Refused => "requests".to_owned(),
         Topic::Review { .. } => format!("requests/{}", mail.group),
     }
 }
 
-/// Returns subject and text. The reason of a request stays on the page: anybody could mail a link that way, in the
-/// site's name.
-fn compose(
-    language: Language,
-    mail: &GroupMail,
-    name: &str,
-    site: &str,
-    link: &str,
-) -> (String, String) {
-    let mut values = vec![
-        ("name", name.to_owned()),
-        ("site", one_line(site)),
-        ("group", one_line(&mail.group_name)),
-        ("link", link.to_owned()),
-    ];
-    let (subject, text) = match &mail.topic {
-        Topic::Asked(shown) => {
-            values.push(("person", shown.login_name.clone()));
-            values.push(("time", time(language, shown.request.expires())));
-            ("owners-asked-subject", "owners-asked-mail")
-        }
-        Topic::Approved => ("owners-approved-subject", "owners-approved-mail"),
-        Topic::Refused => ("owners-refused-subject", "owners-refused-mail"),
-        Topic::Review { count, first_end } => {
-            values.push(("number", count.to_string()));
-            values.push(("time", time(language, *first_end)));
-            ("owners-review-subject", "owners-review-mail")
-        }
+/// The reason of a request stays on the page: anybody could mail a link that way, in the site's name.
+fn compose(language: Language, mail: &GroupMail, site: &str, link: &str) -> Email {
+    let values = [("site", site), ("group", &mail.group_name)];
+    let begin = |subject, lead, more: &[(&str, &str)]| {
+        let values = [&values, more].concat();
+        Email::new(language, &language.format(subject, &values))
+            .paragraph(&language.format(lead, &values))
     };
-    let values: Vec<_> = values
-        .iter()
-        .map(|(name, value)| (*name, value.as_str()))
-        .collect();
-    (
-        language.format(subject, &values),
-        language.format(text, &values) + "\n",
-    )
+    let no_expiry = || language.text("owners-asked-no-expiry").to_owned();
+    match &mail.topic {
+        Topic::Asked { shown, duration_ms } => {
+            let duration = duration_ms.map_or_else(no_expiry, |ms| language.duration(ms));
+            begin(
+                "owners-asked-subject",
+                "owners-asked-lead",
+                &[("user", requester(shown))],
+            )
+            .fact(language.text("owners-asked-by"), &shown.login_name)
+            .fact(language.text("owners-asked-duration"), &duration)
+            .fact(
+                language.text("owners-asked-deadline"),
+                &time(language, shown.request.expires()),
+            )
+            .button(language.text("owners-asked-button"), link)
+        }
+        Topic::Approved { end } => {
+            let email = begin("owners-approved-subject", "owners-approved-lead", &[])
+                .button(language.text("owners-answered-button"), link);
+            match end {
+                Some(end) => email.fact(
+                    language.text("owners-approved-expiry"),
+                    &time(language, *end),
+                ),
+                None => email,
+            }
+        }
+        Topic::Refused => begin("owners-refused-subject", "owners-refused-lead", &[])
+            .button(language.text("owners-answered-button"), link),
+        Topic::Review { count, first_end } => {
+            begin("owners-review-subject", "owners-review-email-lead", &[])
+                .fact(language.text("owners-review-count"), &count.to_string())
+                .fact(
+                    language.text("owners-review-first"),
+                    &time(language, *first_end),
+                )
+                .button(language.text("owners-review-button"), link)
+        }
+    }
+}
+
+/// The full name, or else the username. Users may choose their own name, and email clients would make a link of a
+/// domain in it.
+fn requester(shown: &ShownRequest) -> &str {
+    let name = &shown.real_name;
+    let is_label = |part: &str| part.chars().take_while(|c| c.is_alphanumeric()).count() > 1;
+    let has_link = name.contains("://") || name.split('.').skip(1).any(is_label);
+    if name.is_empty() || has_link {
+        &shown.login_name
+    } else {
+        name
+    }
 }
 
 #[cfg(test)]
 mod tests {
-    use quorid_directory::{ObjectId, Time};
+    use quorid_directory::{
+        LoginPageAppearance, ObjectId, Time,
+        delegation::{Request, RequestKey, RequestState},
+    };
 
     use super::*;
+    use crate::mail::{Brand, layout};
 
     #[tokio::test(start_paused = true)]
     async fn a_deferred_notice_waits_longer_each_time_and_holds_up_no_other() {
@@ -213,25 +235,77 @@ mod tests {
         }
     }
 
+    fn asked(real_name: &str, duration_ms: Option<u64>) -> Topic {
+        let id = ObjectId::from_bytes([1; 16]);
+        let shown = ShownRequest {
+            request: Request {
+                key: RequestKey {
+                    account: id,
+                    group: id,
+                },
+                reason: "my reason".to_owned(),
+                state: RequestState::Open,
+                time: Time(0),
+            },
+            group_name: String::new(),
+            login_name: "dev".to_owned(),
+            real_name: real_name.to_owned(),
+            may_answer: true,
+        };
+        Topic::Asked { shown, duration_ms }
+    }
+
+    /// Returns subject and text.
+    fn render(language: Language, group: &str, topic: Topic) -> (String, String) {
+        let mail = GroupMail {
+            group: ObjectId::from_bytes([1; 16]),
+            group_name: group.to_owned(),
+            topic,
+            recipients: Vec::new(),
+        };
+        let email = compose(language, &mail, "Example", "https://id.example.org");
+        let text = layout::text(
+            &Brand::new("Example", &LoginPageAppearance::default()),
+            &email,
+        );
+        (email.subject, text)
+    }
+
     #[test]
     fn names_stay_text_and_the_link_has_a_line_in_every_language() {
-        let review = Topic::Review {
-            count: 3,
-            first_end: Time(0),
-        };
-        for topic in [Topic::Approved, Topic::Refused, review] {
-            let mail = GroupMail {
-                group: ObjectId::from_bytes([1; 16]),
-                group_name: "{ $link }\r\nBcc: x".to_owned(),
-                topic,
-                recipients: Vec::new(),
+        for language in Language::all() {
+            let approved = Topic::Approved { end: Some(Time(0)) };
+            let review = Topic::Review {
+                count: 3,
+                first_end: Time(0),
             };
-            for language in Language::all() {
-                let (subject, text) =
-                    compose(language, &mail, "ana", "Example", "https://id.example.org");
-                assert!(subject.contains("{ $link }  Bcc: x"), "{subject}");
+            for topic in [asked("Dev", None), approved, Topic::Refused, review] {
+                let (subject, text) = render(language, "{ $site }\r\nBcc: x", topic);
+                assert!(subject.contains("{ $site }  Bcc: x"), "{subject}");
                 assert!(text.contains("\nhttps://id.example.org\n"), "{text}");
             }
+        }
+    }
+
+    #[test]
+    fn a_request_has_the_full_name_and_the_duration_but_no_link_of_the_requester() {
+        for (real_name, duration_ms, name, duration) in [
+            ("Dev Lima", Some(90 * 86_400_000), "Dev Lima", "90 days"),
+            ("J.R. Lima Jr.", None, "J.R. Lima Jr.", "No expiry"),
+            ("Log in at example.com", None, "dev", "No expiry"),
+            ("", None, "dev", "No expiry"),
+        ] {
+            let (subject, text) =
+                render(Language::ENGLISH, "Payroll", asked(real_name, duration_ms));
+            assert_eq!(subject, format!("{name} requested access to Payroll"));
+            assert!(
+                text.contains(&format!("Access duration: {duration}\n")),
+                "{text}"
+            );
+            assert!(
+                !text.contains("my reason") && !text.contains("example.com"),
+                "{text}"
+            );
         }
     }
 }

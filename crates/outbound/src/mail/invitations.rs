@@ -17,8 +17,8 @@ use std::{
 };
 
 use futures_util::{StreamExt as _, stream};
-use quorid_directory::{DeliveryOutcome, InvitationDelivery, InvitationStage, ObjectId, SiteText};
-use quorid_service::{DirectoryService, InvitationMail, ServiceError, SsoAvailability};
+use quorid_directory::{DeliveryOutcome, InvitationDelivery, InvitationStage, ObjectId};
+use quorid_service::{DirectoryService, InvitationMail, ServiceError};
 use tokio::time::{Instant, sleep, sleep_until};
 use tracing::{debug, info, warn};
 
@@ -259,7 +259,7 @@ impl InvitationSender {
                 Attempt::Made(sent) => outcomes.judge(&sent, &mail.code),
                 Attempt::Skipped(why) => DeliveryOutcome::Deferred(why),
             };
-            log(&mail.login_name, &outcome);
+            log(&mail.recipient.login_name, &outcome);
             tally.has_accepted |= outcome == DeliveryOutcome::Accepted;
             tally.has_deferred |= is_deferred(&outcome);
             deliveries.push(InvitationDelivery {
@@ -287,16 +287,19 @@ impl InvitationSender {
         let Some(client) = client else {
             return Attempt::Skipped(NO_MAIL_SERVER.to_owned());
         };
-        let site = self
-            .service
-            .upgrade()
-            .map(|service| (client.site(&service), own_words(&service)));
-        let Some(((site, words), url)) = site.zip((self.url)(&mail.code)) else {
+        let brand = self.service.upgrade().map(|service| client.brand(&service));
+        let Some((brand, url)) = brand.zip((self.url)(&mail.code)) else {
             return Attempt::Skipped("the leader is stopping".to_owned());
         };
-        let (subject, text) = text::compose(client.language(&mail.locale), &site, mail, &url);
-        let text = text::with_words(text, words.as_deref());
-        let sent = client.send(&mail.address, &subject, text).await;
+        let language = client.language(&mail.recipient.locale);
+        let email = text::compose(
+            language,
+            &brand,
+            mail,
+            &url,
+            client.time_left_ms(mail.expires),
+        );
+        let sent = client.send(&mail.recipient.address, &brand, &email).await;
         if let Err(error) = &sent
             && error.is_login_refused()
         {
@@ -304,15 +307,6 @@ impl InvitationSender {
         }
         Attempt::Made(sent)
     }
-}
-
-fn own_words(service: &DirectoryService) -> Option<String> {
-    let Ok(SsoAvailability::Ready(sso)) = service.sso().availability() else {
-        return None;
-    };
-    sso.appearance
-        .text(SiteText::InvitationText)
-        .map(str::to_owned)
 }
 
 fn log(account: &str, outcome: &DeliveryOutcome) {

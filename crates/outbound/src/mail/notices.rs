@@ -18,7 +18,7 @@ use tokio::{
 };
 use tracing::{info, warn};
 
-use super::{MailClient, Mailer, PAUSES, time};
+use super::{Brand, Email, MailClient, Mailer, PAUSES, invitations::LinkFormat, time};
 
 /// Time between two looks at the history.
 const INTERVAL: Duration = Duration::from_millis(250);
@@ -30,8 +30,14 @@ const SENDING_MAX: usize = 8;
 const REPEATS_MAX: u32 = 3;
 const WINDOW: Duration = Duration::from_secs(600);
 
-/// Mails the notices for all changes after the revision `seen`, until the server stops.
-pub async fn run(service: Weak<DirectoryService>, mailer: Arc<Mailer>, mut seen: Revision) {
+/// Mails the notices for all changes after the revision `seen`, until the server stops. `url` makes the URL of a page
+/// from its path below the console.
+pub async fn run(
+    service: Weak<DirectoryService>,
+    mailer: Arc<Mailer>,
+    url: LinkFormat,
+    mut seen: Revision,
+) {
     let mut sending = JoinSet::new();
     let (mut counts, mut since) = (HashMap::new(), Instant::now());
     while let Some(present) = service.upgrade() {
@@ -53,7 +59,7 @@ pub async fn run(service: Weak<DirectoryService>, mailer: Arc<Mailer>, mut seen:
                 (counts, since) = (HashMap::new(), Instant::now());
             }
             let count = counts
-                .entry((notice.address.clone(), notice.change))
+                .entry((notice.recipient.address.clone(), notice.change))
                 .or_insert(0);
             if *count == REPEATS_MAX {
                 continue;
@@ -62,26 +68,28 @@ pub async fn run(service: Weak<DirectoryService>, mailer: Arc<Mailer>, mut seen:
             if sending.len() == SENDING_MAX {
                 sending.join_next().await;
             }
-            let Some(site) = service.upgrade().map(|it| mail.site(&it)) else {
+            let brand = service.upgrade().map(|service| mail.brand(&service));
+            let Some((brand, login_url)) = brand.zip(url("login")) else {
                 return;
             };
-            sending.spawn(send(Arc::clone(&mail), notice, site));
+            let email = compose(
+                mail.language(&notice.recipient.locale),
+                &brand,
+                &notice,
+                &login_url,
+            );
+            sending.spawn(send(Arc::clone(&mail), notice, brand, email));
             sleep(PACE).await;
         }
         sleep(INTERVAL).await;
     }
 }
 
-async fn send(mail: Arc<MailClient>, notice: OwnerNotice, site: String) {
-    let account = &notice.login_name;
-    let language = mail.language(&notice.locale);
-    let (id, text) = (subject_id(notice.change), text(&notice, language, &site));
-    let subject = Language::ENGLISH.text(id);
+async fn send(mail: Arc<MailClient>, notice: OwnerNotice, brand: Brand, email: Email) {
+    let account = &notice.recipient.login_name;
+    let subject = Language::ENGLISH.text(subject_id(notice.change));
     let mut pauses = PAUSES.into_iter();
-    while let Err(why) = mail
-        .send(&notice.address, language.text(id), text.clone())
-        .await
-    {
+    while let Err(why) = mail.send(&notice.recipient.address, &brand, &email).await {
         warn!(event = "mail_failed", account, %why, "the notice {subject:?} was not mailed for {account:?}: {why}");
         let Some(pause) = pauses.next().filter(|_| why.may_pass()) else {
             return;
@@ -108,21 +116,32 @@ fn subject_id(change: CredentialChange) -> &'static str {
     }
 }
 
-/// Returns the text of a notice. It names no new address, because the former mailbox may be somebody else's.
-fn text(notice: &OwnerNotice, language: Language, site: &str) -> String {
+/// A notice names no new address, because the former mailbox may be somebody else's. Security alerts have no button, so
+/// that users do not learn to follow links in them.
+fn compose(language: Language, brand: &Brand, notice: &OwnerNotice, login_url: &str) -> Email {
+    let site = [("site", brand.name.as_str())];
+    let email = Email::new(language, language.text(subject_id(notice.change)))
+        .greet(&notice.recipient.name)
+        .fact(
+            language.text("email-username"),
+            &notice.recipient.login_name,
+        );
     if let CredentialChange::Dormant(deadline) = notice.change {
-        let values = [
-            ("name", notice.login_name.as_str()),
-            ("site", site),
-            ("time", &time(language, deadline)),
-        ];
-        return language.format("notice-dormant-mail", &values) + "\n";
+        return email
+            .paragraph(&language.format("notice-dormant-lead", &site))
+            .fact(
+                language.text("notice-dormant-deadline"),
+                &time(language, deadline),
+            )
+            .button(language.text("notice-dormant-button"), login_url)
+            .note(language.text("notice-dormant-note"));
     }
-    let values = [
-        ("name", notice.login_name.as_str()),
-        ("site", site),
-        ("change", language.text(subject_id(notice.change))),
-        ("time", &time(language, notice.time)),
-    ];
-    language.format("notice-mail", &values) + "\n"
+    email
+        .paragraph(&language.format("notice-lead", &site))
+        .paragraph(language.text("notice-unexpected"))
+        .fact(
+            language.text("notice-change"),
+            language.text(subject_id(notice.change)),
+        )
+        .fact(language.text("notice-time"), &time(language, notice.time))
 }

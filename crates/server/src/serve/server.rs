@@ -257,12 +257,6 @@ impl RunningServer {
             client: apps.clone(),
         };
         drop(threads.connection_runtime().spawn(notices.run()));
-        let notices = mail::notices::run(
-            Arc::downgrade(&service),
-            Arc::clone(&mailer),
-            node.written(),
-        );
-        drop(threads.connection_runtime().spawn(notices));
         let frontend = Arc::new(Frontend {
             name: config.own.name.clone(),
             shared: config.shared(),
@@ -294,6 +288,14 @@ impl RunningServer {
             disk_reserve_bytes: config.disk_reserve_bytes,
         };
         let backups = threads.connection_runtime().spawn(backups.run());
+        let links = Arc::downgrade(&frontend);
+        let notices = mail::notices::run(
+            Arc::downgrade(&frontend.service),
+            Arc::clone(&frontend.mailer),
+            Box::new(move |path| Some(links.upgrade()?.mailed_page(path))),
+            node.written(),
+        );
+        drop(threads.connection_runtime().spawn(notices));
         let links = Arc::downgrade(&frontend);
         let invitations = InvitationSender {
             service: Arc::downgrade(&frontend.service),

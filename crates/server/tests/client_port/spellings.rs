@@ -46,7 +46,10 @@ async fn after_an_upgrade_no_login_or_link_reaches_another_account() {
             .create_reset_mail(&caller, typed)
             .await
             .expect("read");
-        assert_eq!(mail.expect("a link").login_name, owner.to_lowercase());
+        assert_eq!(
+            mail.expect("a link").recipient.login_name,
+            owner.to_lowercase()
+        );
     }
     // Separate counts of wrong passwords would reveal that the address is unknown.
     assert_eq!(

@@ -11,7 +11,7 @@ use quorid_directory::{
 use quorid_state::ReadView;
 use quorid_storage::Fault;
 
-pub use self::queue::InvitationMail;
+pub use self::queue::{InvitationMail, InvitationOccasion};
 use crate::{AtRevision, Caller, DirectoryService, ListPage, ReadConsistency, ServiceError};
 
 /// The service's operations for the invitations of accounts.

@@ -1,14 +1,15 @@
 //! Finds the changes in the history about which the owner of an account is told.
 
 use quorid_directory::{
-    ChangeAuthor, ChangeRecord, DORMANCY_DEADLINE, InvitationState, LOCALE, MAIL, ObjectChangeKind,
+    ChangeAuthor, ChangeRecord, DORMANCY_DEADLINE, InvitationState, MAIL, ObjectChangeKind,
     ObjectKind, ObjectView as _, PROVIDER_LINK, PasswordEffect, Revision, SecondFactorKind,
     StateView as _, Time, TokenPurpose, object_at_version,
 };
 use quorid_state::ReadView;
 use quorid_storage::Fault;
 
-use crate::{Accounts, LOOKED_AT_MAX, ServerUnavailable};
+use super::domain_change::is_locked_out;
+use crate::{Accounts, Issuer, LOOKED_AT_MAX, Recipient, ServerUnavailable};
 
 /// Change of something that opens an account.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
@@ -36,12 +37,8 @@ pub enum CredentialChange {
 /// Notice of one change, for one mail address.
 #[derive(Debug)]
 pub struct OwnerNotice {
-    /// Login name of the account.
-    pub login_name: String,
-    /// Mail address that gets the notice.
-    pub address: String,
-    /// The account's attribute `locale`; may be empty.
-    pub locale: String,
+    /// The owner, at one of their present or former addresses.
+    pub recipient: Recipient,
     /// The change to report.
     pub change: CredentialChange,
     /// Time of the change.
@@ -61,11 +58,12 @@ impl Accounts<'_> {
             // During an election, this server keeps its position, because it may win.
             Ok(()) | Err(_) => return Ok((notices, seen)),
         }
+        let sso = self.moved_issuer();
         let view = self.service.node.read()?;
         let (mut next, mut left) = (view.revision()?, LOOKED_AT_MAX);
         view.changes(seen, |revision, record| {
             if let Some(record) = record.object() {
-                notices.extend(notices_of(&view, revision, record)?);
+                notices.extend(notices_of(&view, sso.as_deref(), revision, record)?);
             }
             left -= 1;
             if left == 0 {
@@ -79,10 +77,11 @@ impl Accounts<'_> {
 
 fn notices_of(
     view: &ReadView,
+    sso: Option<&Issuer>,
     revision: Revision,
     record: &ChangeRecord,
 ) -> Result<Vec<OwnerNotice>, Fault> {
-    let change = match login_change(record) {
+    let mut change = match login_change(record) {
         Some(_) if answers_invitation(view, revision, record)? => None,
         change => change,
     };
@@ -104,6 +103,13 @@ fn notices_of(
         return Ok(Vec::new());
     };
     let account = object_at_version(view, current.clone(), revision)?.unwrap_or(current);
+    // The password was of no use without a working second factor, and the invitation that follows explains the move.
+    if change == Some(CredentialChange::PasswordRemoved)
+        && let Some(sso) = sso
+        && is_locked_out(view, sso, &account)?
+    {
+        change = None;
+    }
     let former = mail.map_or(&[][..], |it| &it.before);
     let lost = former.iter().filter(|it| !account.has_address(it));
     let mut addresses: Vec<_> = lost
@@ -118,12 +124,13 @@ fn notices_of(
         .into_iter()
         .chain(deadline.map(CredentialChange::Dormant))
         .chain(mail.map(|_| CredentialChange::Address));
-    let locale = account.text(LOCALE);
+    let owner = &Recipient::new(&account);
     let notices = changes.flat_map(|change| {
         addresses.iter().map(move |address| OwnerNotice {
-            login_name: record.name.clone(),
-            address: address.clone(),
-            locale: locale.to_owned(),
+            recipient: Recipient {
+                address: address.clone(),
+                ..owner.clone()
+            },
             change,
             time: record.stamp.time,
         })

@@ -12,9 +12,9 @@ mod provider;
 mod sealed;
 
 use quorid_directory::{
-    AccountToken, Action, DirectoryObject, DirectorySetting, LOCALE, LoginRequirement, MAIL,
-    ObjectId, ObjectKind, ObjectSelector, ObjectView as _, Operation, Principal, Rejection,
-    RequestId, Role, StateView as _, Time, TokenId, TokenPurpose,
+    AccountToken, Action, DirectoryObject, DirectorySetting, LoginRequirement, ObjectId,
+    ObjectKind, ObjectSelector, ObjectView as _, Operation, Principal, Rejection, RequestId, Role,
+    StateView as _, Time, TokenId, TokenPurpose,
 };
 use quorid_factors::PasskeyError;
 use quorid_runtime::access::AccessDenied;
@@ -32,8 +32,8 @@ pub use self::{
 };
 use super::bare_password::usable_roles;
 use crate::{
-    AtRevision, Caller, DirectoryService, LoginFailure, LoginWay, ReadConsistency, ServiceError,
-    SessionUser, SsoApp,
+    AtRevision, Caller, DirectoryService, LoginFailure, LoginWay, ReadConsistency, Recipient,
+    ServiceError, SessionUser, SsoApp,
 };
 
 /// Reason why a login with a second factor, or the enrolment of one, failed.
@@ -99,12 +99,8 @@ pub struct AccountSecondFactors {
 pub struct SecondFactorReset {
     /// Id of the account whose second factors were reset.
     pub account: ObjectId,
-    /// Login name of the account whose second factors were reset.
-    pub login_name: String,
-    /// First mail address of the account; empty if it has none.
-    pub mail_address: String,
-    /// The account's attribute `locale`; may be empty.
-    pub locale: String,
+    /// Owner of the account.
+    pub owner: Recipient,
     /// Whether the account had a second factor before the reset.
     pub had_factors: bool,
 }
@@ -247,15 +243,13 @@ impl Factors<'_> {
         } else {
             account.version == revision
         };
-        let login_name = account.login_name().to_owned();
+        let login_name = account.login_name();
         if had_factors && !caller.dry_run {
             info!(event = "factors_reset", login_name, %by, "{by} reset the second factors of {login_name:?}");
         }
         let value = SecondFactorReset {
             account: account.id,
-            login_name,
-            mail_address: account.text(MAIL).to_owned(),
-            locale: account.text(LOCALE).to_owned(),
+            owner: Recipient::new(&account),
             had_factors,
         };
         Ok(AtRevision { value, revision })

@@ -7,16 +7,14 @@
 use std::{collections::HashMap, time::Duration};
 
 use parking_lot::Mutex;
-use quorid_directory::{
-    DirectoryObject, LOCALE, MAIL, ObjectSelector, ObjectView as _, Principal, Time,
-};
+use quorid_directory::{DirectoryObject, MAIL, ObjectSelector, ObjectView as _, Principal, Time};
 use quorid_runtime::source::SourceAddress;
 use tokio::time::Instant;
 use tracing::info;
 use zeroize::Zeroizing;
 
 use super::login_names::find_by_name_or_mail;
-use crate::{Caller, Passwords, ServiceError, TokenCreationRequest};
+use crate::{Caller, Passwords, Recipient, ServiceError, TokenCreationRequest};
 
 /// Validity of a password link that was sent by mail, in ms.
 const LIFETIME_MS: u64 = 60 * 60 * 1_000;
@@ -30,12 +28,8 @@ const SOURCES_MAX: usize = 16_384;
 /// Password link that the server has to send by mail.
 #[derive(Debug)]
 pub struct PasswordResetLinkMail {
-    /// Mail address to which the password link has to be sent.
-    pub address: String,
-    /// Login name of the account whose password the link can set.
-    pub login_name: String,
-    /// The account's attribute `locale`; may be empty.
-    pub locale: String,
+    /// Owner of the account whose password the link can set.
+    pub recipient: Recipient,
     /// Secret token in the password link.
     pub code: Zeroizing<String>,
     /// Time at which the password link expires.
@@ -123,9 +117,7 @@ impl Passwords<'_> {
             return Ok(None);
         }
         Ok(Some(PasswordResetLinkMail {
-            address,
-            login_name: account.login_name().to_owned(),
-            locale: account.text(LOCALE).to_owned(),
+            recipient: Recipient::new(&account),
             code: secret.text(id),
             expires: now.after(LIFETIME_MS),
         }))

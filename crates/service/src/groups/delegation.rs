@@ -15,7 +15,7 @@ use quorid_runtime::turns::{SEARCHES, turn};
 use quorid_state::ReadView;
 use quorid_storage::Fault;
 
-pub use self::mails::{GroupMail, Recipient, Topic};
+pub use self::mails::{GroupMail, Topic};
 use crate::{
     AtRevision, Caller, DirectoryService, ReadConsistency, ServiceError,
     model::objects::find_existing,

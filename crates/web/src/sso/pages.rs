@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use axum::response::{IntoResponse as _, Response};
 use http::{HeaderName, HeaderValue, StatusCode, header};
+use quorid_directory::RgbColor;
 use quorid_languages::Language;
 use quorid_oidc::AuthorizationResponse;
 use quorid_service::{NewBrowserSession, ServiceError};
@@ -198,11 +199,7 @@ pub(super) fn image(file: &[u8]) -> Response {
 /// pages.
 pub(super) fn color(color: &str) -> Response {
     let style = RgbColor::parse(color).map_or_else(String::new, |accent| {
-        let on_accent = if accent.contrast(RgbColor::BLACK) > accent.contrast(RgbColor::WHITE) {
-            RgbColor::BLACK
-        } else {
-            RgbColor::WHITE
-        };
+        let on_accent = accent.text_color();
         let on_light = accent.readable_on(LIGHT_GROUND, RgbColor::BLACK);
         let on_dark = accent.readable_on(DARK_GROUND, RgbColor::WHITE);
         format!(
@@ -221,67 +218,6 @@ pub(super) fn color(color: &str) -> Response {
 const LIGHT_GROUND: RgbColor = RgbColor([0xe9, 0xf3, 0xff]);
 /// Lightest background behind links in the dark theme.
 const DARK_GROUND: RgbColor = RgbColor([0x1b, 0x2c, 0x42]);
-
-/// Colour with its red, green and blue parts.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-struct RgbColor([u8; 3]);
-
-impl RgbColor {
-    const BLACK: Self = Self([0; 3]);
-    const WHITE: Self = Self([255; 3]);
-    /// Minimum contrast of text (WCAG 2.2, level AA).
-    const CONTRAST_MIN: f64 = 4.5;
-
-    /// Parses a colour such as `#1f5fa8`.
-    fn parse(text: &str) -> Option<Self> {
-        let digits = text.strip_prefix('#')?;
-        if digits.len() != 6 || !digits.bytes().all(|byte| byte.is_ascii_hexdigit()) {
-            return None;
-        }
-        let [_, red, green, blue] = u32::from_str_radix(digits, 16).ok()?.to_be_bytes();
-        Some(Self([red, green, blue]))
-    }
-
-    /// Relative luminance by WCAG 2.2: 0 for black, 1 for white.
-    fn luminance(self) -> f64 {
-        let [red, green, blue] = self.0.map(|part| {
-            let value = f64::from(part) / 255.0;
-            if value <= 0.04045 {
-                value / 12.92
-            } else {
-                ((value + 0.055) / 1.055).powf(2.4)
-            }
-        });
-        0.2126 * red + 0.7152 * green + 0.0722 * blue
-    }
-
-    fn contrast(self, other: Self) -> f64 {
-        let (a, b) = (self.luminance(), other.luminance());
-        (a.max(b) + 0.05) / (a.min(b) + 0.05)
-    }
-
-    /// Mixes black or white (`with`) into this text colour until it has enough contrast on the
-    /// background `ground`.
-    fn readable_on(self, ground: Self, with: Self) -> Self {
-        let mixed = (0..=20_u16).map(|share| {
-            let mut parts = self.0;
-            for (part, other) in parts.iter_mut().zip(with.0) {
-                let sum = u16::from(*part) * (20 - share) + u16::from(other) * share;
-                *part = u8::try_from(sum / 20).unwrap_or(u8::MAX);
-            }
-            Self(parts)
-        });
-        let mut readable = mixed.filter(|color| color.contrast(ground) >= Self::CONTRAST_MIN);
-        readable.next().unwrap_or(with)
-    }
-}
-
-impl std::fmt::Display for RgbColor {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        let [red, green, blue] = self.0;
-        write!(f, "#{red:02x}{green:02x}{blue:02x}")
-    }
-}
 
 #[cfg(test)]
 mod tests {

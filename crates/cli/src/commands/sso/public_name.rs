@@ -19,24 +19,25 @@ use crate::shared::{
 
 pub(super) const EXAMPLES: &str = "\
 Examples:
-  quorid sso reinvite --dry-run              lists those who have only passkeys of a former name
+  quorid sso reinvite --dry-run              lists the users who would get an email
   quorid sso reinvite
 
-They lose these passkeys and their passwords, and get an invitation by mail. Until then, going back to the former name
-lets them in again. The exit code is 7 if somebody could not be invited.";
+Users who have only passkeys of a former domain lose these and their password, and get an email with a link to set up
+their login again. Until then, going back to the former domain lets them in again. Pending invitations are resent with
+the new domain. The exit code is 7 if somebody could not be invited.";
 
 const LOOKUP_TIMEOUT: Duration = Duration::from_secs(3);
 
 #[derive(Args, Debug)]
 pub(crate) struct ReinviteArgs {
-    /// Change nothing, and list the persons
+    /// Change nothing, and list the users
     #[arg(long)]
     dry_run: bool,
     #[command(flatten)]
     confirmation: ConfirmationOption,
 }
 
-/// States the consequences of a new issuer, and asks at a terminal. Returns how many it locks out; `None` if it replaces none.
+/// States the consequences of a new issuer, and asks at a terminal. Returns how many users must be reinvited; `None` if it replaces none.
 pub(super) async fn confirm(
     url: &str,
     dry_run: bool,
@@ -76,7 +77,7 @@ pub(super) async fn confirm(
         let is_confirmed = ask_interruptibly("Change the public name?".to_owned()).await?;
         require_confirmation(is_confirmed, "nothing was changed")?;
     }
-    Ok(Some(names.len()))
+    Ok(Some(names.len() + stranded.invitations.len()))
 }
 
 pub(super) async fn reinvite(args: ReinviteArgs, context: &Context) -> CommandResult {
@@ -85,11 +86,13 @@ pub(super) async fn reinvite(args: ReinviteArgs, context: &Context) -> CommandRe
         return Err(CommandFailure::usage("single sign-on is not set up"));
     }
     let stranded = Stranded::at(&issuer, &context.client).await?;
-    if stranded.locked_out.is_empty() {
-        context.out.note("nobody is locked out by a former name");
+    if stranded.locked_out.is_empty() && stranded.invitations.is_empty() {
+        context
+            .out
+            .note("nobody is locked out by a former domain, and no invitation links to one");
         return Ok(());
     }
-    if !args.dry_run {
+    if !args.dry_run && !stranded.locked_out.is_empty() {
         let consequence = format!(
             "these persons lose their passkeys and passwords: {}",
             stranded.names()
@@ -97,13 +100,7 @@ pub(super) async fn reinvite(args: ReinviteArgs, context: &Context) -> CommandRe
         args.confirmation.require(&consequence, context).await?;
     }
     let mut left = 0;
-    for person in &stranded.locked_out {
-        let name = &person.login_name;
-        let invited = if args.dry_run {
-            Ok(())
-        } else {
-            person.invite_again(&context.client).await?
-        };
+    let mut report = |name: &str, invited: Result<(), String>| -> CommandResult {
         let text = match &invited {
             Ok(()) if args.dry_run => format!("would invite {name}"),
             Ok(()) => format!("invited {name}"),
@@ -112,6 +109,31 @@ pub(super) async fn reinvite(args: ReinviteArgs, context: &Context) -> CommandRe
         let json = json!({ "login_name": name, "dry_run": args.dry_run, "error": invited.as_ref().err().map_or("", String::as_str) });
         context.out.result(&json, escape(&text))?;
         left += usize::from(invited.is_err());
+        Ok(())
+    };
+    if args.dry_run {
+        let locked_out = stranded.locked_out.iter().map(|person| &person.login_name);
+        let invited = stranded
+            .invitations
+            .iter()
+            .map(|invitation| &invitation.login_name);
+        return locked_out
+            .chain(invited)
+            .try_for_each(|name| report(name, Ok(())));
+    }
+    for person in &stranded.locked_out {
+        report(
+            &person.login_name,
+            person.invite_again(&context.client).await?,
+        )?;
+    }
+    for resent in stranded.resend_invitations(&context.client).await? {
+        let invited = if resent.skipped.is_empty() {
+            Ok(())
+        } else {
+            Err(resent.message)
+        };
+        report(&resent.login_name, invited)?;
     }
     if left > 0 {
         let failure =

@@ -1,5 +1,6 @@
 //! Tests of people whose passkeys are lost, or belong to a former name.
 
+use quorid_api::AccountName;
 use quorid_factors::TestAuthenticator;
 use quorid_test_support::{
     ISSUER,
@@ -164,18 +165,96 @@ async fn a_new_name_counts_whom_it_locks_out_and_invites_only_them_again() {
             "id.example.org"
         );
     }
-    let mut invited = Vec::new();
-    for count in 1.. {
-        let mails = mail.wait_for(count).await;
-        let invitations = mails.into_iter().filter(|mail| {
-            mail.text
-                .contains("https://localhost/console/new-password/")
-        });
-        invited = invitations.map(|mail| mail.to).collect();
-        if invited.len() == 2 {
-            break;
+    mail.wait_for(2).await;
+
+    // Notices are sent in the order of their changes, so one about ben's password would precede this one.
+    directory.succeed(&words("modify dora --set mail=lima@example.org"));
+    let mails = mail.wait_for(4).await;
+    let mut recipients = Vec::from_iter(mails.iter().map(|mail| mail.to.as_str()));
+    recipients.sort_unstable();
+    assert_eq!(
+        recipients,
+        ["ana", "ben", "dora", "lima"].map(|name| format!("{name}@example.org"))
+    );
+    for moved in &mails[..2] {
+        for part in [
+            "Subject: Your localhost login has moved",
+            "from id.example.org to localhost",
+            "\nhttps://localhost/console/new-password/",
+        ] {
+            assert!(moved.text.contains(part), "{part} in {moved:?}");
         }
     }
-    invited.sort();
-    assert_eq!(invited, ["ana@example.org", "ben@example.org"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_reset_of_passkeys_that_still_work_is_never_silent() {
+    let directory = CliTestCluster::start().await;
+    directory.set_up_sso();
+    directory
+        .add_person_with_passkey("ana", "--set mail=ana@example.org")
+        .await;
+    directory.succeed(&words("sso init https://localhost --replace"));
+    directory.succeed(&["sso", "init", ISSUER, "--replace"]);
+    directory
+        .add_person_with_passkey("ben", "--set mail=ben@example.org")
+        .await;
+    let mail = directory.set_mail().await;
+    let client = directory.cluster.operator().expect("a client");
+    for name in ["ana", "ben"] {
+        let account = AccountName::meant_by(name);
+        let reset = client.reset_factors_to_reinvite(&account, None).await;
+        assert!(reset.expect("reset").mail_sent, "{name}");
+    }
+    let mails = mail.wait_for(2).await;
+    assert!(
+        mails
+            .iter()
+            .any(|mail| mail.text.contains("MFA methods were reset"))
+    );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn pending_invitations_are_resent_once_with_the_new_domain() {
+    let directory = CliTestCluster::start().await;
+    directory.set_up_sso();
+    let mail = directory.set_mail().await;
+    let invite = |name: &str| {
+        directory.succeed(&words(&format!(
+            "create {name} {name} --set mail={name}@example.org"
+        )));
+        directory.succeed(&["invitation", "send", name]);
+    };
+    invite("ana");
+    invite("cancelled");
+    directory.succeed(&words("invitation cancel cancelled"));
+
+    let (_, preview) = directory.errors_of("sso init https://localhost --replace --dry-run");
+    assert!(
+        preview.contains("`quorid sso reinvite`: ana\n"),
+        "{preview}"
+    );
+    directory.succeed(&words("sso init https://localhost --replace"));
+    invite("later");
+    assert_eq!(
+        directory.json_of("sso reinvite --dry-run")["login_name"],
+        "ana"
+    );
+    assert_eq!(directory.json_of("sso reinvite")["error"], "");
+    let (_, note) = directory.errors_of("sso reinvite");
+    assert!(note.contains("no invitation links to one"), "{note}");
+
+    let mails = mail.wait_for(4).await;
+    assert!(
+        mails[2].text.contains("Subject: Set up your account"),
+        "{mails:?}"
+    );
+    let resent = &mails[3];
+    assert_eq!(resent.to, "ana@example.org");
+    for part in [
+        "has a new link",
+        "\nhttps://localhost/console/new-password/",
+    ] {
+        assert!(resent.text.contains(part), "{part} in {resent:?}");
+    }
 }

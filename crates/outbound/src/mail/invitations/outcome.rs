@@ -40,9 +40,10 @@ impl Outcomes {
         };
         let why = reason(&error.to_string(), code);
         match error {
-            MailError::Address(_) | MailError::Message(_) | MailError::InternationalAddress => {
-                DeliveryOutcome::Refused(why)
-            }
+            MailError::Address(_)
+            | MailError::Message(_)
+            | MailError::Layout(_)
+            | MailError::InternationalAddress => DeliveryOutcome::Refused(why),
             MailError::Server {
                 step: Step::Recipient,
                 status: Some(status),

@@ -1,76 +1,113 @@
-//! Subject and text of an invitation.
+//! The wording of an invitation.
 
 use quorid_languages::Language;
-use quorid_service::InvitationMail;
+use quorid_service::{InvitationMail, InvitationOccasion};
 
-use crate::{mail::time, one_line};
+use crate::mail::{Brand, Email};
 
-/// Returns subject and text.
+/// `left_ms` is the time until the link expires.
 pub(super) fn compose(
     language: Language,
-    site: &str,
+    brand: &Brand,
     mail: &InvitationMail,
     url: &str,
-) -> (String, String) {
-    let site = one_line(site);
-    let values = [
-        ("site", site.as_str()),
-        ("name", &one_line(&mail.real_name)),
-        ("login", &mail.login_name),
-        ("link", url),
-        ("until", &time(language, mail.expires)),
-    ];
-    (
-        language.format("invitation-subject", &values),
-        language.format("invitation-text", &values) + "\n",
-    )
-}
-
-/// Puts the site's own words after the greeting.
-pub(super) fn with_words(text: String, words: Option<&str>) -> String {
-    match words {
-        Some(words) => text.replacen("\n\n", &format!("\n\n{words}\n\n"), 1),
-        None => text,
+    left_ms: u64,
+) -> Email {
+    let mut values = vec![("site", brand.name.as_str())];
+    let (subject, lead, change) = match &mail.occasion {
+        InvitationOccasion::NewAccount => ("invitation-subject", "invitation-lead", None),
+        InvitationOccasion::LinkMoved(change) => (
+            "invitation-again-subject",
+            "invitation-again-lead",
+            Some(change),
+        ),
+        InvitationOccasion::LoginMoved(change) => (
+            "invitation-moved-subject",
+            "invitation-moved-lead",
+            Some(change),
+        ),
+    };
+    if let Some(change) = change {
+        values.extend([("from", change.from.as_str()), ("to", &change.to)]);
     }
+    let mut email = Email::new(language, &language.format(subject, &values))
+        .greet(&mail.recipient.name)
+        .paragraph(&language.format(lead, &values))
+        .fact(language.text("email-username"), &mail.recipient.login_name);
+    if matches!(mail.occasion, InvitationOccasion::LoginMoved(_)) {
+        email = email
+            .paragraph(language.text("invitation-moved-why"))
+            .button(language.text("invitation-moved-button"), url);
+    } else {
+        email.message.clone_from(&brand.invitation_text);
+        email = email
+            .paragraph(language.text("invitation-choose"))
+            .button(language.text("invitation-button"), url);
+    }
+    email
+        .expiry(mail.expires, left_ms)
+        .note(language.text("invitation-note"))
 }
 
 #[cfg(test)]
 mod tests {
-    use quorid_directory::{ObjectId, Time, TokenId};
+    use quorid_directory::{LoginPageAppearance, ObjectId, SiteText, Time, TokenId};
+    use quorid_service::{DomainChange, Recipient};
 
     use super::*;
+    use crate::mail::layout;
 
     const URL: &str = "https://id.example.org:8443/console/new-password/code";
 
-    fn mail(real_name: &str) -> InvitationMail {
-        InvitationMail {
+    fn text(language: Language, occasion: InvitationOccasion) -> String {
+        let mail = InvitationMail {
             account: ObjectId::from_bytes([1; 16]),
             link: TokenId::from_bytes([1; 8]),
             code: "code".to_owned().into(),
             expires: Time(1_700_000_000_000),
-            address: "ana@example.org".to_owned(),
-            login_name: "ana.l".to_owned(),
-            real_name: real_name.to_owned(),
-            locale: String::new(),
-        }
+            recipient: Recipient {
+                address: "ana@example.org".to_owned(),
+                login_name: "ana.l".to_owned(),
+                name: "=1+1 { $site }\u{2028}!".to_owned(),
+                locale: String::new(),
+            },
+            occasion,
+        };
+        let appearance = LoginPageAppearance {
+            texts: [(SiteText::InvitationText, "Welcome aboard".to_owned())].into(),
+            ..LoginPageAppearance::default()
+        };
+        let brand = Brand::new("Example Ltd", &appearance);
+        let email = compose(language, &brand, &mail, URL, 0);
+        assert!(email.subject.contains("Example Ltd"), "{}", email.subject);
+        layout::text(&brand, &email)
     }
 
     #[test]
-    fn every_language_names_site_login_link_and_expiry() {
-        for language in Language::all() {
-            let (subject, text) = compose(language, "Example Ltd", &mail("Ana"), URL);
-            assert!(subject.ends_with(" Example Ltd"), "{subject}");
-            for part in [" ana.l\n", &format!("\n{URL}\n"), " 22:13 UTC"] {
-                assert!(text.contains(part), "{part} in {text}");
+    fn every_language_names_user_link_expiry_and_a_new_domain() {
+        let change = DomainChange {
+            from: "old.example.org".to_owned(),
+            to: "new.example.org".to_owned(),
+        };
+        for (occasion, has_moved, is_welcome) in [
+            (InvitationOccasion::NewAccount, false, true),
+            (InvitationOccasion::LinkMoved(change.clone()), true, true),
+            (InvitationOccasion::LoginMoved(change.clone()), true, false),
+        ] {
+            for language in Language::all() {
+                let text = text(language, occasion.clone());
+                for part in [
+                    "=1+1 { $site } !",
+                    " ana.l\n",
+                    &format!("\n{URL}\n"),
+                    " 22:13 UTC",
+                ] {
+                    assert!(text.contains(part), "{part} in {text}");
+                }
+                assert_eq!(text.contains(&change.from), has_moved, "{text}");
+                assert_eq!(text.contains(&change.to), has_moved, "{text}");
+                assert_eq!(text.contains("Welcome aboard"), is_welcome, "{text}");
             }
         }
-    }
-
-    #[test]
-    fn names_stay_text_on_one_line() {
-        let mail = mail("=1+1 { $link }\u{2028}!");
-        let (subject, text) = compose(Language::ENGLISH, "<b>\r\nBcc: x", &mail, URL);
-        assert_eq!(subject, "Your account at <b>  Bcc: x");
-        assert!(text.starts_with("Hello =1+1 { $link } !,\n"), "{text}");
     }
 }

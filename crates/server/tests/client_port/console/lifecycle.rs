@@ -114,7 +114,7 @@ async fn a_dormant_person_gets_a_mail_once_an_operator_has_approved_the_list() {
         .expect("in time")
         .expect("a mail");
     assert!(
-        warning.contains("Hello ben") && warning.contains("log in before"),
+        warning.contains("Hi Ben") && warning.contains("Log in before"),
         "{warning}"
     );
     assert!(!page("").await.contains("not warned"));

@@ -367,7 +367,7 @@ async fn an_operator_sends_a_test_mail_through_a_local_relay_and_sees_its_refusa
     }
     let mail = next(&mut mails).await;
     assert!(
-        mail.contains("To: ana@example.org") && mail.contains("Test mail"),
+        mail.contains("To: ana@example.org") && mail.contains("Test email"),
         "{mail}"
     );
 }

@@ -98,7 +98,8 @@ async fn a_person_asks_the_owner_approves_and_the_review_renews_or_ends_it() {
         &mut mails,
         &[
             "To: busy@",
-            "ben asks to join writers",
+            "requested access to writers",
+            "Access duration: ",
             &format!("{ISSUER}{REQUESTS}"),
         ],
     )
@@ -110,7 +111,11 @@ async fn a_person_asks_the_owner_approves_and_the_review_renews_or_ends_it() {
         "{page}"
     );
     let (_, page) = olga.press(&page, "Approve", &[]).await.page();
-    expect_mail(&mut mails, &["To: ben@", "was approved"]).await;
+    expect_mail(
+        &mut mails,
+        &["To: ben@", "was approved", "Access expires: "],
+    )
+    .await;
     ben.open(&app).await.code();
     let lines = testbed.servers[0]
         .audit()
@@ -134,7 +139,7 @@ async fn a_person_asks_the_owner_approves_and_the_review_renews_or_ends_it() {
     );
 
     testbed.pass_s(80 * DAY_S);
-    expect_mail(&mut mails, &["To: busy@", "end soon: 2.", &review]).await;
+    expect_mail(&mut mails, &["To: busy@", "expiring soon: 2\r", &review]).await;
     let (mut olga, page) = visit(&testbed, "olga", &review).await;
     let (_, page) = olga
         .press(

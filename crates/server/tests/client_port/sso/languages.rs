@@ -98,7 +98,7 @@ async fn the_language_of_an_app_holds_through_its_login_and_nowhere_else() {
         .page();
     assert_eq!(language(&page), "de");
     let text = next_text(&mut mails).await;
-    assert!(text.starts_with("Guten Tag ana,"), "{text}");
+    assert!(text.starts_with("Hallo Ana,"), "{text}");
     assert_eq!(language_at(&mut forgetful, mail::link(&text)).await, "de");
     let mut elsewhere = testbed.browser();
     assert_eq!(language_at(&mut elsewhere, mail::link(&text)).await, "en");
@@ -163,10 +163,11 @@ async fn names_stay_text_in_every_language() {
     }
 }
 
-/// Returns the decoded text of the next mail.
+/// Returns the decoded text part of the next mail.
 async fn next_text(mails: &mut UnboundedReceiver<String>) -> String {
     let mail = mail::next(mails).await;
-    let (head, body) = mail.split_once("\r\n\r\n").expect("a body");
+    let part = between(&mail, "Content-Type: text/plain", "\r\n--").expect("a text part");
+    let (head, body) = part.split_once("\r\n\r\n").expect("a body");
     let bytes = if head.contains("Encoding: base64") {
         STANDARD.decode(body.replace("\r\n", "")).expect("base64")
     } else if head.contains("Encoding: quoted-printable") {
@@ -206,7 +207,7 @@ async fn mails_have_the_language_of_the_account_and_name_the_site() {
         .await;
     let text = next_text(&mut mails).await;
     assert!(
-        text.starts_with("Bonjour ana,\n\nOuvrez") && text.contains(SITE),
+        text.starts_with("Bonjour Ana,\n\nNous avons") && text.contains(SITE),
         "{text}"
     );
     assert_eq!(stranger.open(mail::link(&text)).await.page().0, 200);
@@ -214,6 +215,7 @@ async fn mails_have_the_language_of_the_account_and_name_the_site() {
     let reset = ResetFactorsRequest {
         account: "accounts/login:ana".to_owned(),
         request_id: request_id(),
+        reinvite: false,
     };
     FactorsClient::new(testbed.operator.clone())
         .reset_factors(reset)
@@ -228,7 +230,7 @@ async fn mails_have_the_language_of_the_account_and_name_the_site() {
     testbed.set("ana", "mail", "lima@example.org").await;
     let text = next_text(&mut mails).await;
     assert!(
-        text.contains("Votre adresse e-mail a été modifiée le "),
+        text.contains("Votre adresse e-mail a été modifiée\n"),
         "{text}"
     );
     assert!(

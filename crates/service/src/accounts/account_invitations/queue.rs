@@ -1,8 +1,8 @@
 //! The leader's operations on the queue of invitations.
 
 use quorid_directory::{
-    InvitationDelivery, InvitationLink, InvitationStage, InvitationStep, LOCALE, ObjectId,
-    ObjectView as _, Operation, REAL_NAME, StateView as _, Time, TokenId, TokenSecret,
+    AccountInvitation, InvitationDelivery, InvitationLink, InvitationStage, InvitationStep,
+    ObjectId, ObjectView as _, Operation, StateView as _, Time, TokenId, TokenSecret,
 };
 use quorid_node::IfNotLeader;
 use quorid_state::ReadView;
@@ -10,7 +10,10 @@ use quorid_storage::Fault;
 use zeroize::Zeroizing;
 
 use super::AccountInvitations;
-use crate::{ServiceError, engine::audit};
+use crate::{
+    DomainChange, Issuer, Recipient, ServiceError, accounts::domain_change::has_lost_passkeys,
+    engine::audit,
+};
 
 /// Contents of an invitation that the leader has to mail. It has a secret, and so no `Debug` output.
 pub struct InvitationMail {
@@ -22,14 +25,21 @@ pub struct InvitationMail {
     pub code: Zeroizing<String>,
     /// Time at which the link expires.
     pub expires: Time,
-    /// Mail address of the recipient.
-    pub address: String,
-    /// Login name of the account.
-    pub login_name: String,
-    /// Real name of the account's owner.
-    pub real_name: String,
-    /// The account's attribute `locale`; may be empty.
-    pub locale: String,
+    /// The invited user, at the address of the request.
+    pub recipient: Recipient,
+    /// Why the user is invited.
+    pub occasion: InvitationOccasion,
+}
+
+/// The reason for an invitation, which decides its wording.
+#[derive(Debug, Clone)]
+pub enum InvitationOccasion {
+    /// The account is new to its owner.
+    NewAccount,
+    /// An earlier invitation links to a former domain.
+    LinkMoved(DomainChange),
+    /// The user's passkeys belonged to a former domain.
+    LoginMoved(DomainChange),
 }
 
 impl AccountInvitations<'_> {
@@ -60,10 +70,11 @@ impl AccountInvitations<'_> {
             secrets.push(secret);
         }
         self.propose(InvitationStep::Issue(links.clone())).await?;
+        let sso = self.service.accounts().moved_issuer();
         let view = self.service.node.read()?;
         let mut mails = Vec::new();
         for (link, secret) in links.iter().zip(&secrets) {
-            mails.extend(mail(&view, link, secret)?);
+            mails.extend(mail(&view, sso.as_deref(), link, secret)?);
         }
         Ok(mails)
     }
@@ -85,6 +96,7 @@ impl AccountInvitations<'_> {
 
 fn mail(
     view: &ReadView,
+    sso: Option<&Issuer>,
     link: &InvitationLink,
     secret: &TokenSecret,
 ) -> Result<Option<InvitationMail>, Fault> {
@@ -101,9 +113,30 @@ fn mail(
         link: link.id,
         code: secret.text(link.id),
         expires,
-        address: invitation.address,
-        login_name: account.login_name().to_owned(),
-        real_name: account.text(REAL_NAME).to_owned(),
-        locale: account.text(LOCALE).to_owned(),
+        occasion: occasion(view, sso, &invitation)?,
+        recipient: Recipient {
+            address: invitation.address,
+            ..Recipient::new(&account)
+        },
     }))
+}
+
+fn occasion(
+    view: &ReadView,
+    sso: Option<&Issuer>,
+    invitation: &AccountInvitation,
+) -> Result<InvitationOccasion, Fault> {
+    let Some((sso, change)) = sso.zip(sso.and_then(Issuer::domain_change)) else {
+        return Ok(InvitationOccasion::NewAccount);
+    };
+    if has_lost_passkeys(view, sso, &invitation.account)? {
+        return Ok(InvitationOccasion::LoginMoved(change));
+    }
+    for id in &invitation.links {
+        let link = view.token(id)?;
+        if link.is_some_and(|link| sso.passkey_host(link.created.time) == change.from) {
+            return Ok(InvitationOccasion::LinkMoved(change));
+        }
+    }
+    Ok(InvitationOccasion::NewAccount)
 }

@@ -17,7 +17,7 @@ use quorid_storage::IntoStorageFault as _;
 use zeroize::Zeroizing;
 
 use super::{Sso, tokens::VerifiedTokens};
-use crate::{Caller, Freshness, IfNotLeader, ServiceError};
+use crate::{Caller, DomainChange, Freshness, IfNotLeader, ServiceError};
 
 /// Context label with which private signing keys are encrypted by the cluster secret.
 pub(super) const PRIVATE_KEY: &str = "signing key";
@@ -84,12 +84,25 @@ impl Issuer {
         }
     }
 
-    /// The host at which a passkey was made, by the time of its creation.
+    /// The host at which a passkey or a link was made, by the time of its creation.
     #[must_use]
     pub fn passkey_host(&self, created: Time) -> &str {
         self.site
             .former_host_at(created)
             .unwrap_or(self.issuer.host())
+    }
+
+    /// The latest change of the host; `None` if there was none.
+    pub(crate) fn domain_change(&self) -> Option<DomainChange> {
+        Some(DomainChange {
+            from: self.site.former_hosts.last()?.host.clone(),
+            to: self.issuer.host().to_owned(),
+        })
+    }
+
+    /// The time at which the issuer first had its present host.
+    pub(crate) fn first_at_host(&self) -> Time {
+        self.site.first_at(self.issuer.host())
     }
 
     /// Returns the verifier of passkeys, which are bound to the issuer's host.

@@ -1,14 +1,14 @@
 //! The leader's side of the queue of mails about delegated groups.
 
 use quorid_directory::{
-    DirectoryObject, LOCALE, MAIL, ObjectId, ObjectView as _, Operation, Time,
-    delegation::{Notice, RequestState, Step, owners},
+    DirectoryObject, ObjectId, ObjectView as _, Operation, StateView as _, Time,
+    delegation::{Notice, RequestState, Review, Step, owners},
 };
 use quorid_state::ReadView;
 use quorid_storage::Fault;
 
 use super::{ShownRequest, due_members, show};
-use crate::{Delegation, ServiceError};
+use crate::{Delegation, Recipient, ServiceError};
 
 /// Maximum number of owners who get one mail. An owning group may have everybody in it.
 const OWNERS_MAX: usize = 50;
@@ -30,9 +30,17 @@ pub struct GroupMail {
 #[derive(Debug)]
 pub enum Topic {
     /// Somebody asks for membership.
-    Asked(ShownRequest),
+    Asked {
+        /// The request.
+        shown: ShownRequest,
+        /// Length of the membership that an approval gives; `None` if it does not expire.
+        duration_ms: Option<u64>,
+    },
     /// The recipient's request was approved.
-    Approved,
+    Approved {
+        /// Expiry of the membership.
+        end: Option<Time>,
+    },
     /// The recipient's request was refused.
     Refused,
     /// Memberships end soon.
@@ -42,17 +50,6 @@ pub enum Topic {
         /// The earliest end.
         first_end: Time,
     },
-}
-
-/// An account with a mail address.
-#[derive(Debug)]
-pub struct Recipient {
-    /// Login name of the account.
-    pub login_name: String,
-    /// Its first address.
-    pub address: String,
-    /// Its attribute `locale`; may be empty.
-    pub locale: String,
 }
 
 impl Delegation<'_> {
@@ -89,7 +86,11 @@ impl Delegation<'_> {
             group: id,
             group_name: group.group_name().to_owned(),
             topic,
-            recipients: accounts.iter().filter_map(recipient).collect(),
+            recipients: accounts
+                .iter()
+                .map(Recipient::new)
+                .filter(|recipient| !recipient.address.is_empty())
+                .collect(),
         }))
     }
 
@@ -109,14 +110,21 @@ fn topic(
 ) -> Result<Option<Topic>, Fault> {
     Ok(match notice {
         Notice::Asked(key) => match key.find(view)? {
-            Some(request) if request.is_open(now) => show(view, request, true)?.map(Topic::Asked),
+            Some(request) if request.is_open(now) => {
+                show(view, request, true)?.map(|shown| Topic::Asked {
+                    shown,
+                    duration_ms: Review::of(group).map(|review| review.period_ms),
+                })
+            }
             Some(_) | None => None,
         },
-        Notice::Answered(key) => key.find(view)?.and_then(|request| match request.state {
-            RequestState::Approved => Some(Topic::Approved),
-            RequestState::Refused => Some(Topic::Refused),
-            RequestState::Open | RequestState::Withdrawn => None,
-        }),
+        Notice::Answered(key) => match key.find(view)?.map(|request| request.state) {
+            Some(RequestState::Approved) => Some(Topic::Approved {
+                end: view.membership_end(&key.group, &key.account)?,
+            }),
+            Some(RequestState::Refused) => Some(Topic::Refused),
+            Some(RequestState::Open | RequestState::Withdrawn) | None => None,
+        },
         Notice::Review(_) => {
             let due = due_members(view, now, group)?;
             due.first().map(|&(first_end, _)| Topic::Review {
@@ -124,13 +132,5 @@ fn topic(
                 first_end,
             })
         }
-    })
-}
-
-fn recipient(account: &DirectoryObject) -> Option<Recipient> {
-    Some(Recipient {
-        login_name: account.login_name().to_owned(),
-        address: account.values(MAIL).first()?.to_string(),
-        locale: account.text(LOCALE).to_owned(),
     })
 }

@@ -37,13 +37,13 @@ pub(crate) async fn reset(visit: &Visit, named: &ObjectSelector) -> Result<Reply
     let text = match mail {
         FactorResetMailOutcome::NotNeeded => language.text("desk-reset-not-needed").to_owned(),
         FactorResetMailOutcome::Sent => {
-            language.format("desk-reset-sent", &[("address", &reset.mail_address)])
+            language.format("desk-reset-sent", &[("address", &reset.owner.address)])
         }
         FactorResetMailOutcome::NotSent(why) => {
             language.format("desk-reset-not-sent", &[("why", &why.to_string())])
         }
     };
-    let mut page = Page::new(reset.login_name)
+    let mut page = Page::new(reset.owner.login_name)
         .language(language)
         .with_success(&text);
     let account = visit.reading().await?.find(named)?;

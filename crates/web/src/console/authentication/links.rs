@@ -9,8 +9,8 @@ use std::{fmt::Display, sync::Arc};
 
 use http::{HeaderMap, StatusCode, request::Parts};
 use quorid_directory::{
-    AttributeEdit, DirectoryObject, LOCALE, LoginName, MAIL, ObjectSelector, PresentedToken,
-    REAL_NAME, RealName, TokenPurpose, has_credential,
+    AttributeEdit, DirectoryObject, LoginName, MAIL, ObjectSelector, PresentedToken, REAL_NAME,
+    RealName, TokenPurpose, has_credential,
 };
 use quorid_factors::PasskeyError;
 use quorid_frontend::links::WELCOME;
@@ -18,7 +18,7 @@ use quorid_languages::Language;
 use quorid_outbound::mail::{MailClient, MailError};
 use quorid_service::{
     Caller, ChangeRequest, LoginCredentials, NewTokenWithSecret, PasswordChange,
-    PasswordResetLinkAccount, PasswordResetLinkMail, SecondFactorError, ServiceError,
+    PasswordResetLinkAccount, PasswordResetLinkMail, Recipient, SecondFactorError, ServiceError,
     SsoAvailability, TokenCreationRequest, providers::Intent,
 };
 
@@ -123,16 +123,8 @@ async fn send(
 ) -> Result<Result<Page, MailError>, ServiceError> {
     let token = &created.shown.token;
     let account = visit.reading().await?.find(named)?;
-    let text = |attribute| {
-        account
-            .as_ref()
-            .map_or("", |it| it.text(attribute))
-            .to_owned()
-    };
     let link = PasswordResetLinkMail {
-        address: text(MAIL),
-        locale: text(LOCALE),
-        login_name: created.shown.login_name.clone(),
+        recipient: account.as_ref().map(Recipient::new).unwrap_or_default(),
         code: created.text.clone(),
         expires: token.expires.unwrap_or(token.created.time),
     };
@@ -140,7 +132,7 @@ async fn send(
     Ok(sent.map(|()| {
         let text = visit
             .language
-            .format("desk-link-sent", &[("address", &link.address)]);
+            .format("desk-link-sent", &[("address", &link.recipient.address)]);
         let to = path(named.kind(), token.account);
         let page = Page::translated(visit.language, "desk-link-title").with_success(&text);
         page.link(visit.language.text("desk-back"), to)

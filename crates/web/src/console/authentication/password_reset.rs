@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use quorid_languages::Language;
-use quorid_outbound::mail::{self, MailClient, MailError, PAUSES};
+use quorid_outbound::mail::{Email, MailClient, MailError, PAUSES};
 use quorid_service::{Caller, PasswordResetLinkMail};
 use tokio::time::sleep;
 use tracing::{info, warn};
@@ -81,8 +81,8 @@ async fn send(web: &Web, caller: &Caller, language: Language, named: &str) {
             return;
         }
     };
-    if Language::find(&link.locale).is_none() {
-        link.locale = language.tag().to_owned();
+    if Language::find(&link.recipient.locale).is_none() {
+        link.recipient.locale = language.tag().to_owned();
     }
     let mut pauses = PAUSES.into_iter();
     while let Err(why) = post(web, mail, &link).await {
@@ -100,27 +100,31 @@ pub(crate) async fn post(
     mail: &MailClient,
     link: &PasswordResetLinkMail,
 ) -> Result<(), MailError> {
-    let language = mail.language(&link.locale);
-    let values = [
-        ("name", link.login_name.as_str()),
-        ("site", &mail.site(&web.service)),
-        ("link", &web.mailed_link(&link.code)),
-        ("time", &mail::time(language, link.expires)),
-    ];
-    let subject = language.format("reset-subject", &values);
-    let text = language.format("reset-mail", &values) + "\n";
-    let sent = mail.send(&link.address, &subject, text).await;
+    let language = mail.language(&link.recipient.locale);
+    let brand = mail.brand(&web.service);
+    let site = [("site", brand.name.as_str())];
+    let email = Email::new(language, &language.format("reset-subject", &site))
+        .greet(&link.recipient.name)
+        .paragraph(&language.format("reset-email-lead", &site))
+        .fact(language.text("email-username"), &link.recipient.login_name)
+        .button(
+            language.text("reset-email-button"),
+            &web.mailed_link(&link.code),
+        )
+        .expiry(link.expires, mail.time_left_ms(link.expires))
+        .note(language.text("reset-email-note"));
+    let sent = mail.send(&link.recipient.address, &brand, &email).await;
     match &sent {
         Ok(()) => {
             info!(
                 event = "link_mailed",
-                account = link.login_name,
+                account = link.recipient.login_name,
                 "a link for a new password was mailed for {:?}",
-                link.login_name
+                link.recipient.login_name
             );
         }
         Err(why) => {
-            warn!(event = "mail_failed", account = link.login_name, %why, "a link for a new password was not mailed for {:?}: {why}", link.login_name);
+            warn!(event = "mail_failed", account = link.recipient.login_name, %why, "a link for a new password was not mailed for {:?}: {why}", link.recipient.login_name);
         }
     }
     sent

@@ -59,13 +59,26 @@ async fn overview(visit: &Visit, present: &str, client: &Client) -> quorid_plans
     let mut page = Page::new(TITLE)
         .lead("Apps and passkeys are bound to the address at which browsers reach the servers.");
     let stranded = Stranded::at(present, client).await?;
+    let mut items = Vec::new();
     if !stranded.locked_out.is_empty() {
-        let lead = format!(
-            "These people have only passkeys of a former name: {}. They lose those and their passwords, and get an invitation \
-             by mail. Do this once the new name is to stay.",
+        items.push(format!(
+            "These users have only passkeys of a former domain: {}. They lose those and their passwords, and get an email \
+             with a link to set up their login again.",
             stranded.names()
-        );
-        page = page.section(PageSection::new("Locked out").lead(lead).form(PageForm {
+        ));
+    }
+    if !stranded.invitations.is_empty() {
+        items.push(format!(
+            "These pending invitations link to a former domain, and are resent: {}.",
+            stranded.invited_names()
+        ));
+    }
+    if !items.is_empty() {
+        let section = PageSection {
+            items,
+            ..PageSection::new("Affected users").lead("Do this once the new domain is to stay.")
+        };
+        page = page.section(section.form(PageForm {
             to: Url::PublicName.into(),
             fields: confirmation::field(visit).into_iter().collect(),
             submit: "Invite them again",
@@ -154,8 +167,20 @@ async fn probe(visit: &Visit, present: &str, url: &str) -> Result<(), String> {
 }
 
 async fn invite(visit: &Visit, present: &str, client: &Client) -> quorid_plans::Result<Page> {
-    let mut persons = Stranded::at(present, client).await?.locked_out;
+    let stranded = Stranded::at(present, client).await?;
     let mut left = Vec::new();
+    let mut resent = 0;
+    for result in stranded.resend_invitations(client).await? {
+        if result.skipped.is_empty() {
+            resent += 1;
+        } else {
+            left.push(format!(
+                "`{}` was not invited: {}",
+                result.login_name, result.message
+            ));
+        }
+    }
+    let mut persons = stranded.locked_out;
     // The reset would end the visitor's session.
     for own in persons.extract_if(.., |person| {
         person.id == visit.visitor.account.id.to_string()
@@ -182,6 +207,6 @@ async fn invite(visit: &Visit, present: &str, client: &Client) -> quorid_plans::
         ));
     }
     Ok(again()
-        .with_success(&format!("Invitations on their way: {invited}."))
+        .with_success(&format!("Invitations on their way: {}.", invited + resent))
         .with_warnings(&left))
 }

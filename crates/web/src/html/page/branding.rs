@@ -1,6 +1,6 @@
 //! The organisation's branding on every page: name, logos, colour, help contact and legal links.
 
-use quorid_directory::{AttributeSyntax, LoginPageAppearance, SiteText};
+use quorid_directory::{LoginPageAppearance, SiteText};
 use quorid_languages::Language;
 
 use super::{PageLink, non_empty};
@@ -47,18 +47,8 @@ impl WebPageBranding {
             has_color: !appearance.color.is_empty(),
             version: version.finalize(),
             help: help.map(str::to_owned),
-            help_link: help.and_then(link),
+            help_link: appearance.help_link(),
             legal_links: legal.collect(),
         }
     }
-}
-
-fn link(contact: &str) -> Option<String> {
-    if AttributeSyntax::WebAddress.parse(contact).is_ok() {
-        return Some(contact.to_owned());
-    }
-    AttributeSyntax::Mail
-        .parse(contact)
-        .ok()
-        .map(|address| format!("mailto:{address}"))
 }

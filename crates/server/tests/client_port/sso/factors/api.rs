@@ -30,6 +30,7 @@ fn reset_request() -> ResetFactorsRequest {
     ResetFactorsRequest {
         account: "accounts/login:ana".to_owned(),
         request_id: request_id(),
+        reinvite: false,
     }
 }
 
@@ -119,7 +120,7 @@ async fn a_reset_mails_the_owner_and_its_retry_keeps_newer_factors() {
     let text = mail::next(&mut mails).await;
     for part in [
         "To: ana@example.org",
-        "Subject: Your second factors were reset",
+        "Subject: Your MFA methods were reset",
     ] {
         assert!(text.contains(part), "{text}");
     }

@@ -26,7 +26,7 @@ async fn each_change_of_a_factor_a_password_or_an_address_is_mailed_once() {
     let (testbed, ..) = ana_with_totp(SsoTestbed::with(vec![server]).await).await;
     assert_eq!(
         next(&mut mails).await,
-        "ana@example.org A second factor was added to your account"
+        "ana@example.org An MFA method was added to your account"
     );
 
     let change = UpdateAccountRequest {
@@ -58,7 +58,7 @@ async fn each_change_of_a_factor_a_password_or_an_address_is_mailed_once() {
     told.sort();
     assert_eq!(
         told,
-        ["ana", "busy"].map(|to| format!("{to}@example.org Your mail address was changed"))
+        ["ana", "busy"].map(|to| format!("{to}@example.org Your email address was changed"))
     );
 }
 

@@ -1,0 +1,115 @@
+//! Recognizes the users whom a change of domain has locked out.
+//!
+//! `quorid sso reinvite` removes their password, resets their passkeys and invites them. They get one email that explains
+//! the move instead of three. Nothing stores that intent, so the history tells it; in doubt, the usual emails are sent.
+
+use std::sync::Arc;
+
+use quorid_directory::{
+    DirectoryObject, ObjectId, ObjectView as _, SECOND_FACTORS, SecondFactorKind, StateView as _,
+    Time, TokenEffect, TokenPurpose, has_credential,
+};
+use quorid_state::ReadView;
+use quorid_storage::Fault;
+
+use crate::{Accounts, Issuer, SsoAvailability};
+
+/// Maximum number of an account's changes that are read.
+const CHANGES_MAX: usize = 100;
+
+/// A change of the issuer's host.
+#[derive(Debug, Clone)]
+pub struct DomainChange {
+    /// The former host.
+    pub from: String,
+    /// The present host.
+    pub to: String,
+}
+
+impl Accounts<'_> {
+    /// Whether an invitation to this account would explain that a new domain has cost it its passkeys.
+    pub fn awaits_reinvitation(self, id: &ObjectId) -> Result<bool, Fault> {
+        let Some(sso) = self.moved_issuer() else {
+            return Ok(false);
+        };
+        let view = self.service.node.read()?;
+        let account = view.object(id)?;
+        Ok(account.is_some_and(|account| !has_credential(&account))
+            && has_lost_passkeys(&view, &sso, id)?)
+    }
+
+    /// The issuer, if it has had another host.
+    pub(super) fn moved_issuer(self) -> Option<Arc<Issuer>> {
+        let Ok(SsoAvailability::Ready(sso)) = self.service.sso().availability() else {
+            return None;
+        };
+        sso.domain_change().is_some().then_some(sso)
+    }
+}
+
+/// Whether the account's second factors were only passkeys of a former host. `account` may be an earlier version.
+pub(super) fn is_locked_out(
+    view: &ReadView,
+    sso: &Issuer,
+    account: &DirectoryObject,
+) -> Result<bool, Fault> {
+    let passkey = SecondFactorKind::Passkey;
+    let tokens = view.tokens_of(&account.id)?;
+    let mut kinds = tokens.iter().filter_map(|token| token.second_factor());
+    Ok(account.texts(SECOND_FACTORS).eq([passkey.as_str()])
+        && kinds.all(|kind| kind == passkey)
+        && former_passkey_changes(view, sso, &account.id)?.is_some())
+}
+
+/// Whether passkeys of a former host were removed from an account that has never had one of the present host.
+pub(super) fn has_lost_passkeys(
+    view: &ReadView,
+    sso: &Issuer,
+    account: &ObjectId,
+) -> Result<bool, Fault> {
+    let changes = former_passkey_changes(view, sso, account)?;
+    Ok(changes.is_some_and(|changes| changes.iter().any(|change| !change.created)))
+}
+
+/// The changes of an account's passkeys since the move. `None` if it may have added one at the present host.
+fn former_passkey_changes(
+    view: &ReadView,
+    sso: &Issuer,
+    account: &ObjectId,
+) -> Result<Option<Vec<TokenEffect>>, Fault> {
+    let since = sso.first_at_host();
+    if !has_history_since(view, since)? {
+        return Ok(None);
+    }
+    let page = view.history(account, None, CHANGES_MAX, u64::MAX)?;
+    let mut changes = Vec::new();
+    for (_, record) in page.changes {
+        if record.stamp.time < since {
+            return Ok(Some(changes));
+        }
+        let is_at_present_host = sso.passkey_host(record.stamp.time) == sso.issuer.host();
+        for token in record.tokens {
+            if token.purpose != TokenPurpose::SecondFactor(SecondFactorKind::Passkey) {
+                continue;
+            }
+            if token.created && is_at_present_host {
+                return Ok(None);
+            }
+            changes.push(token);
+        }
+    }
+    Ok(page.next.is_none().then_some(changes))
+}
+
+fn has_history_since(view: &ReadView, since: Time) -> Result<bool, Fault> {
+    let floor = view.changes_floor()?;
+    if floor.0 == 0 {
+        return Ok(true);
+    }
+    let mut oldest = None;
+    view.changes(floor, |_, record| {
+        oldest = Some(record.stamp().time);
+        Ok(false)
+    })?;
+    Ok(oldest.is_some_and(|oldest| oldest <= since))
+}
