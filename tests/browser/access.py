@@ -65,7 +65,14 @@ class Site:
 
     def ask_and_approve(self):
         console.open_app(self.ben, self.wiki, "has no access to wiki")
-        self.ben.follow("Ask for access")
+        self.ben.follow("Request access")
+        self.ben.shows("Request access to wiki")
+        self.cluster.run("modify", "wiki", "--set", f"app_address={self.wiki.address}")
+        self.ben.open("/apps")
+        self.check_page(self.ben, "requestable")
+        self.ben.follow("Request access")
+        self.ben.shows("90 days")
+        self.check_page(self.ben, "request")
         self.ben.page.get_by_label("Reason").fill(console.HOSTILE)
         self.ben.press("Send the request")
         self.ben.shows("Your request was sent")

@@ -2,6 +2,7 @@
 //! an authenticated caller may do is in `permissions`.
 
 pub(crate) mod factor;
+pub(crate) mod methods;
 pub(crate) mod password;
 pub(crate) mod revocation;
 pub(crate) mod token;

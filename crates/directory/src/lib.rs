@@ -58,6 +58,7 @@ pub use authentication::{
         SecondFactorProof, check_factor_change, has_confirmed_factor, has_credential,
         has_second_factor, is_newcomer,
     },
+    methods::{LoginSupport, RecoveryGap, WorkingMethods},
     password::{ClearTextPassword, MalformedPasswordReason, WeakPasswordReason},
     revocation::{HolderName, HolderRevocation},
     token::{

@@ -388,6 +388,14 @@ pub fn lacks_stored_password<V: StateView>(
     if !link.is_some_and(|(name, _)| name.eq_ignore_ascii_case(source)) {
         return Ok(false);
     }
+    Ok(!has_matchable_password(view, user)?)
+}
+
+/// Whether a user has a hash that some password matches.
+pub(crate) fn has_matchable_password<V: StateView>(
+    view: &V,
+    user: &DirectoryObject,
+) -> Result<bool, V::Error> {
     let hash = view.verifier(&user.id)?;
-    Ok(hash.is_none_or(|hash| hash.as_str().ends_with(NO_DIGEST)))
+    Ok(hash.is_some_and(|hash| !hash.as_str().ends_with(NO_DIGEST)))
 }

@@ -69,6 +69,17 @@ impl Frontend {
         let has_admin_email = admins
             .iter()
             .any(|admin| !admin.text(quorid_directory::MAIL).is_empty());
+        let mut admins_without_recovery = Vec::new();
+        for admin in &admins {
+            let factors = self.service.factors();
+            if factors
+                .working_methods(&admin.id, self.mail().is_some())?
+                .gap
+                .is_some()
+            {
+                admins_without_recovery.push(admin.name().to_owned());
+            }
+        }
         admins.retain(|admin| !has_second_factor(admin));
         let now = self.clock.now();
         Ok(findings::judge(&Facts {
@@ -117,6 +128,7 @@ impl Frontend {
             has_apps,
             sources: self.service.sources().stored()?,
             admins_without_mfa: admins.iter().map(|admin| admin.name().to_owned()).collect(),
+            admins_without_recovery,
         }))
     }
 

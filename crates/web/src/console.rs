@@ -185,11 +185,12 @@ pub(super) fn router(web: &Arc<Web>) -> Router {
         .with_state(Arc::clone(web))
 }
 
-/// Creates the routes of the files that the login page of single sign-on needs, for servers without the web console.
+/// Creates the routes of the files and the help page that the login page needs, for servers without the web console.
 pub(super) fn files_router(web: &Arc<Web>) -> Router {
     Router::new()
         .route(&Url::Style.to_string(), get(answer))
         .route(&Url::Script.to_string(), get(answer))
+        .route(&Url::Forgotten.to_string(), get(answer))
         .with_state(Arc::clone(web))
 }
 
@@ -298,7 +299,7 @@ async fn respond(web: &Arc<Web>, request: Request) -> Response {
     let logs_in = route == Some(Path::ConsoleLogin)
         && (form.is_some() || query.find(login::AGAIN).is_some())
         || route.is_some_and(routes::is_password_link)
-        || route == Some(Path::Forgotten) && web.mail().is_some();
+        || route == Some(Path::Forgotten) && (form.is_none() || web.sends_reset_email());
     let ui_locales = web.ui_locales(form.as_ref().unwrap_or(&query));
     let language = web.choose_language(&ui_locales, None, &parts.headers);
     let answered = match authenticate(web, &parts).await {
@@ -391,13 +392,10 @@ async fn respond_unauthenticated(
         (Some(route), form) if routes::is_password_link(route) => {
             links::follow(web, caller, parts, (path, query), form).await
         }
-        (Some(Path::Forgotten), form) if web.mail().is_some() => Ok(password_reset::answer(
-            web,
-            caller,
-            language,
-            query,
-            form.as_ref(),
-        )),
+        (Some(Path::Forgotten), None) => Ok(login::help::page(web, language, query).into()),
+        (Some(Path::Forgotten), Some(form)) if web.sends_reset_email() => {
+            Ok(password_reset::answer(web, caller, language, &form))
+        }
         (Some(Path::ConsoleLogin), Some(form)) => {
             let forms = LoginForms::of_parameters(web, language, &form);
             let outcome = forms.submit(&caller, &parts.headers, &form).await;

@@ -13,6 +13,7 @@ use std::{ops::Deref, sync::Arc};
 
 use axum::Router;
 use quorid_api::Client;
+use quorid_directory::ObjectId;
 use quorid_frontend::Frontend;
 use quorid_languages::Language;
 use quorid_net::ports::LineLimit;
@@ -84,6 +85,12 @@ impl Web {
         } else {
             console::files_router(self)
         })
+    }
+
+    /// URL of an app's icon, if it has one. It changes with the image, so that browsers keep no old one.
+    fn app_icon(&self, app: &ObjectId) -> Option<String> {
+        let version = crc32fast::hash(self.issuer()?.appearance.app_icons.get(app)?);
+        Some(url::Url::Icon.with_query(format_args!("app={app}&v={version}")))
     }
 
     /// Number of open pages that receive live updates.

@@ -2,11 +2,12 @@
 
 pub(crate) mod browsers;
 pub(crate) mod enrolment;
+pub(crate) mod help;
 pub(crate) mod providers;
 pub(crate) mod session;
 
 use http::{HeaderMap, StatusCode};
-use quorid_directory::{AttributeEdit, ClearTextPassword, Rejection};
+use quorid_directory::{AttributeEdit, ClearTextPassword, ObjectId, Rejection, WorkingMethods};
 use quorid_factors::{PasskeyError, is_totp_code};
 use quorid_languages::Language;
 use quorid_runtime::access::AccessDenied;
@@ -21,7 +22,9 @@ use crate::{
     html::{
         forms::FormValues,
         local_time::VisitorTimeZone,
-        page::{FormInputType, HtmlFormField, Page, PageForm, PageSection, PasskeyFormAction},
+        page::{
+            Avatar, FormInputType, HtmlFormField, Page, PageForm, PageSection, PasskeyFormAction,
+        },
         problem,
     },
     url::{CONSOLE, Url},
@@ -31,6 +34,19 @@ use crate::{
 pub(crate) const AGAIN: &str = "again";
 /// Form field with which a person keeps the session when the browser is closed.
 const STAY: &str = "stay";
+
+impl Web {
+    /// Whether users can request a password reset email at this server. The console has the form.
+    pub(crate) fn sends_reset_email(&self) -> bool {
+        self.console && self.mail().is_some()
+    }
+
+    pub(crate) fn working_methods(&self, user: &ObjectId) -> Result<WorkingMethods, ServiceError> {
+        self.service
+            .factors()
+            .working_methods(user, self.sends_reset_email())
+    }
+}
 
 /// The forms of one login in a browser.
 pub(crate) struct LoginForms<'a> {
@@ -44,6 +60,8 @@ pub(crate) struct LoginForms<'a> {
     pub(crate) next: String,
     /// Sentence below the title, such as `to continue to Gitea`. May be empty.
     pub(crate) lead: String,
+    /// Icon of the app that the user is logging in to.
+    pub(crate) app: Option<Avatar>,
     /// Whether the person must use a second factor even in a remembered browser.
     pub(crate) ignores_devices: bool,
     /// Whether an earlier login must not count, so that a provider has to ask the person again.
@@ -67,6 +85,7 @@ impl<'a> LoginForms<'a> {
             hidden: vec![("next", safe_next_path(next).to_owned())],
             next: safe_next_path(next).to_owned(),
             lead: String::new(),
+            app: None,
             ignores_devices: false,
             is_fresh: false,
         }
@@ -132,13 +151,20 @@ impl<'a> LoginForms<'a> {
                 ..HtmlFormField::new(STAY, language.text("login-stay"), "yes")
             });
         }
-        let mut page = Page::translated(language, "login-title").lead(&self.lead);
+        let mut page = self.page("login-title");
         page.sections.extend(providers::for_login(self));
-        let page = page.section(PageSection::default().form(form));
-        if self.web.mail().is_some() && self.web.console {
-            return page.link(language.text("reset-title"), forgotten_path(&self.next));
+        page.section(PageSection::default().form(form))
+    }
+
+    /// Creates what both pages have: the app, and the link for users who cannot log in.
+    fn page(&self, title: &'static str) -> Page {
+        let help = help::url(&self.next, self.is_fresh);
+        Page {
+            avatar: self.app.clone(),
+            ..Page::translated(self.language, title)
+                .lead(&self.lead)
+                .link(self.language.text("login-help"), help)
         }
-        page
     }
 
     /// Creates the page that asks for the second factor. `verified` proves that the password was right.
@@ -197,7 +223,7 @@ impl<'a> LoginForms<'a> {
                 ..HtmlFormField::new("remember", &label, "yes")
             });
         }
-        let page = Page::translated(language, "login-confirm").lead(&self.lead);
+        let page = self.page("login-confirm");
         let mut query = form_urlencoded::Serializer::new(String::new());
         let first_page = self
             .to
@@ -451,11 +477,6 @@ fn failure(language: Language, error: &ServiceError) -> String {
 /// Returns the URL path of the console's login page, with the parameters of [`query`].
 pub(crate) fn path(next: &str, again: bool) -> String {
     Url::ConsoleLogin.with_query(query(next, again))
-}
-
-/// Returns the URL path of the page for forgotten passwords. After the next login, the browser continues at `next`.
-pub(crate) fn forgotten_path(next: &str) -> String {
-    Url::Forgotten.with_query(query(next, false))
 }
 
 /// Returns the query of a login page after which the browser continues at `next`. With `again`, a browser that has a

@@ -69,6 +69,7 @@ urls! {
         Script = "script.js",
         ConsoleLogin = "login",
         ConsoleLogout = "logout",
+        /// The page *Can't log in?*, and its form for a reset email.
         Forgotten = "forgotten",
         /// Form that a link for a new password opens.
         NewPassword = "new-password",

@@ -18,7 +18,7 @@ use crate::{
 const ANA: u8 = 1;
 const LINK: u8 = 10;
 const PASSKEY: u8 = 11;
-const SESSION: u8 = 12;
+pub(crate) const SESSION: u8 = 12;
 const HOUR_MS: u64 = 3_600_000;
 
 /// Creates a person with a link.
@@ -51,7 +51,7 @@ fn ask(
         .map(drop)
 }
 
-fn ana_with_passkey() -> CommandExecutingTestDirectory {
+pub(crate) fn ana_with_passkey() -> CommandExecutingTestDirectory {
     let mut log = invited("ana", "Ana", None);
     assert_eq!(ask(&mut log, 1, LINK, first_passkey(0, vec![])), Ok(()));
     log

@@ -23,6 +23,7 @@ mod invitations;
 mod last_logins;
 mod levels;
 mod locks;
+mod methods;
 mod numbers;
 mod origins;
 mod password_links;

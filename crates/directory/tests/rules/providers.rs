@@ -94,7 +94,7 @@ fn log_in(log: &Log) -> Step {
 }
 
 /// Two providers that create accounts, ben from the first, and a group that follows it.
-fn directory() -> Log {
+pub(crate) fn directory() -> Log {
     directory_at(FeatureLevel::SUPPORTED)
 }
 

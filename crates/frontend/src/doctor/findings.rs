@@ -45,6 +45,7 @@ pub enum Topic {
     Users,
     Apps,
     AdminMfa,
+    AdminRecovery,
     Sources,
 }
 
@@ -89,6 +90,7 @@ pub(super) struct Facts {
     pub(super) has_users: bool,
     pub(super) has_apps: bool,
     pub(super) admins_without_mfa: Vec<String>,
+    pub(super) admins_without_recovery: Vec<String>,
     pub(super) sources: Vec<SyncSource>,
 }
 
@@ -166,6 +168,18 @@ pub(super) fn judge(facts: &Facts) -> Vec<Check> {
                     list(facts.admins_without_mfa.iter())
                 ),
                 "each of them adds a passkey or an authenticator app in the console",
+            ),
+        ),
+        (
+            Topic::AdminRecovery,
+            step(
+                facts.admins_without_recovery.is_empty(),
+                "every admin has a working recovery method",
+                &format!(
+                    "admins without a working recovery method: {}",
+                    list(facts.admins_without_recovery.iter())
+                ),
+                "in the console, each of them adds two passkeys, or has MFA, a password and recovery codes",
             ),
         ),
     ];
@@ -602,6 +616,7 @@ impl Topic {
             Self::Users => "Users",
             Self::Apps => "First app",
             Self::AdminMfa => "Admin MFA",
+            Self::AdminRecovery => "Admin recovery",
             Self::Sources => "Sources",
         }
     }

@@ -62,4 +62,5 @@ factors-confirm-add = Fügen Sie innerhalb einer Stunde einen Passkey oder eine 
 factors-confirm-get-link = Link per E-Mail anfordern
 factors-last-passkey = Nur mit diesem Passkey können Sie sich anmelden. Fügen Sie einen weiteren hinzu oder legen Sie ein Passwort fest, bevor Sie ihn entfernen.
 factors-second-way = Richten Sie eine zweite Anmeldemöglichkeit ein
-factors-second-way-lead = Wenn Sie Ihren einzigen Passkey verlieren, können Sie sich nicht anmelden. Fügen Sie einen Passkey auf einem anderen Gerät hinzu oder speichern Sie Wiederherstellungscodes.
+factors-second-way-lead = Wenn Sie Ihren einzigen Passkey oder Ihre Authenticator-App verlieren, können Sie sich nicht anmelden. Fügen Sie einen Passkey auf einem anderen Gerät hinzu oder speichern Sie Wiederherstellungscodes.
+factors-no-password = Wenn Sie Ihren einzigen Passkey verlieren, können Sie sich nicht anmelden. Wiederherstellungscodes und Authenticator-Apps funktionieren nur mit einem Passwort, und Ihr Konto hat keines. Legen Sie ein Passwort fest und bewahren Sie Wiederherstellungscodes auf, oder fügen Sie einen Passkey auf einem anderen Gerät hinzu.

@@ -8,6 +8,7 @@ home-no-apps-for-operator = Für Sie gibt es noch keine Apps. Eine App erscheint
 home-check-account = Meine Angaben prüfen
 home-all-apps = Alle Apps
 home-new-app = Neue App
+home-requestable = Apps, die Sie beantragen können
 home-passkey = Schneller anmelden mit einem Passkey
 home-connected = Verbundene Apps
 home-connected-lead = Diese Apps dürfen Daten über Sie lesen, weil Sie sich bei ihnen angemeldet haben. Wenn Sie den Zugriff einer App beenden, verlangt sie eine neue Anmeldung. Das kann einige Minuten dauern.

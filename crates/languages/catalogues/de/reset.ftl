@@ -1,6 +1,8 @@
 ### Model-written translation. No native speaker has reviewed it.
 
 reset-title = Passwort vergessen?
+reset-exceptions = Konten mit einer Admin-Rolle und Konten, deren Passwort in einem anderen System verwaltet wird, erhalten keine E-Mail.
+reset-unavailable = Diese Website versendet keine E-Mails zum Zurücksetzen des Passworts. Bitten Sie Ihre Administration um einen Link.
 reset-lead = Sie erhalten eine E-Mail mit einem Link, über den Sie ein neues Passwort festlegen können.
 reset-submit = Link senden
 reset-sent = Wenn es dieses Konto gibt, ist ein Link an seine E-Mail-Adresse unterwegs. Er gilt eine Stunde lang. Wenn Sie keinen erhalten, wenden Sie sich an Ihre Administration.

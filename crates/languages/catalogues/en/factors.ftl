@@ -61,4 +61,5 @@ factors-confirm-add = Add a passkey or an authenticator app within an hour.
 factors-confirm-get-link = Get a link by mail
 factors-last-passkey = This passkey is your only way to log in. Add another one or set a password before you remove it.
 factors-second-way = Add a second way to log in
-factors-second-way-lead = If you lose your only passkey, you cannot log in. Add a passkey on another device, or save recovery codes.
+factors-second-way-lead = If you lose your only passkey or authenticator app, you cannot log in. Add a passkey on another device, or save recovery codes.
+factors-no-password = If you lose your only passkey, you cannot log in. Recovery codes and authenticator apps work only with a password, and your account has none. Set a password and keep recovery codes, or add a passkey on another device.

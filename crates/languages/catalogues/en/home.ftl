@@ -6,6 +6,7 @@ home-no-apps-for-operator = There are no apps for you yet. An app appears here i
 home-check-account = Check my details
 home-all-apps = All apps
 home-new-app = New app
+home-requestable = Apps you can request
 home-passkey = Log in faster with a passkey
 home-connected = Connected apps
 home-connected-lead = These apps may read data about you, because you have logged in to them. If you end the access of an app, it asks you to log in again. It can take some minutes until it notices.

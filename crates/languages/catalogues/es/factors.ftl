@@ -62,4 +62,5 @@ factors-confirm-add = Añade una llave de acceso o una aplicación de autenticac
 factors-confirm-get-link = Recibir un enlace por correo
 factors-last-passkey = Esta llave de acceso es tu única forma de iniciar sesión. Añade otra o establece una contraseña antes de eliminarla.
 factors-second-way = Añade una segunda forma de iniciar sesión
-factors-second-way-lead = Si pierdes tu única llave de acceso, no podrás iniciar sesión. Añade una llave de acceso en otro dispositivo o guarda códigos de recuperación.
+factors-second-way-lead = Si pierdes tu única llave de acceso o aplicación de autenticación, no podrás iniciar sesión. Añade una llave de acceso en otro dispositivo o guarda códigos de recuperación.
+factors-no-password = Si pierdes tu única llave de acceso, no podrás iniciar sesión. Los códigos de recuperación y las aplicaciones de autenticación solo funcionan con una contraseña, y tu cuenta no tiene ninguna. Establece una contraseña y guarda códigos de recuperación, o añade una llave de acceso en otro dispositivo.

@@ -8,6 +8,7 @@ home-no-apps-for-operator = Aún no hay aplicaciones para ti. Una aplicación ap
 home-check-account = Revisar mis datos
 home-all-apps = Todas las aplicaciones
 home-new-app = Nueva aplicación
+home-requestable = Aplicaciones que puedes solicitar
 home-passkey = Inicia sesión más rápido con una llave de acceso
 home-connected = Aplicaciones conectadas
 home-connected-lead = Estas aplicaciones pueden leer datos sobre ti porque has iniciado sesión en ellas. Si retiras el acceso a una, te pedirá que vuelvas a iniciar sesión. Puede tardar unos minutos.

@@ -1,6 +1,8 @@
 ### Model-written translation. No native speaker has reviewed it.
 
 reset-title = ¿Has olvidado tu contraseña?
+reset-exceptions = No se envía ningún correo a las cuentas con un rol de administración ni a aquellas cuya contraseña se gestiona en otro sistema.
+reset-unavailable = Este sitio no envía correos para restablecer la contraseña. Pide un enlace a tu administrador.
 reset-lead = Recibirás un correo con un enlace para establecer una contraseña nueva.
 reset-submit = Enviar el enlace
 reset-sent = Si esta cuenta existe, se ha enviado un enlace a su dirección de correo. Es válido durante una hora. Si no lo recibes, consulta a tu administrador.

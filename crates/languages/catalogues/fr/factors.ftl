@@ -62,4 +62,5 @@ factors-confirm-add = Ajoutez une clé d’accès ou une application d’authent
 factors-confirm-get-link = Recevoir un lien par e-mail
 factors-last-passkey = Cette clé d’accès est votre seul moyen de connexion. Ajoutez-en une autre ou définissez un mot de passe avant de la supprimer.
 factors-second-way = Ajoutez un deuxième moyen de connexion
-factors-second-way-lead = Si vous perdez votre seule clé d’accès, vous ne pourrez plus vous connecter. Ajoutez une clé d’accès sur un autre appareil ou conservez des codes de récupération.
+factors-second-way-lead = Si vous perdez votre seule clé d’accès ou application d’authentification, vous ne pourrez plus vous connecter. Ajoutez une clé d’accès sur un autre appareil ou conservez des codes de récupération.
+factors-no-password = Si vous perdez votre seule clé d’accès, vous ne pourrez plus vous connecter. Les codes de récupération et les applications d’authentification ne fonctionnent qu’avec un mot de passe, et votre compte n’en a pas. Définissez un mot de passe et conservez des codes de récupération, ou ajoutez une clé d’accès sur un autre appareil.

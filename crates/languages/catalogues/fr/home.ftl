@@ -8,6 +8,7 @@ home-no-apps-for-operator = Vous n’avez pas encore d’applications. Une appli
 home-check-account = Vérifier mes informations
 home-all-apps = Toutes les applications
 home-new-app = Nouvelle application
+home-requestable = Applications que vous pouvez demander
 home-passkey = Connectez-vous plus vite avec une clé d’accès
 home-connected = Applications connectées
 home-connected-lead = Ces applications peuvent lire des données vous concernant, car vous y avez ouvert une session. Si vous retirez l’accès à l’une d’elles, elle vous demandera de vous reconnecter. Cela peut prendre quelques minutes.

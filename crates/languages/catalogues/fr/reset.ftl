@@ -1,6 +1,8 @@
 ### Model-written translation. No native speaker has reviewed it.
 
 reset-title = Mot de passe oublié ?
+reset-exceptions = Aucun e-mail n’est envoyé pour les comptes ayant un rôle d’administration ou dont le mot de passe est géré dans un autre système.
+reset-unavailable = Ce site n’envoie pas d’e-mails de réinitialisation du mot de passe. Demandez un lien à votre administrateur.
 reset-lead = Vous recevrez un e-mail avec un lien pour définir un nouveau mot de passe.
 reset-submit = Envoyer le lien
 reset-sent = Si ce compte existe, un lien vient d’être envoyé à son adresse e-mail. Il est valable une heure. Si vous ne recevez rien, contactez votre administrateur.

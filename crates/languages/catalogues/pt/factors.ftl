@@ -62,4 +62,5 @@ factors-confirm-add = Adicione uma chave de acesso ou um aplicativo autenticador
 factors-confirm-get-link = Receber um link por e-mail
 factors-last-passkey = Esta chave de acesso é sua única forma de entrar. Adicione outra ou defina uma senha antes de removê-la.
 factors-second-way = Adicione uma segunda forma de entrar
-factors-second-way-lead = Se você perder sua única chave de acesso, não poderá entrar. Adicione uma chave de acesso em outro dispositivo ou guarde códigos de recuperação.
+factors-second-way-lead = Se você perder sua única chave de acesso ou seu aplicativo autenticador, não poderá entrar. Adicione uma chave de acesso em outro dispositivo ou guarde códigos de recuperação.
+factors-no-password = Se você perder sua única chave de acesso, não poderá entrar. Códigos de recuperação e aplicativos autenticadores só funcionam com uma senha, e sua conta não tem uma. Defina uma senha e guarde códigos de recuperação, ou adicione uma chave de acesso em outro dispositivo.

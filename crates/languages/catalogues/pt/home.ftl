@@ -8,6 +8,7 @@ home-no-apps-for-operator = Ainda não há aplicativos para você. Um aplicativo
 home-check-account = Conferir meus dados
 home-all-apps = Todos os aplicativos
 home-new-app = Novo aplicativo
+home-requestable = Aplicativos que você pode solicitar
 home-passkey = Entre mais rápido com uma chave de acesso
 home-connected = Aplicativos conectados
 home-connected-lead = Estes aplicativos podem ler dados sobre você porque você entrou neles. Se você encerrar o acesso de um deles, ele pedirá que você entre novamente. Isso pode levar alguns minutos.

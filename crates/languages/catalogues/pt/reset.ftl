@@ -1,6 +1,8 @@
 ### Model-written translation. No native speaker has reviewed it.
 
 reset-title = Esqueceu sua senha?
+reset-exceptions = Nenhum e-mail é enviado para contas com função administrativa ou cuja senha é gerenciada em outro sistema.
+reset-unavailable = Este site não envia e-mails de redefinição de senha. Peça um link ao seu administrador.
 reset-lead = Você receberá um e-mail com um link para definir uma nova senha.
 reset-submit = Enviar o link
 reset-sent = Se esta conta existir, um link está a caminho do e-mail dela. Ele vale por uma hora. Se você não o receber, fale com seu administrador.

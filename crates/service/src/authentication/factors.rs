@@ -12,9 +12,9 @@ mod provider;
 mod sealed;
 
 use quorid_directory::{
-    AccountToken, Action, DirectoryObject, DirectorySetting, LoginRequirement, ObjectId,
-    ObjectKind, ObjectSelector, ObjectView as _, Operation, Principal, Rejection, RequestId, Role,
-    StateView as _, Time, TokenId, TokenPurpose,
+    AccountToken, Action, DirectoryObject, DirectorySetting, LoginRequirement, LoginSupport,
+    ObjectId, ObjectKind, ObjectSelector, ObjectView as _, Operation, Principal, Rejection,
+    RequestId, Role, StateView as _, Time, TokenId, TokenPurpose, WorkingMethods,
 };
 use quorid_factors::PasskeyError;
 use quorid_runtime::access::AccessDenied;
@@ -174,6 +174,26 @@ impl Factors<'_> {
             is_required: LoginRequirement::SecondFactor.applies_to(&view, &account.id)?,
         };
         AtRevision::read_from(&view, value)
+    }
+
+    /// Returns the login and recovery methods that work for a user. The caller must authorize.
+    pub fn working_methods(
+        self,
+        user: &ObjectId,
+        sends_email: bool,
+    ) -> Result<WorkingMethods, ServiceError> {
+        let sso = self.issuer().ok().filter(|sso| sso.relying_party().is_ok());
+        let support = LoginSupport {
+            passkey_host: sso.as_ref().map(|sso| sso.issuer.host()),
+            sends_email,
+        };
+        let view = self.service.node.read()?;
+        let revision = view.revision()?;
+        let user = view
+            .find(&ObjectSelector::AccountId(*user))?
+            .map_err(|rejection| ServiceError::rejected(rejection, revision))?;
+        let now = self.service.clock.now();
+        Ok(WorkingMethods::read(&view, now, &user, support)?)
     }
 
     /// Whether a token is a remembered device that still counts. An operator may have shortened the time since the

@@ -17,8 +17,8 @@ use quorid_storage::Fault;
 
 pub use self::mails::{GroupMail, Topic};
 use crate::{
-    AtRevision, Caller, DirectoryService, ReadConsistency, ServiceError,
-    model::objects::find_existing,
+    AtRevision, Caller, DirectoryService, ReadConsistency, ServiceError, SsoApp,
+    apps::sso::to_sso_app, model::objects::find_existing,
 };
 
 /// Maximum number of members on a page, besides as many that are up for review.
@@ -48,6 +48,15 @@ pub struct GroupSummary {
     pub name: String,
     /// Its attribute `description`; may be empty.
     pub description: String,
+}
+
+/// What an approved request for a group gives.
+#[derive(Debug)]
+pub struct Offer {
+    /// The apps that the group opens, by name.
+    pub apps: Vec<SsoApp>,
+    /// Length of the membership; `None` if it does not expire.
+    pub duration_ms: Option<u64>,
 }
 
 /// A page of a group's members, for somebody who may change them.
@@ -253,6 +262,21 @@ impl Delegation<'_> {
             ids.retain(|id| opening.binary_search(id).is_ok());
         }
         Ok(summaries(&view, ids)?)
+    }
+
+    /// What a request for a group gives, which every user may know. `None` if the group takes no requests.
+    pub fn offer(self, group: &ObjectId) -> Result<Option<Offer>, ServiceError> {
+        let view = self.service.node.read()?;
+        let Some(group) = view.object(group)?.filter(delegation::takes_requests) else {
+            return Ok(None);
+        };
+        let apps = delegation::offered_apps(&view, self.service.clock.now(), &group)?;
+        let mut apps = Vec::from_iter(apps.into_iter().map(to_sso_app));
+        apps.sort_by_cached_key(|app| app.registration.name.to_lowercase());
+        Ok(Some(Offer {
+            apps,
+            duration_ms: Review::of(&group).map(|review| review.period_ms),
+        }))
     }
 
     /// A page of a group's members in this server's state. The first page also has those that end next.

@@ -139,7 +139,7 @@ pub(super) fn link(visit: &Visit, app: &SsoApp) -> HtmlTableCell {
     };
     let name = &app.registration.name;
     HtmlTableCell::link(name, to.into())
-        .with_avatar(Avatar::of_app(name, icon::url(visit, &app.id)))
+        .with_avatar(Avatar::of_app(name, visit.web.app_icon(&app.id)))
 }
 
 fn how_to_set_up() -> PageSection {
@@ -182,7 +182,7 @@ fn called_apis(
 }
 
 pub(super) fn avatar(visit: &Visit, app: &DirectoryObject) -> Avatar {
-    Avatar::of_app(display_name(app), icon::url(visit, &app.id))
+    Avatar::of_app(display_name(app), visit.web.app_icon(&app.id))
 }
 
 pub(super) fn display_name(app: &DirectoryObject) -> &str {

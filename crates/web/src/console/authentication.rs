@@ -8,5 +8,6 @@ pub(crate) mod links;
 pub(crate) mod logins;
 pub(crate) mod new_password;
 pub(crate) mod password_reset;
+pub(crate) mod recovery;
 pub(crate) mod requirements;
 pub(crate) mod tokens;

@@ -1,6 +1,6 @@
 //! Leads a person whose login lacks a second factor to the pages that add or confirm one.
 
-use quorid_directory::{MAIL, has_second_factor};
+use quorid_directory::has_second_factor;
 use quorid_languages::Language;
 use quorid_service::SessionUser;
 
@@ -31,8 +31,9 @@ pub(crate) fn how_to_confirm(
     user: &SessionUser,
     next: &str,
 ) -> PageSection {
-    let gets_mail =
-        web.mail().is_some() && user.roles.is_empty() && !user.account.text(MAIL).is_empty();
+    let gets_mail = web
+        .working_methods(&user.account.id)
+        .is_ok_and(|methods| methods.reset_email);
     let lead = language.text("factors-confirm-lead");
     let section = PageSection::new(language.text("factors-confirm"))
         .lead(lead)
@@ -52,7 +53,7 @@ pub(crate) fn how_to_confirm(
     }
     section.action(PageAction {
         name: language.text("factors-confirm-get-link"),
-        to: login::forgotten_path(next),
+        to: login::help::url(next, false),
         is_quiet: true,
     })
 }

@@ -71,11 +71,11 @@ pub(super) fn report(
             .service()
             .delegation()
             .requestable_groups(account, Some(&app.id))
-        && let Some(group) = groups.first()
+        && !groups.is_empty()
     {
         return page.link(
             language.text("owners-ask"),
-            format!("{}?group={}", Url::Requests, group.id),
+            Url::Requests.with_query(format_args!("app={}", app.id)),
         );
     }
     page

@@ -11,7 +11,7 @@ use super::{SsoHttpRequest, authorize, pages::BrowserReply};
 use crate::{
     html::{
         forms::{self, FormValues},
-        page::Page,
+        page::{Avatar, Page},
     },
     login::{AGAIN, LoginFormOutcome, LoginForms, enrolment, query, session},
     url::Url,
@@ -130,6 +130,10 @@ pub(super) async fn answer(request: &SsoHttpRequest) -> Result<BrowserReply, Ser
         hidden,
         next,
         lead: language.format("login-for-app", &[("app", &app.registration.name)]),
+        app: Some(Avatar::of_app(
+            &app.registration.name,
+            request.web.app_icon(&app.id),
+        )),
         ignores_devices: app.needs_fresh_login
             || asked.wants_fresh_second_factor()
             || app.needs_passkey(asked),

@@ -6,6 +6,10 @@ use strum::IntoStaticStr;
 
 use super::{Authority, Notice, Refusal, Review, Term, authority, refuse};
 use crate::{
+    apps::{
+        access::{OpenTo, open_to},
+        app::is_app,
+    },
     engine::{
         command::{GroupMemberEdits, ObjectSelector},
         deadline::{Deadline, DueTask},
@@ -19,7 +23,8 @@ use crate::{
         Time,
         id::ObjectId,
         object::{DirectoryObject, ObjectKind, SearchKey},
-        schema::TAKES_REQUESTS,
+        schema::{OPENS_APP, TAKES_REQUESTS},
+        syntax::referenced,
         value::AttributeValue,
     },
     permissions::{Action, PasswordAction, is_held_by_stranger},
@@ -148,6 +153,27 @@ pub fn requestable_groups<O: ObjectView>(view: &O) -> Result<Vec<ObjectId>, O::E
     ))
 }
 
+/// The active apps that a request for this group gives access to.
+///
+/// The apps of outer groups are left out, because users may not see those groups.
+pub fn offered_apps<O: ObjectView>(
+    view: &O,
+    now: Time,
+    group: &DirectoryObject,
+) -> Result<Vec<DirectoryObject>, O::Error> {
+    let mut apps = Vec::new();
+    for id in group.values(OPENS_APP).iter().filter_map(referenced) {
+        if let Some(app) = view.object(&id)?
+            && is_app(&app)
+            && app.may_log_in(now)
+            && open_to(view, &app)? != OpenTo::Everybody
+        {
+            apps.push(app);
+        }
+    }
+    Ok(apps)
+}
+
 /// Whether an account can ask for memberships, and get them that way.
 pub fn may_ask<V: StateView>(
     view: &V,
@@ -159,7 +185,8 @@ pub fn may_ask<V: StateView>(
         && !is_held_by_stranger(view, account)?)
 }
 
-fn takes_requests(group: &DirectoryObject) -> bool {
+/// Whether users can request this group.
+pub fn takes_requests(group: &DirectoryObject) -> bool {
     group.is_set(TAKES_REQUESTS)
 }
 

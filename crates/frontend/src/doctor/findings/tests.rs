@@ -72,7 +72,13 @@ fn each_fault_is_found_by_its_own_check_with_a_fix() {
         Backups, CaRecovery, Certificates, Clocks, Disks, Email, Failover, PublicUrl, Quorum,
     };
     type Fault = fn(&mut Facts);
-    let cases: [(Fault, Topic, Status, &str); 17] = [
+    let cases: [(Fault, Topic, Status, &str); 18] = [
+        (
+            |facts| facts.admins_without_recovery = vec!["olga".to_owned()],
+            Topic::AdminRecovery,
+            Status::Todo,
+            "olga",
+        ),
         (
             |facts| facts.has_leader = false,
             Quorum,

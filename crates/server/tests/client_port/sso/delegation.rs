@@ -13,6 +13,8 @@ use super::{
 use crate::{console::mail::with_mail, rights::group};
 
 const REQUESTS: &str = "/console/requests";
+const APPS: &str = "/console/apps";
+const OFFERED: &str = "Apps you can request";
 const DAY_S: u64 = 24 * 60 * 60;
 
 /// Lets the group `writers`, which olga owns, open the app. Returns the path of its page.
@@ -58,7 +60,9 @@ async fn visit(testbed: &SsoTestbed, name: &str, path: &str) -> (SsoTestBrowser,
 }
 
 async fn ask(browser: &mut SsoTestBrowser, form: &str, reason: &str) -> (u16, String) {
-    let group = between(form, "<option value=\"", "\"").expect("a group");
+    let group = between(form, "<option value=\"", "\"")
+        .or_else(|| between(form, "name=\"group\" value=\"", "\""))
+        .expect("a group");
     browser
         .press(
             form,
@@ -91,7 +95,7 @@ async fn a_person_asks_the_owner_approves_and_the_review_renews_or_ends_it() {
     let app = testbed.gitea.authorization(&[]);
 
     let (mut ben, refusal) = visit(&testbed, "ben", &app).await;
-    let (_, form) = ben.click(&refusal, "Ask for access").await.page();
+    let (_, form) = ben.click(&refusal, "Request access").await.page();
     assert_eq!(ask(&mut ben, &form, "<b>docs").await.0, 200);
     assert_eq!(ben.open(&app).await.page().0, 403);
     expect_mail(
@@ -154,6 +158,88 @@ async fn a_person_asks_the_owner_approves_and_the_review_renews_or_ends_it() {
     testbed.pass_s(11 * DAY_S);
     testbed.browser().log_in(&app, "ana").await.code();
     assert_eq!(testbed.browser().log_in(&app, "ben").await.page().0, 403);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_user_requests_an_app_and_both_sides_see_its_name_and_the_duration() {
+    const NAMED: &str = "&#60;b&#62;Git (writers)";
+    let testbed = SsoTestbed::start().await;
+    delegate(&testbed).await;
+    testbed.set("gitea", "app_name", "<b>Git").await;
+    testbed
+        .set("gitea", "app_address", "https://git.example.org")
+        .await;
+
+    let (mut ben, apps) = visit(&testbed, "ben", APPS).await;
+    let (_, form) = ben
+        .click(&apps.replace("<bdi>", ""), "Request access")
+        .await
+        .page();
+    let (status, form) = ask(&mut ben, &form, " ").await;
+    assert!(
+        status >= 400 && form.contains("Request access to &#60;b&#62;Git"),
+        "{form}"
+    );
+    let (_, sent) = ask(&mut ben, &form, "docs").await;
+    let (_, apps) = ben.open(APPS).await.page();
+    assert!(
+        apps.contains(">waiting<") && !apps.contains("Request access"),
+        "{apps}"
+    );
+
+    let (mut olga, waiting) = visit(&testbed, "olga", REQUESTS).await;
+    for page in [&form, &sent, &waiting] {
+        assert!(
+            page.contains(NAMED) && page.contains(">90 days<") && !page.contains("<b>"),
+            "{page}"
+        );
+    }
+    olga.press(&waiting, "Approve", &[]).await;
+    let (_, apps) = ben.open(APPS).await.page();
+    assert!(
+        apps.contains("href=\"https://git.example.org") && !apps.contains(OFFERED),
+        "{apps}"
+    );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn only_active_apps_of_requestable_groups_are_offered() {
+    let testbed = SsoTestbed::start().await;
+    delegate(&testbed).await;
+    let (mut ben, apps) = visit(&testbed, "ben", APPS).await;
+    assert!(!apps.contains(OFFERED), "an app without a URL: {apps}");
+    testbed
+        .set("gitea", "app_address", "https://git.example.org")
+        .await;
+    let (_, apps) = ben.open(APPS).await.page();
+    let id = between(&apps, "requests?app=", "\"").expect("an offer");
+    let form = format!("{REQUESTS}?app={id}");
+
+    testbed.set("gitea", "disabled", "true").await;
+    for path in [APPS, REQUESTS, &form] {
+        let (status, page) = ben.open(path).await.page();
+        assert!(status == 200 && !page.contains("Gitea"), "{page}");
+    }
+
+    let app = [
+        ("redirect_uri", "https://hr.example.org/in"),
+        ("app_address", "https://hr.example.org"),
+    ];
+    create(&testbed.operator, "service", "severance", &app).await;
+    let mut hidden = group("board", None);
+    hidden.group.as_mut().expect("a group").attributes = vec![Attribute {
+        name: "opens_app".to_owned(),
+        values: vec!["severance".to_owned()],
+    }];
+    let mut groups = GroupsClient::new(testbed.operator.clone());
+    groups.create_group(hidden).await.expect("created");
+    for path in [APPS, REQUESTS] {
+        let (_, page) = ben.open(path).await.page();
+        assert!(
+            !page.contains("severance") && !page.contains(">board"),
+            "{page}"
+        );
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]

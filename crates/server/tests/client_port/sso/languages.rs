@@ -89,7 +89,7 @@ async fn the_language_of_an_app_holds_through_its_login_and_nowhere_else() {
 
     let mut forgetful = browser.clone();
     let (_, page) = forgetful
-        .open(&link(&login, "Passwort vergessen?"))
+        .open(&link(&login, "Probleme bei der Anmeldung?"))
         .await
         .page();
     let (_, page) = forgetful

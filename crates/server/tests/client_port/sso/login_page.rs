@@ -2,9 +2,14 @@
 
 use http::header;
 use quorid_outbound::mail::MailTlsMode;
+use quorid_runtime::access::AccessMode;
+use quorid_server::config::ServerSettings;
 
 use super::{browser::between, testbed::SsoTestbed};
-use crate::{console::mail, support::change_setting};
+use crate::{
+    console::mail,
+    support::{TestServer, change_setting},
+};
 
 const ANA: [(&str, &str); 2] = [("name", "ana"), ("password", "sesame")];
 
@@ -140,6 +145,38 @@ async fn a_forgotten_password_ends_at_the_app_with_or_without_the_link() {
         .use_link(mail::link(&mail::next(&mut mails).await))
         .await
         .code();
+}
+
+#[tokio::test]
+async fn the_help_page_offers_what_works_at_the_site_and_leads_back_to_the_app() {
+    let (with_mail, _mails) = mail::with_mail(MailTlsMode::Implicit).await;
+    let off = |settings: &mut ServerSettings| settings.console = Some(false);
+    for (server, sends_email) in [
+        (with_mail, true),
+        (TestServer::start(AccessMode::Closed).await, false),
+        (
+            TestServer::start_changed(AccessMode::Closed, off).await,
+            false,
+        ),
+    ] {
+        let testbed = SsoTestbed::with(vec![server]).await;
+        let mut browser = testbed.browser();
+        let (_, login) = browser.open(&testbed.gitea.authorization(&[])).await.page();
+        assert!(login.contains("class=\"avatar square"), "{login}");
+
+        let (status, help) = browser.click(&login, "Can’t log in?").await.page();
+        assert!(
+            status == 200 && help.contains("Lost your passkey or phone?"),
+            "{help}"
+        );
+        assert_eq!(help.contains("Send the link"), sends_email, "{help}");
+        assert_eq!(help.contains("does not send"), !sends_email, "{help}");
+
+        testbed.set("gitea", "app_name", "<b>Code").await;
+        let (_, login) = browser.click(&help, "Back to login").await.page();
+        assert!(login.contains("to continue to &#60;b&#62;Code"), "{login}");
+        browser.press(&login, "Log in", &ANA).await.code();
+    }
 }
 
 #[tokio::test]

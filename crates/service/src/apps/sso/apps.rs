@@ -276,6 +276,37 @@ impl Sso<'_> {
         }
         Ok(apps)
     }
+
+    /// Returns the apps that have a start page and that a user lacks only a requestable group for,
+    /// sorted by name. Each has the ids of those groups.
+    pub fn apps_to_request(
+        self,
+        user: &DirectoryObject,
+    ) -> Result<Vec<(SsoApp, Vec<ObjectId>)>, ServiceError> {
+        let delegation = self.service.delegation();
+        let mut offered = BTreeMap::new();
+        for group in delegation.requestable_groups(user, None)? {
+            let offer = delegation.offer(&group.id)?;
+            for app in offer.into_iter().flat_map(|offer| offer.apps) {
+                let (_, groups) = offered.entry(app.id).or_insert((app, Vec::new()));
+                groups.push(group.id);
+            }
+        }
+        let view = self.service.node.read()?;
+        let profile = self.profile(&view, user.clone())?;
+        let mut apps = Vec::new();
+        for (app, groups) in offered.into_values() {
+            let decision =
+                self.decide_login(&view, &app, Flow::AuthorizationCode, None, &profile)?;
+            if !app.address.is_empty()
+                && matches!(decision, Err(LoginRefusal::App(Refusal::NotInGroup)))
+            {
+                apps.push((app, groups));
+            }
+        }
+        apps.sort_by_cached_key(|(app, _)| app.registration.name.to_lowercase());
+        Ok(apps)
+    }
 }
 
 pub(super) fn signing_algorithm(app: &DirectoryObject) -> JwtSigningAlgorithm {

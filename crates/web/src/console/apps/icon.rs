@@ -5,7 +5,7 @@ use std::sync::Arc;
 use axum::{body::Body, response::Response};
 use http::{StatusCode, request::Parts};
 use quorid_directory::{LoginPageAppearance, ObjectId, Role};
-use quorid_service::{AppIconChange, ServiceError, SsoAvailability, SsoUpdate};
+use quorid_service::{AppIconChange, ServiceError, SsoUpdate};
 
 use super::path;
 use crate::{
@@ -24,15 +24,6 @@ const FORM: FileForm = FileForm {
     page: show,
 };
 
-/// URL of an app's icon, if it has one. It changes with the image, so that browsers keep no old one.
-pub(crate) fn url(visit: &Visit, app: &ObjectId) -> Option<String> {
-    let Ok(SsoAvailability::Ready(sso)) = visit.service().sso().availability() else {
-        return None;
-    };
-    let version = crc32fast::hash(sso.appearance.app_icons.get(app)?);
-    Some(Url::Icon.with_query(format_args!("app={app}&v={version}")))
-}
-
 fn app_id(visit: &Visit) -> Option<ObjectId> {
     visit.route.as_ref()?.1.parse().ok()
 }
@@ -45,7 +36,7 @@ pub(crate) fn show(visit: &Visit) -> Result<Page, ServiceError> {
     let Some((id, name)) = app_id(visit).zip(name.transpose()?.flatten()) else {
         return Ok(not_found_page(visit));
     };
-    let icon = url(visit, &id);
+    let icon = visit.web.app_icon(&id);
     let mut fields = vec![HtmlFormField {
         input: FormInputType::File,
         help: Some("PNG, JPEG, WebP or SVG, up to 32 KiB. A square image fits best.".to_owned()),

@@ -6,12 +6,12 @@ use quorid_directory::{
     has_second_factor,
 };
 use quorid_factors::QrCodeImage;
-use quorid_languages::Language;
 use quorid_runtime::access::AccessDenied;
 use quorid_service::{
     AccountSecondFactors, ReadConsistency, RecoveryCodeTexts, SecondFactorError, ServiceError,
 };
 
+use super::recovery;
 use crate::{
     console::{Reply, visit::Visit},
     html::{
@@ -107,16 +107,6 @@ pub(crate) async fn answer(visit: &Visit, route: FactorPage) -> Result<Reply, Se
     }
 }
 
-/// Warns a person whose only factor is one passkey.
-pub(crate) fn second_way(factors: &[AccountToken], language: Language) -> Option<PageSection> {
-    let is_alone =
-        matches!(factors, [only] if only.second_factor() == Some(SecondFactorKind::Passkey));
-    is_alone.then(|| {
-        PageSection::new(language.text("factors-second-way"))
-            .lead(language.text("factors-second-way-lead"))
-    })
-}
-
 async fn overview(visit: &Visit) -> Result<Page, ServiceError> {
     let language = visit.language;
     let own = ObjectSelector::AccountId(visit.visitor.account.id);
@@ -151,7 +141,12 @@ async fn overview(visit: &Visit) -> Result<Page, ServiceError> {
             is_quiet: false,
         }));
     }
-    page.sections.extend(second_way(&listed.factors, language));
+    if let Some(mut warning) = recovery::warning(visit)? {
+        warning
+            .action
+            .take_if(|action| action.to == Url::Factors.to_string());
+        page = page.section(warning);
+    }
     let table = |kind, empty| {
         let rows = of_kind(&listed, kind).map(|factor| {
             row(
@@ -407,7 +402,14 @@ fn added_response(visit: &Visit, codes: &RecoveryCodeTexts, done: &str) -> Reply
         "" => Url::Factors.into(),
         next => next.to_owned(),
     };
-    let page = Page::translated(language, "factors-save-codes").with_success(done);
+    let mut page = Page::translated(language, "factors-save-codes").with_success(done);
+    // The codes are shown only once, so neither an error nor a link may lead away from them.
+    if let Ok(Some(warning)) = recovery::warning(visit) {
+        page = page.section(PageSection {
+            action: None,
+            ..warning
+        });
+    }
     Reply::Page(page.section(section.action(PageAction {
         name: language.text("factors-codes-saved"),
         to: next,

@@ -1,4 +1,4 @@
-//! Web console page for forgotten passwords, which sends a link by mail. The response is the same whether or not the
+//! Web console form for forgotten passwords, which sends a link by mail. The response is the same whether or not the
 //! account exists, and does not wait for the mail, so that it does not reveal which accounts exist.
 
 use std::sync::Arc;
@@ -12,38 +12,19 @@ use tracing::{info, warn};
 use crate::{
     Web,
     console::Reply,
-    html::{
-        forms::FormValues,
-        page::{HtmlFormField, Page, PageForm, PageSection},
-    },
+    html::forms::FormValues,
     login::{self, LoginForms, session},
-    url::{CONSOLE, Url},
+    url::CONSOLE,
 };
 
-/// Creates the page for forgotten passwords with its form, or the response to the sent form.
+/// Handles the form of the page *Can't log in?*.
 pub(crate) fn answer(
     web: &Arc<Web>,
     caller: Caller,
     language: Language,
-    query: &FormValues,
-    form: Option<&FormValues>,
+    form: &FormValues,
 ) -> Reply {
-    let next = login::safe_next_path(form.unwrap_or(query).get("next"));
-    let Some(form) = form else {
-        let lead = language.text("reset-lead");
-        let section = PageSection::default().lead(lead).form(PageForm {
-            to: Url::Forgotten.into(),
-            hidden: vec![("next", next.to_owned())],
-            fields: vec![HtmlFormField {
-                autocomplete: Some("username"),
-                is_required: true,
-                ..HtmlFormField::new("name", language.text("login-name"), "")
-            }],
-            submit: language.text("reset-submit"),
-            ..PageForm::default()
-        });
-        return Reply::Page(Page::translated(language, "reset-title").section(section));
-    };
+    let next = login::safe_next_path(form.get("next"));
     let named = form.get("name").trim().to_owned();
     let login = LoginForms::of_console(web, language, next).first_page("");
     let web = Arc::clone(web);

@@ -1,20 +1,20 @@
-//! The page *Requests and reviews*, on which people ask for groups and owners answer. It is translated.
+//! The page *Requests and reviews*, on which users request apps and groups, and owners answer. It is translated.
+
+mod form;
 
 use http::StatusCode;
-use quorid_directory::{ObjectSelector, delegation::RequestState, parse_reason};
+use quorid_directory::{ObjectId, ObjectSelector, delegation::RequestState, parse_reason};
+use quorid_languages::Language;
 use quorid_service::{
     ReadConsistency, ServiceError,
-    delegation::{GroupSummary, ShownRequest},
+    delegation::{Offer, ShownRequest},
 };
 
 use crate::{
     console::{Reply, not_found_page, visit::Visit},
     html::{
         forms::ACTION,
-        page::{
-            ButtonForm, FormInputType, HtmlFormField, HtmlTable, HtmlTableCell, Page, PageForm,
-            PageSection, Tone, shortened,
-        },
+        page::{ButtonForm, HtmlTable, HtmlTableCell, Page, PageSection, Tone, shortened},
         problem,
     },
     url::Url,
@@ -94,6 +94,45 @@ pub(crate) fn with_link(visit: &Visit, page: Page) -> Result<Page, ServiceError>
     Ok(page)
 }
 
+/// Creates the section of *My apps* with the apps that the visitor can request, if there are any.
+pub(crate) async fn apps_section(visit: &Visit) -> Result<Option<PageSection>, ServiceError> {
+    let language = visit.language;
+    let service = visit.service();
+    let apps = service.sso().apps_to_request(&visit.visitor.account)?;
+    if apps.is_empty() {
+        return Ok(None);
+    }
+    let requests = service
+        .delegation()
+        .membership_requests(&visit.caller, ReadConsistency::Stale)
+        .await?
+        .value;
+    let rows = apps.into_iter().map(|(app, groups)| {
+        let action = if groups
+            .iter()
+            .any(|group| is_pending(visit, &requests, *group))
+        {
+            HtmlTableCell::badge(Tone::Warning.badge(language.text("owners-open")))
+        } else {
+            let to = Url::Requests.with_query(format_args!("app={}", app.id));
+            HtmlTableCell::link(language.text("owners-ask"), to)
+        };
+        vec![HtmlTableCell::text(app.registration.name), action]
+    });
+    let head = ["home-app", "home-access"].map(|id| language.text(id));
+    let section = PageSection::new(language.text("home-requestable"));
+    Ok(Some(section.table(HtmlTable::new(&head, "", rows))))
+}
+
+/// Whether the visitor has an open request for a group.
+fn is_pending(visit: &Visit, requests: &[ShownRequest], group: ObjectId) -> bool {
+    requests.iter().any(|ShownRequest { request, .. }| {
+        request.key.account == visit.visitor.account.id
+            && request.key.group == group
+            && request.state == RequestState::Open
+    })
+}
+
 pub(crate) async fn page(visit: &Visit) -> Result<Page, ServiceError> {
     let language = visit.language;
     let service = visit.service();
@@ -103,6 +142,10 @@ pub(crate) async fn page(visit: &Visit) -> Result<Page, ServiceError> {
         .membership_requests(&visit.caller, ReadConsistency::Stale)
         .await?
         .value;
+    let is_pending = |group| is_pending(visit, &requests, group);
+    if let Some(page) = form::app_page(visit, is_pending)? {
+        return Ok(page);
+    }
     let waiting: Vec<_> = requests
         .iter()
         .filter(|shown| shown.may_answer)
@@ -132,14 +175,19 @@ pub(crate) async fn page(visit: &Visit) -> Result<Page, ServiceError> {
     if !waiting.is_empty() || !owned.is_empty() {
         let head = [
             "owners-person",
-            "access-group",
+            "home-access",
+            "owners-duration",
             "access-reason",
             "sessions-since",
             "owners-approve",
             "owners-refuse",
         ];
         let rows = waiting.iter().map(|shown| waiting_row(visit, shown));
-        page = page.section(section("owners-waiting", &head, rows.collect()));
+        page = page.section(section(
+            "owners-waiting",
+            &head,
+            rows.collect::<Result<_, _>>()?,
+        ));
     }
     if !owned.is_empty() {
         let rows = owned.iter().map(|group| {
@@ -156,44 +204,63 @@ pub(crate) async fn page(visit: &Visit) -> Result<Page, ServiceError> {
     }
     if !own.is_empty() {
         let head = [
-            "access-group",
+            "home-access",
+            "owners-duration",
             "access-reason",
             "owners-state",
             "sessions-since",
             "access-action",
         ];
         let rows = own.iter().map(|shown| own_row(visit, shown));
-        page = page.section(section("owners-own", &head, rows.collect()));
+        page = page.section(section(
+            "owners-own",
+            &head,
+            rows.collect::<Result<_, _>>()?,
+        ));
     }
-    let mut groups = service.delegation().requestable_groups(account, None)?;
-    groups.retain(|group| {
-        !own.iter().any(|shown| {
-            shown.request.key.group == group.id && shown.request.state == RequestState::Open
-        })
-    });
-    let ask = PageSection::new(language.text("owners-ask"));
-    Ok(page.section(if groups.is_empty() {
-        ask.lead(language.text("owners-none-requestable"))
-    } else {
-        ask.form(form(visit, &groups))
-    }))
+    Ok(page.section(form::section(visit, is_pending)?))
 }
 
-fn waiting_row(visit: &Visit, shown: &ShownRequest) -> Vec<HtmlTableCell> {
-    vec![
+/// Names what is requested: the group's apps and the group, or only the group.
+fn subject(group_name: &str, offer: Option<&Offer>) -> String {
+    let apps = offer.iter().flat_map(|offer| &offer.apps);
+    let apps = Vec::from_iter(apps.map(|app| app.registration.name.as_str()));
+    if apps.is_empty() {
+        group_name.to_owned()
+    } else {
+        format!("{} ({group_name})", apps.join(", "))
+    }
+}
+
+fn duration(language: Language, offer: &Offer) -> String {
+    match offer.duration_ms {
+        Some(ms) => language.duration(ms),
+        None => language.text("owners-permanent").to_owned(),
+    }
+}
+
+fn waiting_row(visit: &Visit, shown: &ShownRequest) -> Result<Vec<HtmlTableCell>, ServiceError> {
+    let group = shown.request.key.group;
+    let offer = visit.service().delegation().offer(&group)?;
+    Ok(vec![
         HtmlTableCell::lines(vec![shown.login_name.clone(), shown.real_name.clone()]),
         HtmlTableCell::link(
-            &shown.group_name,
-            Url::Review(shown.request.key.group).into(),
+            subject(&shown.group_name, offer.as_ref()),
+            Url::Review(group).into(),
+        ),
+        HtmlTableCell::text(
+            offer
+                .map(|offer| duration(visit.language, &offer))
+                .unwrap_or_default(),
         ),
         HtmlTableCell::text(&shown.request.reason),
         HtmlTableCell::text(visit.translated_time(shown.request.time)),
         HtmlTableCell::button(Some(button(visit, shown, "owners-approve", "approve"))),
         HtmlTableCell::button(Some(button(visit, shown, "owners-refuse", "refuse"))),
-    ]
+    ])
 }
 
-fn own_row(visit: &Visit, shown: &ShownRequest) -> Vec<HtmlTableCell> {
+fn own_row(visit: &Visit, shown: &ShownRequest) -> Result<Vec<HtmlTableCell>, ServiceError> {
     let (tone, state) = match shown.request.state {
         RequestState::Open => (Tone::Warning, "owners-open"),
         RequestState::Approved => (Tone::Good, "owners-approved"),
@@ -201,13 +268,22 @@ fn own_row(visit: &Visit, shown: &ShownRequest) -> Vec<HtmlTableCell> {
         RequestState::Withdrawn => (Tone::Plain, "owners-withdrawn"),
     };
     let is_open = shown.request.state == RequestState::Open;
-    vec![
-        HtmlTableCell::text(&shown.group_name),
+    let offer = visit
+        .service()
+        .delegation()
+        .offer(&shown.request.key.group)?;
+    Ok(vec![
+        HtmlTableCell::text(subject(&shown.group_name, offer.as_ref())),
+        HtmlTableCell::text(
+            offer
+                .map(|offer| duration(visit.language, &offer))
+                .unwrap_or_default(),
+        ),
         HtmlTableCell::text(&shown.request.reason),
         HtmlTableCell::badge(tone.badge(visit.language.text(state))),
         HtmlTableCell::text(visit.translated_time(shown.request.time)),
         HtmlTableCell::button(is_open.then(|| button(visit, shown, "owners-withdraw", "withdraw"))),
-    ]
+    ])
 }
 
 fn button(visit: &Visit, shown: &ShownRequest, label: &'static str, action: &str) -> ButtonForm {
@@ -221,41 +297,5 @@ fn button(visit: &Visit, shown: &ShownRequest, label: &'static str, action: &str
             ("group", key.group.to_string()),
             ("account", key.account.to_string()),
         ],
-    }
-}
-
-fn form(visit: &Visit, groups: &[GroupSummary]) -> PageForm {
-    let language = visit.language;
-    let choices = groups.iter().map(|group| {
-        let mut label = group.name.clone();
-        if !group.description.is_empty() {
-            label = format!(
-                "{label} \u{b7} {}",
-                shortened(&group.description, DESCRIPTION_CHARS_MAX)
-            );
-        }
-        (group.id.to_string(), label)
-    });
-    let chosen = visit.form.find("group").unwrap_or(visit.query.get("group"));
-    PageForm {
-        to: Url::Requests.into(),
-        hidden: vec![(ACTION, "ask".to_owned())],
-        fields: vec![
-            HtmlFormField {
-                input: FormInputType::Choice(choices.collect()),
-                ..HtmlFormField::new("group", language.text("access-group"), chosen)
-            },
-            HtmlFormField {
-                help: Some(language.text("owners-reason-help").to_owned()),
-                is_required: true,
-                ..HtmlFormField::new(
-                    "reason",
-                    language.text("access-reason"),
-                    visit.form.get("reason"),
-                )
-            },
-        ],
-        submit: language.text("owners-send"),
-        ..PageForm::default()
     }
 }

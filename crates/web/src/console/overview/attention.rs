@@ -29,6 +29,14 @@ pub(super) async fn sections(
     if visit.has(Role::Operator) {
         checks = Box::pin(visit.web.run_checks(&visit.caller, FRESH)).await?;
     }
+    // These do not fail `quorid doctor`, but they can lock everybody out, or let a stranger in.
+    for check in &mut checks {
+        if check.status == Status::Todo
+            && matches!(check.topic, Topic::AdminMfa | Topic::AdminRecovery)
+        {
+            check.status = Status::Warning;
+        }
+    }
     let with_status = |status, tone| {
         let checks = checks.iter().filter(move |check| check.status == status);
         checks.map(move |check| step(visit, check, tone))
@@ -154,6 +162,7 @@ fn action(visit: &Visit, check: &Check) -> Option<PageLink> {
             PageLink::new("Require them", Url::Requirements.with_query("scope=roles"))
         }
         Topic::AdminMfa => PageLink::new("Add yours", Url::Factors),
+        Topic::AdminRecovery => PageLink::new("Check yours", Url::Factors),
         Topic::Quorum
         | Topic::PublicUrl
         | Topic::Failover

@@ -1,19 +1,16 @@
-//! Home of people without a role: the apps that the visitor may open, and those that have access to their data.
+//! Home of people without a role: the apps that the visitor may open or request, and those that have access to their data.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::Arc,
 };
 
-use quorid_directory::{
-    AccountToken, DirectoryObject, GIVEN_NAME, ObjectId, ObjectSelector, REAL_NAME, Role,
-    SecondFactorKind, TokenSelector,
-};
+use quorid_directory::{DirectoryObject, GIVEN_NAME, ObjectId, REAL_NAME, Role, TokenSelector};
 use quorid_oidc::OauthScopeSet;
-use quorid_service::{ActiveGrant, ReadConsistency, ServiceError, SsoApp};
+use quorid_service::{ActiveGrant, ServiceError, SsoApp};
 
 use crate::{
-    console::{Reply, visit::Visit},
+    console::{Reply, authentication::recovery, groups::requests, visit::Visit},
     html::{
         page::{
             AppLinkTile, ButtonForm, HtmlTable, HtmlTableCell, Page, PageAction, PageSection,
@@ -54,8 +51,10 @@ pub(crate) async fn show(visit: &Visit) -> Result<Reply, ServiceError> {
             .link(language.text("home-all-apps"), Url::AllApps)
             .link(language.text("home-new-app"), Url::NewApp);
     }
-    page = crate::console::groups::requests::with_link(visit, page)?.section(apps);
-    page.sections.extend(passkey_offer(visit).await?);
+    page = requests::with_link(visit, page)?.section(apps);
+    page.sections.extend(requests::apps_section(visit).await?);
+    page.sections.extend(recovery::warning(visit)?);
+    page.sections.extend(passkey_offer(visit)?);
     if has_apps || done == "ended" {
         let head = [
             "home-app",
@@ -106,34 +105,22 @@ fn tiles(visit: &Visit, apps: Vec<SsoApp>) -> PageSection {
     let tiles = apps.into_iter().map(|app| AppLinkTile {
         name: app.registration.name,
         to: app.address,
-        icon: crate::console::apps::icon::url(visit, &app.id),
+        icon: visit.web.app_icon(&app.id),
     });
     section.tiles = tiles.collect();
     section
 }
 
-/// Offers a passkey to a visitor who has none, and a second way to one who has nothing else.
-async fn passkey_offer(visit: &Visit) -> Result<Option<PageSection>, ServiceError> {
-    let (factors, language) = (visit.service().factors(), visit.language);
-    if factors.passkey_login_prompt().is_none() {
-        return Ok(None);
-    }
-    let own = ObjectSelector::AccountId(visit.visitor.account.id);
-    let listed = factors
-        .list(&visit.caller, &own, ReadConsistency::Stale)
-        .await?;
-    if let Some(section) =
-        crate::console::authentication::factors::second_way(&listed.value.factors, language)
+/// Offers a passkey to a visitor who has none that works.
+fn passkey_offer(visit: &Visit) -> Result<Option<PageSection>, ServiceError> {
+    let language = visit.language;
+    if visit.service().factors().passkey_login_prompt().is_none()
+        || visit
+            .web
+            .working_methods(&visit.visitor.account.id)?
+            .passkeys
+            > 0
     {
-        let action = PageAction {
-            name: language.text("factors-title"),
-            to: Url::Factors.into(),
-            is_quiet: false,
-        };
-        return Ok(Some(section.action(action)));
-    }
-    let mut kinds = listed.value.factors.iter().map(AccountToken::second_factor);
-    if kinds.any(|kind| kind == Some(SecondFactorKind::Passkey)) {
         return Ok(None);
     }
     let section = PageSection::new(language.text("home-passkey"))

@@ -7,6 +7,7 @@ use quorid_service::ServiceError;
 use super::own;
 use crate::{
     console::{
+        authentication::recovery,
         model::{
             fields::{self, WebFormWithErrors},
             labels,
@@ -77,6 +78,7 @@ pub(crate) async fn page(visit: &Visit) -> Result<Page, ServiceError> {
     {
         page = page.link(language.text("access-title"), Url::Access);
     }
+    page.sections.extend(recovery::warning(visit)?);
     crate::console::groups::requests::with_link(visit, page.section(details))
 }
 

@@ -281,3 +281,38 @@ async fn below_level_13_a_link_offers_only_a_password() {
     assert!(!page.contains("data-passkey"), "{page}");
     assert_logged_in(testbed.browser().use_link(&link).await);
 }
+
+#[tokio::test]
+async fn recovery_codes_end_an_admins_warning_only_with_a_password() {
+    const NO_PASSWORD: &str = "work only with a password";
+    const LISTED: &str = "without a working recovery method: nia";
+    let testbed = SsoTestbed::start().await;
+    let (mut browser, _) = nia(&testbed).await;
+    testbed
+        .create_group("admins", Some("operator"), "nia")
+        .await;
+    let page = assert_page(browser.open(FACTORS).await, 200, NO_PASSWORD);
+    let codes = browser.press(&page, "Make new recovery codes", &[]).await;
+    assert_page(codes, 200, NO_PASSWORD);
+    assert_page(browser.open("/console").await, 200, LISTED);
+    assert_page(browser.open("/console/account").await, 200, NO_PASSWORD);
+    let page = assert_page(browser.open("/console/apps").await, 200, NO_PASSWORD);
+
+    let (_, form) = browser.click(&page, "Set a password").await.page();
+    let fields = ["new-password", "again"].map(|name| (name, "four new words here"));
+    assert_eq!(
+        browser
+            .press(&form, "Set a password", &fields)
+            .await
+            .page()
+            .0,
+        200
+    );
+    for path in ["/console", "/console/apps", FACTORS] {
+        let (status, page) = browser.open(path).await.page();
+        assert!(
+            status == 200 && !page.contains(LISTED) && !page.contains("Add a second way"),
+            "{page}"
+        );
+    }
+}

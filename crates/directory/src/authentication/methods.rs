@@ -1,0 +1,119 @@
+//! The login and recovery methods that work for a user, as opposed to the credentials that are
+//! stored. Warnings, `quorid doctor` and the login page all ask [`WorkingMethods::read`].
+
+use super::{
+    factor::{SecondFactorKind, has_second_factor},
+    token::TokenPurpose,
+};
+use crate::{
+    engine::{command::Principal, view::StateView},
+    model::{Time, object::DirectoryObject},
+    permissions::{Action, authorize},
+    providers::{bound_to, has_usable_link, links},
+    sources::{PasswordSource, has_matchable_password},
+};
+
+/// What a server offers to all users. The state does not have it.
+#[derive(Debug, Clone, Copy)]
+pub struct LoginSupport<'a> {
+    /// The host at which passkeys are used; `None` if the site cannot use passkeys.
+    pub passkey_host: Option<&'a str>,
+    /// Whether users can request a password reset email.
+    pub sends_email: bool,
+}
+
+/// The methods with which a user can log in, or get back in without an admin.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct WorkingMethods {
+    /// Whether the user has a password, here or at an LDAP source.
+    pub password: bool,
+    /// Whether an active identity provider can log the user in.
+    pub provider: bool,
+    /// Whether the user gets a password reset email. It sets a first password too, but skips no MFA.
+    pub reset_email: bool,
+    /// Number of passkeys that work at the present host.
+    pub passkeys: usize,
+    /// Whether the user has an authenticator app, and can reach the step that asks for its code.
+    pub totp: bool,
+    /// The same for unused recovery codes.
+    pub recovery_codes: bool,
+    /// Why one loss would lock the user out; `None` if a recovery method works.
+    pub gap: Option<RecoveryGap>,
+}
+
+/// The reason why a user has no working recovery method.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum RecoveryGap {
+    /// Nothing replaces the only passkey or authenticator app. Recovery codes would.
+    SingleFactor,
+    /// Nothing replaces the only passkey, and codes would not, because they follow a password.
+    NoPassword,
+    /// The user has no MFA, and only an admin can replace a forgotten password.
+    NoReset,
+}
+
+impl WorkingMethods {
+    /// Computes the methods of an active user.
+    pub fn read<V: StateView>(
+        view: &V,
+        now: Time,
+        user: &DirectoryObject,
+        support: LoginSupport<'_>,
+    ) -> Result<Self, V::Error> {
+        let has_source = PasswordSource::find(view, user)?.is_some();
+        let password = has_source || has_matchable_password(view, user)?;
+        let sole_provider = bound_to(view, user)?.filter(|_| user.password_version.is_none());
+        let allowed = links(user).filter(|link| sole_provider.is_none_or(|id| id == link.provider));
+        let provider = has_usable_link(view, now, allowed)?;
+        let request = Action::CreateToken(user, TokenPurpose::PasswordLink);
+        let reset_email = support.sends_email
+            && !has_source
+            && authorize(view, now, &Principal::Unauthenticated, request)?.is_ok();
+        let has_first_step = password || provider || reset_email;
+
+        let tokens = view.tokens_at(&user.id, None)?;
+        let stored = |kind| {
+            tokens
+                .iter()
+                .filter(move |token| token.second_factor() == Some(kind))
+        };
+        let totp = has_first_step && stored(SecondFactorKind::Totp).count() > 0;
+        let recovery_codes = has_first_step && stored(SecondFactorKind::RecoveryCode).count() > 0;
+        let mut passkeys = 0;
+        // A user who is bound to a provider can use a passkey only after that provider.
+        if let Some(host) = support.passkey_host
+            && (provider || sole_provider.is_none())
+        {
+            let site = view
+                .sso_configuration()?
+                .map(|sso| sso.site)
+                .unwrap_or_default();
+            passkeys = stored(SecondFactorKind::Passkey)
+                .filter(|passkey| {
+                    site.former_host_at(passkey.created.time)
+                        .is_none_or(|former| former == host)
+                })
+                .count();
+        }
+
+        let gap = if !has_second_factor(user) {
+            // A source or a provider has its own recovery.
+            (!reset_email && !has_source && !provider).then_some(RecoveryGap::NoReset)
+        } else if recovery_codes || passkeys + usize::from(totp) > 1 {
+            None
+        } else if has_first_step {
+            Some(RecoveryGap::SingleFactor)
+        } else {
+            Some(RecoveryGap::NoPassword)
+        };
+        Ok(Self {
+            password,
+            provider,
+            reset_email,
+            passkeys,
+            totp,
+            recovery_codes,
+            gap,
+        })
+    }
+}
