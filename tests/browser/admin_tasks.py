@@ -42,13 +42,17 @@ def main():
         stranger.shows("Wrong")
         admin = Admin(chromium, cluster.issuer, viewport=SCREEN).log_in("olga")
         check_pages(admin, cluster, pictures)
+        check_page(stranger, "login", pictures)
+        check_page(console.Browser(chromium, cluster.issuer).log_in("ben.berg"), "portal", pictures)
         for task in TASKS:
             admin.open()
             admin.clicks = 0
-            task(admin)
-            report(f"{task.__name__.replace('_', ' ')}: {admin.clicks} clicks")
-            if pictures:
-                admin.page.screenshot(path=pictures / f"task-{task.__name__}.png")
+            try:
+                task(admin)
+            finally:
+                if pictures:
+                    admin.page.screenshot(path=pictures / f"task-{task.__name__}.png")
+            report(f"{task.__name__.replace('_', ' ')}, clicks: {admin.clicks}")
         admin.open()
         admin.sees("Offboarding of ben.berg")
         check_page(admin, "dashboard-after", pictures)
@@ -93,8 +97,7 @@ class Admin(console.Browser):
             self.page.locator(f"{part} .links summary").click()
             self.clicks += 1
         self.on_first_screen(links.first)
-        with self.page.expect_navigation():
-            links.first.click()
+        self.click_link(links.first)
         self.clicks += 1
         expect(self.clicks <= CLICKS_MAX, f"{name} takes {self.clicks} clicks")
 
@@ -113,7 +116,8 @@ class Admin(console.Browser):
 
     def sees(self, text):
         self.shows(text)
-        self.on_first_screen(self.page.locator("main").get_by_text(text).filter(visible=True).first)
+        part = self.page.locator("dialog, main").last
+        self.on_first_screen(part.get_by_text(text).filter(visible=True).first)
 
 
 def invite_a_new_user(admin):
@@ -121,8 +125,16 @@ def invite_a_new_user(admin):
     for label, text in [("Login name", "zoe.young"), ("Real name", "Zoe Young"), ("Mail", "zoe@example.org")]:
         admin.page.get_by_label(label).first.fill(text)
     admin.page.get_by_label("invitation").check()
+    for group in ["Finance", "Sales"]:
+        admin.page.get_by_label("Groups", exact=True).fill(group)
+        admin.page.keyboard.press("Enter")
+    admin.page.get_by_role("button", name="Remove Finance").click()
+    admin.page.get_by_label("Groups", exact=True).fill("Everyone")
     admin.press("Create")
     admin.sees("Created.")
+    admin.open_tab("Groups")
+    groups = admin.page.locator("[data-tab=groups] td a").all_inner_texts()
+    expect(groups == ["Everyone", "Sales"], f"the picker has sent {groups}")
 
 
 def reset_mfa(admin):
@@ -205,7 +217,7 @@ TASKS = [
 
 
 def check_pages(admin, cluster, pictures):
-    user = cluster.run_json("lookup", "ana.lima")["id"]
+    user = cluster.run_json("lookup", "ben.berg")["id"]
     app = cluster.run_json("lookup", "grafana")["id"]
     for name, path in {
         "dashboard": "",
@@ -215,6 +227,9 @@ def check_pages(admin, cluster, pictures):
         "user-apps": f"/accounts/{user}?tab=apps",
         "user-disable": f"/accounts/{user}/disable",
         "groups": "/groups",
+        "group": f"/groups/{cluster.run_json('group', 'show', 'Sales')['id']}",
+        "new-user": "/accounts/new",
+        "requests": "/requests",
         "applications": "/apps/all",
         "application": f"/apps/{app}",
         "cluster": "/cluster",
@@ -227,6 +242,26 @@ def check_pages(admin, cluster, pictures):
     admin.open("/accounts")
     admin.follow("Next page")
     admin.shows("41\u201380 of 302")
+    check_dialog(admin, pictures)
+
+
+def check_dialog(admin, pictures):
+    """Opens a row's dialog by keyboard, and leaves it without a change."""
+    from axe_playwright_python.sync_playwright import Axe
+
+    admin.open("/accounts?q=ana.lima")
+    menu = admin.page.get_by_label("Actions for ana.lima")
+    admin.tab_to(menu)
+    admin.page.keyboard.press("Enter")
+    admin.tab_to(admin.page.get_by_role("link", name="Disable"))
+    admin.page.keyboard.press("Enter")
+    admin.page.get_by_role("dialog", name="ana.lima").wait_for()
+    console.check_page(admin, Axe(), "dialog", pictures)
+    admin.page.keyboard.press("Enter")
+    admin.page.get_by_role("dialog").wait_for(state="detached")
+    expect(menu.evaluate("it => it === document.activeElement"), "the focus does not return")
+    admin.page.reload()
+    admin.page.get_by_role("cell", name="active", exact=True).wait_for()
 
 
 def check_page(admin, name, pictures):
@@ -235,7 +270,7 @@ def check_page(admin, name, pictures):
     for scheme, width in [("dark", 1366), ("light", 390), ("light", 1366)]:
         admin.page.emulate_media(color_scheme=scheme)
         admin.page.set_viewport_size({**SCREEN, "width": width})
-        admin.page.reload()
+        admin.page.goto(admin.page.url)
         console.check_page(admin, Axe(), f"{name}-{scheme}-{width}", pictures)
 
 

@@ -144,7 +144,14 @@ class Browser:
             button.click()
 
     def follow(self, name):
-        link = self.control("link", name)
+        self.click_link(self.control("link", name))
+
+    def click_link(self, link):
+        """Waits for the next page, or for the dialog of a destructive action."""
+        if self.has_scripts and link.get_attribute("class") == "danger":
+            link.click()
+            self.page.get_by_role("dialog").wait_for()
+            return
         with self.page.expect_navigation():
             link.click()
 

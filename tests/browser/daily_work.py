@@ -380,9 +380,9 @@ def check_new_account(browser, directory, team):
     same(directory.names(name), [], "the accounts after a refusal")
     browser.enter("New password", "a blue tulip in the rain")
     if browser.has_scripts:
-        browser.enter("Find a name to add", f"{team}-w")
-        browser.suggests("Find a name to add", f"{team}-writers", "group")
-        browser.enter("Find a name to add", f"{team}-writers")
+        browser.enter("Groups", f"{team}-w")
+        browser.suggests("Groups", f"{team}-writers", "group")
+        browser.enter("Groups", f"{team}-writers")
         browser.page.keyboard.press("Enter")
     else:
         browser.enter("Groups", f"admins\n{team}-writers")

@@ -29,3 +29,4 @@ frame-reports = Berichte
 frame-logs = Protokolle
 frame-cluster = Cluster
 frame-settings = Einstellungen
+frame-row-actions = Aktionen für { $name }

@@ -25,3 +25,5 @@ script-select-one = Wählen Sie mindestens ein Konto aus.
 script-selected-one = das ausgewählte Konto
 script-selected = die { $value } ausgewählten Konten
 script-outdated = Diese Seite wurde seit { $value } nicht aktualisiert. Laden Sie sie neu.
+script-cancel = Abbrechen
+script-filters = Filter

@@ -27,3 +27,4 @@ frame-reports = Reports
 frame-logs = Logs
 frame-cluster = Cluster
 frame-settings = Settings
+frame-row-actions = Actions for { $name }

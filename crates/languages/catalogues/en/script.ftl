@@ -23,3 +23,5 @@ script-select-one = Select at least one account.
 script-selected-one = the selected account
 script-selected = the { $value } selected accounts
 script-outdated = This page has not been updated since { $value }. Reload it.
+script-cancel = Cancel
+script-filters = Filters

@@ -29,3 +29,4 @@ frame-reports = Informes
 frame-logs = Registros
 frame-cluster = Clúster
 frame-settings = Configuración
+frame-row-actions = Acciones para { $name }

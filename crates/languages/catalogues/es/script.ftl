@@ -25,3 +25,5 @@ script-select-one = Selecciona al menos una cuenta.
 script-selected-one = la cuenta seleccionada
 script-selected = las { $value } cuentas seleccionadas
 script-outdated = Esta página no se actualiza desde las { $value }. Vuelve a cargarla.
+script-cancel = Cancelar
+script-filters = Filtros

@@ -29,3 +29,4 @@ frame-reports = Rapports
 frame-logs = Journaux
 frame-cluster = Cluster
 frame-settings = Paramètres
+frame-row-actions = Actions pour { $name }

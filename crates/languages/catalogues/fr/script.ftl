@@ -25,3 +25,5 @@ script-select-one = Sélectionnez au moins un compte.
 script-selected-one = le compte sélectionné
 script-selected = les { $value } comptes sélectionnés
 script-outdated = Cette page n’a pas été mise à jour depuis { $value }. Rechargez-la.
+script-cancel = Annuler
+script-filters = Filtres

@@ -29,3 +29,4 @@ frame-reports = Relatórios
 frame-logs = Registros
 frame-cluster = Cluster
 frame-settings = Configurações
+frame-row-actions = Ações para { $name }

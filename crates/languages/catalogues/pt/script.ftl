@@ -25,3 +25,5 @@ script-select-one = Selecione pelo menos uma conta.
 script-selected-one = a conta selecionada
 script-selected = as { $value } contas selecionadas
 script-outdated = Esta página não é atualizada desde { $value }. Recarregue-a.
+script-cancel = Cancelar
+script-filters = Filtros

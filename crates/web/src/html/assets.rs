@@ -7,11 +7,13 @@ use serde_json::{Map, Value};
 
 /// Messages that the script shows. It replaces `{}` by the variable `$value`.
 const SCRIPT_TEXTS: &[&str] = &[
+    "script-cancel",
     "script-copied",
     "script-copy",
     "script-copy-value",
     "script-download",
     "script-easy",
+    "script-filters",
     "script-good",
     "script-hard",
     "script-hide",

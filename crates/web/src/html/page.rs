@@ -160,7 +160,7 @@ pub(crate) struct PageLink {
     pub(crate) is_here: bool,
     /// Whether the link is the main action of its page.
     pub(crate) is_primary: bool,
-    /// Whether the link leads to a destructive action.
+    /// Whether the link leads to the confirmation of a destructive action. The script shows that page as a dialog.
     pub(crate) is_danger: bool,
 }
 
@@ -256,6 +256,13 @@ impl PageLink {
             is_danger: false,
         }
     }
+
+    pub(crate) fn danger(name: &str, to: impl Into<String>) -> Self {
+        Self {
+            is_danger: true,
+            ..Self::new(name, to)
+        }
+    }
 }
 
 impl Page {
@@ -311,10 +318,7 @@ impl Page {
 
     /// Adds the link to the page that confirms a destructive action.
     pub(crate) fn danger(mut self, name: &str, to: impl Into<String>) -> Self {
-        self.links.push(PageLink {
-            is_danger: true,
-            ..PageLink::new(name, to)
-        });
+        self.links.push(PageLink::danger(name, to));
         self
     }
 
@@ -427,10 +431,8 @@ impl WebConsolePageTemplate<'_> {
         self.layout() == "console" && self.page.links.len() + self.page.buttons.len() > ACTIONS_MAX
     }
 
-    fn select_label(&self, name: &str) -> String {
-        self.page
-            .language
-            .format("frame-select-row", &[("name", name)])
+    fn row_label(&self, message: &'static str, name: &str) -> String {
+        self.page.language.format(message, &[("name", name)])
     }
 
     /// Width and height of the charts on a web console page.

@@ -59,6 +59,42 @@ for (const type of ["click", "focusin", "keydown"]) {
   });
 }
 
+// The confirmation of a destructive action opens as a dialog. If it cannot be loaded, its own page says why.
+const loadConfirmation = latestLoader();
+document.addEventListener("click", async (event) => {
+  const link = event.target.closest("a.danger");
+  if (!link || event.ctrlKey || event.metaKey || event.shiftKey) return;
+  event.preventDefault();
+  const page = new DOMParser().parseFromString((await loadConfirmation(link.href)) ?? "", "text/html");
+  const form = page.querySelector(".panel form");
+  if (!form) return location.assign(link.href);
+  const dialog = document.createElement("dialog");
+  const title = Object.assign(document.createElement("h2"), { textContent: page.querySelector("h1").textContent });
+  const cancel = Object.assign(document.createElement("button"), { type: "button", className: "quiet", autofocus: true });
+  cancel.textContent = say("script-cancel");
+  cancel.addEventListener("click", () => dialog.close());
+  form.append(cancel);
+  dialog.ariaLabel = title.textContent;
+  dialog.lang = page.documentElement.lang;
+  dialog.append(title, ...page.querySelectorAll(".lead, .panel > section"));
+  dialog.addEventListener("close", () => {
+    dialog.remove();
+    (link.closest(".menu")?.querySelector("summary") ?? link).focus();
+  });
+  document.body.append(dialog);
+  dialog.showModal();
+});
+
+// On narrow screens, the filters of a list are folded until one is needed.
+for (const form of document.querySelectorAll("[data-search]:has([name=q]):has(.field:nth-of-type(3))")) {
+  const filters = form.querySelectorAll(".field:not(:first-of-type) :is(input, select)");
+  const toggle = Object.assign(document.createElement("button"), { type: "button", className: "quiet filters" });
+  toggle.textContent = say("script-filters");
+  toggle.ariaExpanded = [...filters].some((filter) => filter.value);
+  toggle.addEventListener("click", () => (toggle.ariaExpanded = toggle.ariaExpanded !== "true"));
+  form.append(toggle);
+}
+
 // Ctrl+K or Cmd+K moves the focus to the search in the top bar.
 for (const field of document.querySelectorAll(".finder input")) {
   const hint = Object.assign(document.createElement("kbd"), { ariaHidden: "true" });
@@ -133,24 +169,53 @@ for (const form of document.querySelectorAll("[data-search]")) {
   complete();
 }
 
-// Only fields of one line can have suggestions. So a field with a name on each line gets one, which appends to it.
+// A field with one name per line becomes a picker: a chip for each name, and a field with suggestions for the next one.
 for (const lines of document.querySelectorAll("textarea[data-suggest]")) {
-  const finder = Object.assign(document.createElement("input"), { id: lines.id + "-finder", autocomplete: "off" });
-  finder.placeholder = finder.ariaLabel = "Find a name to add";
-  finder.dataset.suggest = lines.dataset.suggest;
-  delete lines.dataset.suggest;
-  const append = () => {
-    lines.value = [lines.value.trim(), finder.value.trim()].filter(Boolean).join("\n");
-    lines.rows = Math.max(lines.rows, lines.value.split("\n").length);
-    finder.value = "";
+  const finder = Object.assign(document.createElement("input"), { id: lines.id, autocomplete: "off" });
+  const chips = Object.assign(document.createElement("div"), { className: "chips" });
+  const names = new Set(lines.value.split("\n").map((line) => line.trim()).filter(Boolean));
+  const isRequired = lines.required;
+  finder.placeholder = "Find a name to add";
+  for (const name of ["data-suggest", "aria-describedby", "aria-invalid"]) {
+    if (lines.hasAttribute(name)) finder.setAttribute(name, lines.getAttribute(name));
+  }
+  Object.assign(lines, { id: "", hidden: true, required: false });
+  const show = () => {
+    lines.value = [...names].join("\n");
+    finder.required = isRequired && !names.size;
+    chips.replaceChildren(...[...names].map(chip));
   };
-  finder.addEventListener("change", append);
+  const chip = (name) => {
+    const button = Object.assign(document.createElement("button"), { type: "button", textContent: name, ariaLabel: `Remove ${name}` });
+    button.addEventListener("click", () => {
+      names.delete(name);
+      show();
+      finder.focus();
+    });
+    return button;
+  };
+  const add = () => {
+    if (finder.value.trim()) names.add(finder.value.trim());
+    finder.value = "";
+    show();
+  };
+  // Choosing a suggestion adds it. Leaving the field does not, because the chip would move the button below the pointer.
+  finder.addEventListener("input", (event) => (event.inputType ?? "insertReplacementText") === "insertReplacementText" && add());
+  lines.form.addEventListener("submit", add);
   finder.addEventListener("keydown", (event) => {
     if (event.key !== "Enter") return;
     event.preventDefault();
-    append();
+    add();
   });
-  lines.after(finder);
+  finder.addEventListener("paste", (event) => {
+    const pasted = event.clipboardData.getData("text").trim().split(/\s*\n\s*/);
+    if (pasted.length < 2) return;
+    event.preventDefault();
+    for (const name of pasted) names.add(name);
+    show();
+  });
+  lines.after(finder, chips);
+  show();
 }
 
 // Fields for names suggest values while the visitor types.

@@ -14,13 +14,16 @@ use crate::{
         model::{
             labels,
             lists::{PAGE, scan::by_text},
-            subject::{FormOutcome, find_group, path, path_of, selector},
+            subject::{FormOutcome, avatar, find_group, path, path_of, selector},
         },
         visit::Visit,
     },
-    html::page::{
-        ButtonForm, FormInputType, HtmlFormField, HtmlTable, HtmlTableCell, PageForm, PageLink,
-        PageSection, SuggestionKind, UnfinishedSearchNotice, non_empty,
+    html::{
+        icons::Icon,
+        page::{
+            Avatar, ButtonForm, FormInputType, HtmlFormField, HtmlTable, HtmlTableCell, PageForm,
+            PageLink, PageSection, SuggestionKind, UnfinishedSearchNotice, non_empty,
+        },
     },
     url::{Url, below_console},
 };
@@ -66,7 +69,8 @@ pub(crate) fn groups(
             hidden: vec![("remove", path(ObjectKind::Group, group.id).into())],
         });
         let mut row = vec![
-            HtmlTableCell::link(group.name, path(ObjectKind::Group, group.id).into()),
+            HtmlTableCell::link(&group.name, path(ObjectKind::Group, group.id).into())
+                .with_avatar(Avatar::with_icon(&group.name, Icon::Group)),
             HtmlTableCell::text(if group.is_direct {
                 describe(
                     visit,
@@ -227,7 +231,7 @@ pub(crate) async fn members(
             help,
             SuggestionKind::Members,
         );
-        sections.push(PageSection::default().form(form));
+        sections.insert(0, PageSection::default().form(form));
     }
     Ok(sections)
 }
@@ -378,7 +382,8 @@ fn row(
         ObjectKind::Group | ObjectKind::Service => labels::object_type(language, object),
     };
     let mut row = vec![
-        HtmlTableCell::link(object.name(), path(object.kind, object.id).into()),
+        HtmlTableCell::link(object.name(), path(object.kind, object.id).into())
+            .with_avatar(avatar(object)),
         HtmlTableCell::text(about),
         HtmlTableCell::text(direct.unwrap_or(language.text("desk-no"))),
     ];

@@ -6,7 +6,7 @@ mod query;
 pub(crate) mod scan;
 pub(crate) mod selection;
 
-use quorid_directory::{DirectoryObject, Role};
+use quorid_directory::{DISABLED, DirectoryObject, Role};
 use quorid_languages::Language;
 use quorid_service::{Reader, ServiceError};
 
@@ -179,6 +179,7 @@ fn table(
 ) -> Result<HtmlTable, ServiceError> {
     let language = visit.language;
     let selects = !query.is_of_groups() && visit.has(Role::UserManager) && !objects.is_empty();
+    let has_menus = selects && query.kind == ListKind::Users;
     let mut rows = Vec::new();
     for object in objects {
         let mut row = Vec::from_iter(selects.then(|| HtmlTableCell {
@@ -192,12 +193,14 @@ fn table(
         for column in &columns[1..] {
             row.push(column.cell(language, reading, object)?);
         }
+        row.extend(has_menus.then(|| menu(visit, object)));
         rows.push(row);
     }
     let head: Vec<_> = selects
         .then_some(language.text("desk-select"))
         .into_iter()
         .chain(columns.iter().map(|it| it.heading(language)))
+        .chain(has_menus.then_some(language.text("frame-actions")))
         .collect();
     let empty = if query.is_of_groups() {
         language.text("desk-no-group-found")
@@ -221,6 +224,25 @@ fn table(
     }
     table.selection = selects.then(|| selection::form(visit, query));
     Ok(table)
+}
+
+/// Creates the menu of a user's row. Each of its pages says whether the visitor may do that to this user.
+fn menu(visit: &Visit, user: &DirectoryObject) -> HtmlTableCell {
+    let text = |id| visit.language.text(id);
+    let mut links = vec![
+        PageLink::new(text("profile-edit"), Url::EditAccount(user.id)),
+        PageLink::new(text("desk-new-password"), Url::SetPassword(user.id)),
+    ];
+    if user.id != visit.visitor.account.id && !user.is_set(DISABLED) {
+        links.push(PageLink::danger(
+            text("desk-disable"),
+            Url::DisableAccount(user.id),
+        ));
+    }
+    HtmlTableCell {
+        menu: Some((user.name().to_owned(), links)),
+        ..HtmlTableCell::default()
+    }
 }
 
 /// Describes the positions of a page's rows. `total` is the size of the list, if it was counted.

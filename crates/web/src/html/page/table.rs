@@ -50,6 +50,8 @@ pub(crate) struct HtmlTableCell {
     pub(crate) to: Option<String>,
     /// Button in the table cell, for an action on the object of its row.
     pub(crate) button: Option<ButtonForm>,
+    /// Name of the row's object, and the links of its menu.
+    pub(crate) menu: Option<(String, Vec<PageLink>)>,
     /// Id and name of the row's object, if the cell has the box that selects it.
     pub(crate) checkbox: Option<(String, String)>,
 }
