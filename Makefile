@@ -74,7 +74,7 @@ test: ## Run the Rust tests, with cargo-nextest where it is installed
 %-test: build
 	QUORID=$(TARGET_DIR)/debug/quorid tests/run --strict $*
 
-console-test: console-pages-test factors-test daily-work-test languages-test ## Run the four suites of the web console
+console-test: console-pages-test factors-test daily-work-test admin-tasks-test languages-test ## Run the five suites of the web console
 
 ldap-client:
 	$(BUILD) --bin with-ldap3
