@@ -30,3 +30,4 @@ frame-logs = Protokolle
 frame-cluster = Cluster
 frame-settings = Einstellungen
 frame-row-actions = Aktionen für { $name }
+frame-more = { $count } weitere anzeigen

@@ -28,3 +28,4 @@ frame-logs = Logs
 frame-cluster = Cluster
 frame-settings = Settings
 frame-row-actions = Actions for { $name }
+frame-more = Show { $count } more

@@ -30,3 +30,4 @@ frame-logs = Registros
 frame-cluster = Clúster
 frame-settings = Configuración
 frame-row-actions = Acciones para { $name }
+frame-more = Mostrar { $count } más

@@ -30,3 +30,4 @@ frame-logs = Journaux
 frame-cluster = Cluster
 frame-settings = Paramètres
 frame-row-actions = Actions pour { $name }
+frame-more = Afficher { $count } de plus

@@ -30,3 +30,4 @@ frame-logs = Registros
 frame-cluster = Cluster
 frame-settings = Configurações
 frame-row-actions = Ações para { $name }
+frame-more = Mostrar mais { $count }

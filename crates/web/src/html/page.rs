@@ -39,6 +39,8 @@ use crate::{Web, url::Url};
 
 /// Number of actions beside a title above which they need a menu.
 const ACTIONS_MAX: usize = 3;
+/// Number of tasks in a list that are not folded.
+const STEPS_SHOWN: usize = 4;
 
 /// Content of a web console page, without the navigation bar.
 #[derive(Debug, Default)]
@@ -429,6 +431,18 @@ impl WebConsolePageTemplate<'_> {
 
     fn has_menu(&self) -> bool {
         self.layout() == "console" && self.page.links.len() + self.page.buttons.len() > ACTIONS_MAX
+    }
+
+    /// The first tasks of a section, and the others with the label that unfolds them.
+    fn step_lists<'s>(&self, section: &'s PageSection) -> Vec<(&'s [Step], Option<String>)> {
+        let (first, rest) = section.steps.split_at(section.steps.len().min(STEPS_SHOWN));
+        let more = self
+            .page
+            .language
+            .plural("frame-more", rest.len() as u64, &[]);
+        let mut lists = vec![(first, None), (rest, Some(more))];
+        lists.retain(|(steps, _)| !steps.is_empty());
+        lists
     }
 
     fn row_label(&self, message: &'static str, name: &str) -> String {

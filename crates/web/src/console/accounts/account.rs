@@ -60,8 +60,7 @@ pub(crate) async fn page(visit: &Visit, subject: &Subject) -> Result<Page, Servi
         .lead(about.join(" \u{b7} "));
     page.avatar = Some(subject::avatar(account));
     let state = AccountState::of(reading, account);
-    page.badges
-        .extend(state.map(|it| it.badge(visit.language, account)));
+    page.badges.extend(state.map(|it| it.badge(visit.language)));
     page = with_links(page, visit, account, allowed);
     if invitations::may_invite(visit, account).await? {
         page.buttons.push(ButtonForm {

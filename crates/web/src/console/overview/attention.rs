@@ -29,14 +29,15 @@ pub(super) async fn sections(
     if visit.has(Role::Operator) {
         checks = Box::pin(visit.web.run_checks(&visit.caller, FRESH)).await?;
     }
+    let is_about_admins =
+        |check: &Check| matches!(check.topic, Topic::AdminMfa | Topic::AdminRecovery);
     // These do not fail `quorid doctor`, but they can lock everybody out, or let a stranger in.
     for check in &mut checks {
-        if check.status == Status::Todo
-            && matches!(check.topic, Topic::AdminMfa | Topic::AdminRecovery)
-        {
+        if check.status == Status::Todo && is_about_admins(check) {
             check.status = Status::Warning;
         }
     }
+    checks.sort_by_key(|check| !is_about_admins(check));
     let with_status = |status, tone| {
         let checks = checks.iter().filter(move |check| check.status == status);
         checks.map(move |check| step(visit, check, tone))

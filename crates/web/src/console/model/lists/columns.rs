@@ -2,8 +2,7 @@
 
 use quorid_directory::{
     AttributeNumber, DEPARTMENT, DESCRIPTION, DISABLED, DirectoryObject, FeatureLevel, MAIL,
-    OPENS_APP, ObjectKind, REAL_NAME, ROLE, Role, SECOND_FACTORS, has_credential,
-    has_second_factor,
+    OPENS_APP, REAL_NAME, ROLE, Role, SECOND_FACTORS, has_credential, has_second_factor,
 };
 use quorid_languages::Language;
 use quorid_service::{Reader, ServiceError};
@@ -143,7 +142,7 @@ impl ListColumn {
         object: &DirectoryObject,
     ) -> Result<HtmlTableCell, ServiceError> {
         Ok(match (self, AccountState::of(reading, object)) {
-            (Self::State, Some(state)) => HtmlTableCell::badge(state.badge(language, object)),
+            (Self::State, Some(state)) => HtmlTableCell::badge(state.badge(language)),
             (Self::Mfa, _) if has_second_factor(object) => {
                 HtmlTableCell::badge(Tone::Good.badge(language.text("desk-on")))
             }
@@ -263,12 +262,11 @@ impl AccountState {
         })
     }
 
-    pub(crate) fn badge(self, language: Language, account: &DirectoryObject) -> Badge {
+    pub(crate) fn badge(self, language: Language) -> Badge {
         let tone = match self {
             Self::Active => Tone::Good,
-            // Services log in by tokens.
-            Self::WithoutPassword if account.kind == ObjectKind::Service => Tone::Plain,
-            Self::WithoutPassword | Self::Locked => Tone::Warning,
+            Self::WithoutPassword => Tone::Plain,
+            Self::Locked => Tone::Warning,
             Self::Disabled | Self::OutsideValidity => Tone::Bad,
         };
         tone.badge(self.label(language))
