@@ -248,14 +248,14 @@ impl Factors<'_> {
         verified: &str,
     ) -> Result<SecondFactorPrompt, SecondFactorError> {
         let (account, _) = self.verified_account(verified)?;
-        // The first step is done, so a reset email makes no difference.
-        let methods = self.working_methods(&account.id, false)?;
         let view = self.service.node.read()?;
         let tokens = view.tokens_at(&account.id, None)?;
         let passkeys = passkey_verifiers(&tokens);
         Ok(SecondFactorPrompt {
-            has_totp: methods.totp,
-            has_recovery_codes: methods.recovery_codes,
+            has_totp: of_kind(&tokens, SecondFactorKind::Totp).next().is_some(),
+            has_recovery_codes: of_kind(&tokens, SecondFactorKind::RecoveryCode)
+                .next()
+                .is_some(),
             // Passkeys cannot work if the issuer has become an IP address. Codes still do.
             passkey: if passkeys.is_empty() {
                 None
