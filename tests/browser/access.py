@@ -88,7 +88,7 @@ class Site:
     def review(self):
         page = self.olga.page
         self.olga.follow("writers")
-        page.get_by_label("Person", exact=True).fill("ana")
+        page.get_by_label("User", exact=True).fill("ana")
         self.olga.press("Add")
         # The operator brings the ends forward, in place of the time that passes.
         self.cluster.run("group", "add", "writers", "ana", "ben", "--for", "1d")
@@ -97,7 +97,7 @@ class Site:
         page.get_by_label("Select ben").uncheck()
         self.check_page(self.olga, "review")
         self.olga.press("Apply")
-        due = page.locator("tr", has_text="ends soon").all_inner_texts()
+        due = page.locator("tr", has_text="expires soon").all_inner_texts()
         console.expect(len(due) == 1 and "ben" in due[0], f"only ana is renewed: {due}")
 
         self.cluster.run("group", "add", "writers", "ben", "--for", "1s")

@@ -122,7 +122,7 @@ class Admin(console.Browser):
 
 def invite_a_new_user(admin):
     admin.click("New user")
-    for label, text in [("Login name", "zoe.young"), ("Real name", "Zoe Young"), ("Mail", "zoe@example.org")]:
+    for label, text in [("Username", "zoe.young"), ("Full name", "Zoe Young"), ("Email", "zoe@example.org")]:
         admin.page.get_by_label(label).first.fill(text)
     admin.page.get_by_label("invitation").check()
     for group in ["Finance", "Sales"]:

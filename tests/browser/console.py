@@ -121,7 +121,7 @@ class Browser:
 
     def log_in(self, name="ana", password=PASSWORD, path=""):
         self.open(path)
-        self.page.get_by_label("Login name").fill(name)
+        self.page.get_by_label("Username").fill(name)
         self.page.get_by_label("Password").fill(password)
         self.press("Log in")
         return self
@@ -258,8 +258,8 @@ def check_user_managers(chromium, cluster, scripts):
     name = "eva" if scripts else "leo"
     ana = Browser(chromium, cluster.followers[0], java_script_enabled=scripts).log_in()
     ana.open("/accounts/new")
-    ana.page.get_by_label("Login name").fill(name)
-    ana.page.get_by_label("Real name").fill(f"Somebody {name}")
+    ana.page.get_by_label("Username").fill(name)
+    ana.page.get_by_label("Full name").fill(f"Somebody {name}")
     ana.press("Create")
     ana.shows("Created.")
     account = ana.page.url.split("?")[0]
@@ -271,7 +271,7 @@ def check_user_managers(chromium, cluster, scripts):
     ana.open("/accounts")
     for text in [HOSTILE, BACKWARDS]:
         ana.shows(text)
-    ana.page.get_by_label("Name, mail address").fill(f"body {name}")
+    ana.page.get_by_label("Name or email").fill(f"body {name}")
     if scripts:
         ana.page.get_by_role("link", name="ana").wait_for(state="detached")
     else:
@@ -321,7 +321,7 @@ def check_password_links(chromium, cluster, scripts, pictures):
     new = f"{PASSWORD}, and more {scripts}"
     for again, answer in [("something else", "are not the same"), (new, "was changed")]:
         ruth.page.get_by_label("New password").fill(new)
-        ruth.page.get_by_label("The same password again").fill(again)
+        ruth.page.get_by_label("Confirm password").fill(again)
         ruth.press("Set password and log in")
         ruth.shows(answer)
     expect(not any("new-password" in it for it in seen), f"a browser passes the link on: {seen}")
@@ -336,7 +336,7 @@ def check_password_links(chromium, cluster, scripts, pictures):
     olga.page.goto(cluster.run("password-link", "--new-operator").strip())
     if scripts:
         check_page(olga, Axe(), "welcome", pictures)
-    for label, text in [("Login name", name), ("Real name", "Olga"), ("New password", new), ("The same password again", new)]:
+    for label, text in [("Username", name), ("Full name", "Olga"), ("New password", new), ("Confirm password", new)]:
         olga.page.get_by_label(label).fill(text)
     olga.press("Set password and log in")
     olga.follow("Cluster")
@@ -446,7 +446,7 @@ def check_operators(chromium, cluster, scripts):
     ben.shows(f"{leader} leads")
     for path in ["/invite", f"/servers/{leader}/remove"]:
         ben.open(path)
-        ben.shows("Only operators can do this")
+        ben.shows("Only admins can do this")
     report(f"operators see all servers, and choose who leads, {'with' if scripts else 'without'} scripts")
 
 
@@ -498,14 +498,14 @@ def check_apps(chromium, cluster, issuer, scripts):
     # A login at the app, which has another port than the login page.
     ben = Browser(chromium, issuer, java_script_enabled=scripts)
     open_app(ben, app, f"to continue to {name}", login_hint="ben")
-    expect(ben.page.get_by_label("Login name").input_value() == "ben", "the hint of the app is lost")
-    for password, answer in [("wrong", "Wrong login name or password"), (PASSWORD, "Hello ben")]:
+    expect(ben.page.get_by_label("Username").input_value() == "ben", "the hint of the app is lost")
+    for password, answer in [("wrong", "Wrong username or password"), (PASSWORD, "Hello ben")]:
         ben.page.get_by_label("Password").fill(password)
         ben.press("Log in")
         ben.shows(answer)
     open_app(ben, app, "Hello ben", response_mode="form_post")
     open_app(ben, app, f"to continue to {name}", response_mode="form_post", prompt="login")
-    ben.page.get_by_label("Login name").fill("ben")
+    ben.page.get_by_label("Username").fill("ben")
     ben.page.get_by_label("Password").fill(PASSWORD)
     ben.press("Log in")
     go_on(ben, "Hello ben")
@@ -514,14 +514,14 @@ def check_apps(chromium, cluster, issuer, scripts):
     ben.open("/apps")
     tile = ben.page.locator(".tiles").get_by_role("link", name=name)
     expect(tile.get_attribute("href") == f"{app.address}/", "people cannot open their app")
-    ben.shows("Your name, login name")
+    ben.shows("Your name, username")
     ben.press(f"End access of {name}")
     ben.shows("No app has access to your data.")
     ben.open("/apps/all")
     ben.shows("This page is for")
     for hidden in ["/apps/new", path.removeprefix("/console")]:
         ben.open(hidden)
-        ben.shows("Only operators can do this")
+        ben.shows("Only admins can do this")
 
     # The client secret is replaced while the app is in use.
     old = app.client_secret
@@ -548,7 +548,7 @@ def check_apps(chromium, cluster, issuer, scripts):
     cluster.run("group", "add", "writers", "ben")
     open_app(ben, app, "Hello ben")
     ana.open_tab("Options")
-    ana.page.get_by_label("Before the app gets data").select_option("each person is asked")
+    ana.page.get_by_label("Require consent").select_option("on")
     ana.press("Save")
     ana.shows("Saved.")
     # Who has given access already is not asked again.
@@ -561,9 +561,9 @@ def check_apps(chromium, cluster, issuer, scripts):
         ben.shows(answer)
 
     # The most common mistake: the app sends another redirect URI than the registered one.
-    open_app(ben, app, "an operator who is logged in here", redirect_uri=f"{app.address}/callback/")
+    open_app(ben, app, "an admin who is logged in here", redirect_uri=f"{app.address}/callback/")
     open_app(ana, app, "Difference", redirect_uri=f"{app.address}/callback/")
-    ana.press("Allow this address")
+    ana.press("Allow this URL")
     ana.shows("Saved.")
     expect(f"{app.address}/callback/" in ana.page.get_by_label("Redirect URIs").input_value(), "the address is not allowed")
 
@@ -572,7 +572,7 @@ def check_apps(chromium, cluster, issuer, scripts):
     ben.open()
     ben.shows("Log in")
     ana.open_tab("Options")
-    ana.page.get_by_label("State").select_option("disabled: no logins and no tokens")
+    ana.page.get_by_label("Status").select_option("disabled: no logins and no tokens")
     ana.press("Save")
     open_app(ben, app, "no app has the client id")
     ana.follow("Delete")
@@ -606,7 +606,7 @@ def check_app_layout(chromium, cluster, issuer, pictures):
             check(ana, "app-settings")
             ana.page.goto(issuer + path)
             ana.open_tab("Options")
-            ana.page.get_by_label("Before the app gets data").select_option("each person is asked")
+            ana.page.get_by_label("Require consent").select_option("on")
             ana.press("Save")
         open_app(ana, app, "Allow Gitea?", prompt="consent")
         check(ana, "consent")
@@ -626,7 +626,7 @@ def check_app_layout(chromium, cluster, issuer, pictures):
         ruth.page.keyboard.press("Tab")
         ruth.page.keyboard.type("wrong")
         ruth.page.keyboard.press("Enter")
-        ruth.shows("Wrong login name or password")
+        ruth.shows("Wrong username or password")
         check(ruth, "login-error")
         ruth.page.keyboard.type(PASSWORD)
         ruth.page.keyboard.press("Enter")
@@ -654,7 +654,7 @@ def check_apis(chromium, cluster, issuer, pictures):
     from axe_playwright_python.sync_playwright import Axe  # noqa: PLC0415 (as above)
 
     ana = Browser(chromium, issuer, java_script_enabled=False).log_in(path="/apps/all")
-    api = {"Client ID": "billing", "Address": "https://billing.example.org", "Scopes": "read=writers\nwrite"}
+    api = {"Client ID": "billing", "URL": "https://billing.example.org", "Scopes": "read=writers\nwrite"}
     machine = {"Client ID": "reports", "APIs that it calls": "billing", "Groups": "writers"}
     paths = ["/console/apps/all", "/console/apps/new-api", "/console/apps/new-machine"]
     for kind, fields in [("API", api), ("machine", machine)]:
@@ -740,7 +740,7 @@ def check_layout(chromium, cluster, pictures):
         ana.open("/login")
         check_page(ana, Axe(), f"login-{scheme}-{width}", pictures)
         # Logs in to the web console by keyboard only.
-        ana.page.get_by_label("Login name").focus()
+        ana.page.get_by_label("Username").focus()
         ana.page.keyboard.type("ana")
         ana.page.keyboard.press("Tab")
         ana.page.keyboard.type(PASSWORD)
@@ -811,7 +811,7 @@ def check_security(chromium, cluster):
     victim = Browser(chromium, server)
     victim.open("/login?next=https://evil.example/console")
     victim.context.add_cookies([{"name": fixed["name"], "value": fixed["value"], "url": server, "secure": True}])
-    victim.page.get_by_label("Login name").fill("helper")
+    victim.page.get_by_label("Username").fill("helper")
     victim.page.get_by_label("Password").fill(PASSWORD)
     victim.press("Log in")
     victim.shows("Needs attention")

@@ -197,7 +197,7 @@ class ModeBrowser(console.Browser):
         return [text.strip() for text in cells.all_text_contents()]
 
     def lists(self, team, *names):
-        same(self.column("Login name"), [f"{team}.{name}" for name in names], f"the rows of {self.page.url}")
+        same(self.column("Username"), [f"{team}.{name}" for name in names], f"the rows of {self.page.url}")
 
     def suggests(self, label, value, description=""):
         """Waits for a suggestion of a field, if the mode has scripts."""
@@ -227,13 +227,13 @@ def check_filters(browser, directory, team):
     browser.suggests("In group", team, "group")
     browser.enter("In group", team)
     browser.search()
-    same(browser.column("Login name"), directory.members(team), "the rows of a group")
+    same(browser.column("Username"), directory.members(team), "the rows of a group")
     browser.enter("Department", f"Finance {team[0]}")
     browser.suggests("Department", f"Finance {team}")
     browser.enter("Department", f"Finance {team}")
     browser.search()
     browser.lists(team, "ivo", "mia")
-    browser.choose("State", "disabled")
+    browser.choose("Status", "disabled")
     browser.search()
     browser.page.reload()
     browser.lists(team, "ivo")
@@ -245,7 +245,7 @@ def check_filters(browser, directory, team):
         ("any", "none recorded", ["ben", "ivo", "leo", "mia"]),
         ("any", "over 30 days ago", []),
     ]:
-        browser.choose("State", state)
+        browser.choose("Status", state)
         browser.choose("Last login", last_login)
         browser.search()
         browser.lists(team, *names)
@@ -257,7 +257,7 @@ def check_order(browser, _directory, team):
     """lists sort by each column, keep their filters, and show names as text"""
     browser.open(f"/accounts?group={team}")
     for heading, names in [
-        ("Login name", ["mia", "leo", "ivo", "eva", "ben"]),
+        ("Username", ["mia", "leo", "ivo", "eva", "ben"]),
         ("Department", ["ivo", "mia", "ben", "eva", "leo"]),
         ("Last login", ["ben", "ivo", "leo", "mia", "eva"]),
         ("Name", ["ben", "ivo", "mia", "eva", "leo"]),
@@ -266,7 +266,7 @@ def check_order(browser, _directory, team):
         browser.follow(heading)
         browser.lists(team, *names)
     same(browser.column("Name")[-2:], [FORMULA, HOSTILE], "the names in a list")
-    browser.enter("Name, mail address", "i")
+    browser.enter("Name or email", "i")
     browser.search()
     same(browser.column("Name")[:2], ["aMia", FORMULA], "the order after a search")
     same(browser.page.locator("[aria-sort=descending]").inner_text(), "Name", "the sorted column")
@@ -276,7 +276,7 @@ def check_privacy(browser, _directory, team):
     """a person without a role gets only names: no filter, order or suggestion reveals a department"""
     eva = browser.as_person(f"{team}.eva")
     eva.open(f"/accounts?group={team}&sort=department")
-    same(eva.page.locator("th").all_text_contents(), ["Login name", "Name"], "the columns")
+    same(eva.page.locator("th").all_text_contents(), ["Username", "Name"], "the columns")
     others = eva.page.locator("tbody a").filter(has_not_text="eva")
     same(others.all_text_contents(), team_of(team, "ben ivo leo mia"), "the order")
     eva.open(f"/accounts?department=Finance {team}")
@@ -371,12 +371,12 @@ def check_new_account(browser, directory, team):
     """a new account gets its groups, and an operator's password is held to the stricter rules"""
     name = f"{team}.olga"
     browser.open("/accounts/new")
-    browser.enter("Login name", name)
-    browser.enter("Real name", "Olga")
+    browser.enter("Username", name)
+    browser.enter("Full name", "Olga")
     browser.enter("New password", "blue tulip 7")
     browser.enter("Groups", "admins")
     browser.press("Create")
-    browser.shows("Stricter rules apply to operators")
+    browser.shows("Stricter rules apply to admins")
     same(directory.names(name), [], "the accounts after a refusal")
     browser.enter("New password", "a blue tulip in the rain")
     if browser.has_scripts:
@@ -454,10 +454,10 @@ def check_members(browser, directory, team):
     group = f"{team}-readers"
     directory.run("group", "create", group)
     browser.open_object("groups", group)
-    browser.enter("Find accounts and groups", f"{team}.e")
+    browser.enter("Find users and groups", f"{team}.e")
     browser.search()
     browser.press(f"Add {team}.eva")
-    same(browser.field("Find accounts and groups").input_value(), f"{team}.e", "the search after a change")
+    same(browser.field("Find users and groups").input_value(), f"{team}.e", "the search after a change")
     browser.enter("Add a member", f"{team}-w")
     browser.suggests("Add a member", f"{team}-writers", "group")
     browser.enter("Add a member", f"{team}-writers")
@@ -479,9 +479,9 @@ def check_pages(browser, directory, team):
     names = directory.names(f"{team}.r")
     for order in ["", "&sort=login_name", "&sort=real_name&order=descending"]:
         browser.open(f"/accounts?q={team}.r{order}")
-        first = browser.column("Login name")
+        first = browser.column("Username")
         browser.follow("Next page")
-        same(sorted(first + browser.column("Login name")), names, f"the rows of {browser.page.url}")
+        same(sorted(first + browser.column("Username")), names, f"the rows of {browser.page.url}")
 
 
 def check_import(browser, directory, team):
@@ -562,7 +562,7 @@ def check_roles(browser, directory, team):
     browser.press("Save")
     same(directory.read("group", "show", group)[0]["attributes"]["role"], ["reader"], "the roles")
     browser.open("/changes")
-    browser.enter("Account or group", group)
+    browser.enter("User or group", group)
     browser.choose("Change", "details")
     browser.press("Search")
     same(browser.column("Change"), ["Role: reader"], "the changes")
@@ -631,20 +631,20 @@ def check_unfinished_search(browser, directory, team):
         browser.check_page("unfinished")
         browser.follow("Search the whole directory")
     browser.page.get_by_text(notice).wait_for(state="detached")
-    same(browser.column("Login name")[0], newest, "the first row")
+    same(browser.column("Username")[0], newest, "the first row")
 
 
 def check_ended_session(browser, directory, _team):
     """a search after the end of the session asks for a login, and then shows its result"""
     browser.open("/accounts?q=ana")
     browser.context.clear_cookies()
-    browser.enter("Name, mail address", "h")
+    browser.enter("Name or email", "h")
     if not browser.has_scripts:
         browser.press("Search")
-    browser.enter("Login name or mail address", "ana")
+    browser.enter("Username or email", "ana")
     browser.enter("Password", PASSWORD)
     browser.press("Log in")
-    same(browser.column("Login name")[:1], directory.names("h"), "the first row")
+    same(browser.column("Username")[:1], directory.names("h"), "the first row")
 
 
 CHECKS = [

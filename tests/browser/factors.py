@@ -89,7 +89,7 @@ class FactorBrowser(console.Browser):
         return self
 
     def enter_password(self, name):
-        self.page.get_by_label("Login name").fill(name)
+        self.page.get_by_label("Username").fill(name)
         self.page.get_by_label("Password", exact=True).fill(PASSWORD)
         self.press("Log in")
 
@@ -192,8 +192,8 @@ def check_first_passkey(site):
         open_link(browser, *arguments)
         site.check_page(browser, f"welcome-{name}")
         if name == "opal":
-            browser.page.get_by_label("Login name").fill(name)
-            browser.page.get_by_label("Real name").fill("Opal")
+            browser.page.get_by_label("Username").fill(name)
+            browser.page.get_by_label("Full name").fill("Opal")
         browser.press("Create a passkey and log in")
         browser.is_logged_in(name)
         (credential,) = laptop.send("getCredentials")["credentials"]
@@ -328,8 +328,8 @@ def check_app_that_needs_a_factor(site):
         without_suggestions(browser.page)
         console.open_app(browser, wiki, "to continue to wiki")
         browser.enter_password(name)
-        browser.shows("The application needs a second factor")
-        browser.has_title("Passkeys and second factors")
+        browser.shows("The application requires multi-factor authentication")
+        browser.has_title("Passkeys and MFA")
         if scripts:
             site.check_page(browser, "factors-needed")
             VirtualAuthenticator(browser.page, LAPTOP)
@@ -377,7 +377,7 @@ def check_failover(site):
     app, _ = mia.add_app()
     mia.follow("I have saved them")
     mia.add_passkey("Laptop")
-    mia.shows("The second factor was added")
+    mia.shows("The MFA method was added")
     site.check_page(mia, "factors-both")
     mia.press("Log out")
     mia.enter_password("mia")
@@ -421,9 +421,9 @@ def try_passkey_in_demo(chromium, link, app):
         page.goto(link)
     page.locator("#details-button").click()
     page.locator("#proceed-link").click()
-    page.get_by_label("Login name").fill("olga")
-    page.get_by_label("Real name").fill("Olga")
-    for label in ["New password", "The same password again"]:
+    page.get_by_label("Username").fill("olga")
+    page.get_by_label("Full name").fill("Olga")
+    for label in ["New password", "Confirm password"]:
         page.get_by_label(label, exact=True).fill(PASSWORD)
     VirtualAuthenticator(page, LAPTOP)
     for role, name in [

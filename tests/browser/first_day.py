@@ -209,8 +209,8 @@ def create_admin(reader, installed):
     """Opens the link in the output of `quorid init`."""
     operator = reader.browser("operator")
     operator.open_link(re.search(rf"https://{NAME}/console/\S+", installed)[0])
-    operator.fill("Login name", "olga")
-    operator.fill("Real name", "Olga Berg")
+    operator.fill("Username", "olga")
+    operator.fill("Full name", "Olga Berg")
     operator.click("button", CREATE_PASSKEY)
     expect(operator.open("/mail").ok, "the link made no operator")
     operator.shows("localhost:25")

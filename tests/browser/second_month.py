@@ -80,7 +80,7 @@ class Month:
             self.operator.open(f"/{path}")
             self.check_page(self.operator, path.replace("/", "-"))
         self.ana.open("")
-        self.ana.shows("Add a second way to log in")
+        self.ana.shows("Add a backup login method")
         self.check_page(self.ana, "one-passkey")
 
     def add_code_and_token(self):
@@ -162,12 +162,12 @@ class Month:
         for field in ["new-password", "again"]:
             thief.page.locator(f"input[name={field}]").fill(PASSWORD)
         thief.press("Set password and log in")
-        thief.shows("Have you lost your passkey")
+        thief.shows("Lost your passkey")
         thief.shows("help@example.org")
         expect(not thief.page.locator("input[name=code]").count(), "a code is asked for, and she has none")
         self.check_page(thief, "passkey-alone")
         thief.open("")
-        thief.shows("Login name")
+        thief.shows("Username")
 
         self.ana.context.clear_cookies()
         self.ana.log_in("ana", PASSWORD)
@@ -188,12 +188,12 @@ class Month:
     def change_the_name(self):
         operator = self.operator
         operator.open("/public-name")
-        operator.fill("New address", f"https://{NEW_NAME}")
-        operator.press("Show the consequences")
+        operator.fill("New URL", f"https://{NEW_NAME}")
+        operator.press("Preview changes")
         operator.shows("locks out 2 persons: ana, olga")
         self.check_page(operator, "public-name-consequences")
-        operator.press("Change the name")
-        operator.shows("does not reach the new address")
+        operator.press("Change the domain")
+        operator.shows("cannot reach the new URL")
 
         self.reader.internet.point(NEW_NAME, FLOATING)
         self.shell(f"quorid sso init https://{NEW_NAME} --replace")
@@ -206,10 +206,10 @@ class Month:
 
         thief = self.reader.browsers["thief"]
         thief.page.goto(f"https://{NEW_NAME}/console")
-        thief.page.get_by_label("Login name").fill("ana")
+        thief.page.get_by_label("Username").fill("ana")
         thief.page.get_by_label("Password", exact=True).fill(PASSWORD)
         thief.press("Log in")
-        thief.shows("Wrong login name or password")
+        thief.shows("Wrong username or password")
         self.check_page(thief, "refusal")
         (link,) = [link for link in self.mailed_link("ana@example.org", 2) if NEW_NAME in link]
         self.ana.open_link(link)

@@ -87,7 +87,7 @@ def test(cluster: Cluster, upstream: Upstream) -> None:
     thief.browser = upstream.browser()
     thief.assert_refused("began in another browser")
 
-    for disabled, cause in ((member, "cannot log in at present"), (name, "cannot be used here")):
+    for disabled, cause in ((member, "cannot log in at present"), (name, "currently unavailable here")):
         visit = Visit(upstream, "member")
         cluster.run("disable", disabled)
         visit.assert_refused(cause)
@@ -98,5 +98,5 @@ def test(cluster: Cluster, upstream: Upstream) -> None:
 
     assert name in follow("quorid provider links")
     follow("quorid provider unlink")
-    Visit(upstream, "member").assert_refused("has this name or mail address already")
+    Visit(upstream, "member").assert_refused("already has this username or email address")
     print(f"ok: {name} lets a member in while the leader is killed, and nobody else", flush=True)

@@ -21,7 +21,7 @@ def test(site: Site, apps: list[App]) -> None:
     for app, browser in zip(apps, browsers, strict=True):
         app.begin(browser)
         browser.submit(name="ana", password="wrong")
-        expect_page(f"{app.name}: a stranger stays out", browser, 403, "Wrong login name")
+        expect_page(f"{app.name}: a stranger stays out", browser, 403, "Wrong username")
     with site.cluster.killed_leader():
         for app, browser in zip(apps, browsers, strict=True):
             browser.submit(name="ana", password=PASSWORD)
@@ -81,7 +81,7 @@ def second_factor(site: Site, crm: PythonSaml) -> None:
     site.run("factor", "require", "--app", "crm", "--yes")
     ida = site.browser("ida")
     crm.begin(ida)
-    expect_page("an app that requires a second factor gets nobody without one", ida, 200, "second factor")
+    expect_page("an app that requires a second factor gets nobody without one", ida, 200, "multi-factor authentication")
     page = ida.open(f"{site.cluster.issuer}/console/factors/totp")
     app = AuthenticatorApp(re.findall(r'data-copy="Key">([^<]*)', page.text)[0])
     ida.submit(code=app.next_code())

@@ -40,7 +40,7 @@ def main():
             page = chromium.new_page(ignore_https_errors=True, color_scheme="light", viewport={"width": 1120, "height": 780})
             page.set_default_timeout(60_000)
             page.goto(f"{cluster.followers[0]}/console/accounts?q=example.org")
-            page.get_by_label("Login name").fill("operator")
+            page.get_by_label("Username").fill("operator")
             page.get_by_label("Password").fill(PASSWORD)
             with page.expect_navigation():
                 page.get_by_role("button", name="Log in", exact=True).click()

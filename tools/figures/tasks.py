@@ -32,7 +32,7 @@ def main() -> None:
             base_url=f"{cluster.issuer}/console/", ignore_https_errors=True, viewport={"width": WIDTH, "height": 900}
         )
         page.goto("accounts")
-        page.get_by_label("Login name").fill("olga")
+        page.get_by_label("Username").fill("olga")
         page.get_by_label("Password").fill(PASSWORD)
         with page.expect_navigation():
             page.get_by_role("button", name="Log in", exact=True).click()

@@ -173,3 +173,40 @@ fn every_id_in_the_source_has_a_message() {
     ids.retain(|id| !english.contains_key(*id) && !OTHERS.contains(id));
     assert!(ids.is_empty(), "{ids:?}");
 }
+
+#[test]
+fn english_uses_the_standard_terms() {
+    /// Each phrase to avoid, with the standard term for it.
+    const TERMS: [(&str, &str); 14] = [
+        ("login name", "username"),
+        ("real name", "full name"),
+        ("mail", "email"),
+        ("operator", "admin"),
+        ("person", "user"),
+        ("people", "users"),
+        ("second factor", "MFA"),
+        ("refuse", "deny"),
+        ("refused", "denied"),
+        ("receiver", "SCIM target or webhook"),
+        ("dormant", "inactive"),
+        ("public name", "domain"),
+        ("on each line", "per line"),
+        ("link for a new password", "password reset link"),
+    ];
+
+    let mut found = Vec::new();
+    for file in catalogue(Language::ENGLISH) {
+        for line in read(&file).lines().filter(|line| !line.starts_with('#')) {
+            // Message ids are not shown to users.
+            let text = line.split_once(" =").map_or(line, |(_, text)| text);
+            let words: Vec<_> = text.split(|c: char| !c.is_alphabetic()).collect();
+            let words = format!(" {} ", words.join(" ").to_lowercase());
+            for (old, standard) in TERMS {
+                if words.contains(&format!(" {old} ")) || words.contains(&format!(" {old}s ")) {
+                    found.push(format!("write \"{standard}\", not \"{old}\": {line}"));
+                }
+            }
+        }
+    }
+    assert!(found.is_empty(), "{found:#?}");
+}

@@ -466,7 +466,7 @@ fn respond_to(visit: &Visit, outcome: Result<Reply, ServiceError>) -> Response {
 
 /// Adds the error for visitors who open a page that only operators may use.
 fn for_operators_only(page: Page) -> Page {
-    let text = "Only operators can do this. If you need this role, ask one of them.";
+    let text = "Only admins can do this. If you need this role, ask an admin.";
     page.error(StatusCode::FORBIDDEN, text)
 }
 

@@ -62,7 +62,7 @@ def add_passkey(screen: Screen, cluster: Cluster) -> None:
     without_suggestions(page)
     VirtualAuthenticator(page, LAPTOP)
     page.goto(f"{cluster.issuer}/console/factors")
-    page.get_by_label("Login name").fill("ana")
+    page.get_by_label("Username").fill("ana")
     page.get_by_label("Password", exact=True).fill(PASSWORD)
     screen.button("Log in").click()
     screen.link("Add a passkey").wait_for()

@@ -52,7 +52,7 @@ def fill(cluster: Cluster) -> None:
 
 def log_in(screen: Screen, cluster: Cluster) -> None:
     screen.page.goto(f"{cluster.issuer}/console/accounts")
-    screen.page.get_by_label("Login name").fill("olga")
+    screen.page.get_by_label("Username").fill("olga")
     screen.page.get_by_label("Password").fill(PASSWORD)
     screen.button("Log in").click()
     screen.page.locator("tbody tr").nth(5).wait_for()

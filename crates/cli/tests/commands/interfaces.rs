@@ -514,7 +514,7 @@ async fn an_app_is_no_person_and_its_page_begins_with_its_groups() {
     let page = browser.open(at, &path).await;
     let first = between(page.body(), "<section>", "</section>");
     assert!(
-        first.contains("Who may open it") && first.contains("<option>staff</option>"),
+        first.contains("Who has access") && first.contains("<option>staff</option>"),
         "{first}"
     );
     assert!(!page.body().contains("<details open>"));
@@ -556,7 +556,7 @@ async fn lines_that_only_operators_may_import_stop_no_import_in_the_console() {
     };
     let result = import_as("mona").await;
     assert!(
-        result.contains("only operators can import totp_seed")
+        result.contains("only admins can import totp_seed")
             && result.contains("for operators only"),
         "{result}"
     );

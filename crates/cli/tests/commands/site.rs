@@ -167,14 +167,19 @@ async fn the_console_sets_mail_and_a_key_for_backups_and_says_what_they_lack() {
         ]
     };
     browser
-        .press(at, &form, "Try and save", &fields("not her password"))
+        .press(at, &form, "Test and save", &fields("not her password"))
         .await;
     assert_eq!(directory.json_of("mail show")["mail"], Value::Null);
     let page = browser
-        .press(at, &form, "Try and save", &fields(PASSWORD))
+        .press(at, &form, "Test and save", &fields(PASSWORD))
         .await;
     browser
-        .press(at, &page, "Send a test mail", &[("to", "olga@example.org")])
+        .press(
+            at,
+            &page,
+            "Send a test email",
+            &[("to", "olga@example.org")],
+        )
         .await;
     assert_eq!(mail.wait_for(1).await[0].to, "olga@example.org");
 
@@ -191,7 +196,7 @@ async fn the_console_sets_mail_and_a_key_for_backups_and_says_what_they_lack() {
         .press(
             at,
             &form,
-            "Try and save",
+            "Test and save",
             &[("new-key", "yes"), ("keep", "2"), ("password", PASSWORD)],
         )
         .await;
@@ -298,7 +303,7 @@ async fn a_file_sets_mail_backups_texts_and_the_name_and_sees_changes_by_hand() 
         .log_in(Server(&directory.cluster, 0), "stranger")
         .await;
     for part in [
-        "Wrong login name",
+        "Wrong username",
         "&#60;b&#62;Room 12",
         "href=\"https://example.org/privacy?a=1&#38;b=2\"",
     ] {

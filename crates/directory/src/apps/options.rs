@@ -117,27 +117,26 @@ const AUDIENCES: &[Kind] = &[Kind::App, Kind::Api];
 /// All options, in the order of the form. The rows of a section are adjacent.
 pub const OPTIONS: &[AppOption] = &[
     AppOption {
-        hint: "As people see it, such as Gitea.",
+        hint: "The name that users see, such as Gitea.",
         ..option(APP_NAME, ALL, Section::Name, "Name")
     },
     AppOption {
-        hint: "A short name such as gitea. The program's settings and the grants of \
-            groups refer to it.",
+        hint: "A short name such as gitea. The app's settings and group grants refer to it.",
         ..option(LOGIN_NAME, ALL, Section::Name, "Client ID")
     },
     AppOption {
-        hint: "For a program with a built-in client ID, or the URL of a metadata document. One \
-            per line.",
+        hint: "For an app with a built-in client ID, or the URL of a metadata document. One per \
+            line.",
         protocols: Protocols::Oauth,
-        ..option(CLIENT_ALIAS, ALL, Section::Name, "Further client IDs")
+        ..option(CLIENT_ALIAS, ALL, Section::Name, "Additional client IDs")
     },
     AppOption {
-        hint: "Where people open the app, such as https://git.example.org/.",
+        hint: "Where users open the app, such as https://git.example.org/.",
         ..option(APP_ADDRESS, APPS, Section::Login, "Start page")
     },
     AppOption {
-        hint: "Where a login returns to the app. Its documentation may call this a \
-            callback URL. One on each line.",
+        hint: "Where users return after login. The app's documentation may call this a callback \
+            URL. One per line.",
         ..option(REDIRECT_URI, APPS, Section::Login, "Redirect URIs")
     },
     AppOption {
@@ -174,8 +173,8 @@ pub const OPTIONS: &[AppOption] = &[
     AppOption {
         protocols: Protocols::Oauth,
         choices: Some([
-            "on a server, and keeps a client secret",
-            "in browsers, on phones or desktops, without a secret",
+            "confidential: runs on a server, with a client secret",
+            "public: browser, mobile or desktop app, without a secret",
         ]),
         flag: Some(Flag {
             key: "public",
@@ -185,10 +184,10 @@ pub const OPTIONS: &[AppOption] = &[
             heading: None,
             takes_value: false,
         }),
-        ..option(PUBLIC_CLIENT, APPS, Section::Login, "The app runs")
+        ..option(PUBLIC_CLIENT, APPS, Section::Login, "Client type")
     },
     AppOption {
-        choices: Some(["nobody is asked", "each person is asked"]),
+        choices: Some(["off", "on"]),
         flag: Some(Flag {
             key: "consent",
             title: "asks consent",
@@ -196,16 +195,11 @@ pub const OPTIONS: &[AppOption] = &[
             heading: None,
             takes_value: false,
         }),
-        ..option(
-            ASKS_CONSENT,
-            APPS,
-            Section::Login,
-            "Before the app gets data",
-        )
+        ..option(ASKS_CONSENT, APPS, Section::Login, "Require consent")
     },
     AppOption {
-        hint: "For an app without a secret, such as an MCP client. The program must use \
-            redirect URIs of this app, and each person is asked.",
+        hint: "For a public client, such as an MCP client. It must use this app's redirect \
+            URIs, and every user is asked for consent.",
         protocols: Protocols::IgnoredBySaml,
         choices: Some(["do not get this app", "get this app's client ID"]),
         flag: Some(Flag {
@@ -220,22 +214,27 @@ pub const OPTIONS: &[AppOption] = &[
             ALLOWS_REGISTRATION,
             APPS,
             Section::Login,
-            "Programs that register themselves",
+            "Dynamically registered clients",
         )
     },
     AppOption {
         protocols: Protocols::IgnoredBySaml,
-        hint: "Where a logout returns to the app. One on each line.",
-        ..option(LOGOUT_URI, APPS, Section::Login, "Addresses after a logout")
+        hint: "Where users return after logout. One per line.",
+        ..option(
+            LOGOUT_URI,
+            APPS,
+            Section::Login,
+            "Post-logout redirect URIs",
+        )
     },
     AppOption {
         protocols: Protocols::IgnoredBySaml,
-        hint: "Where the app learns that a session has ended (back-channel logout).",
+        hint: "The app is notified at this URL when a session ends.",
         ..option(
             LOGOUT_NOTICE_ADDRESS,
             APPS,
             Section::Login,
-            "Address for logout notices",
+            "Back-channel logout URL",
         )
     },
     AppOption {
@@ -245,13 +244,13 @@ pub const OPTIONS: &[AppOption] = &[
     },
     AppOption {
         protocols: Protocols::Saml,
-        hint: "One on each line, such as mail={email}. Without any, the app gets the \
-            usual claims by their names.",
+        hint: "One per line, such as mail={email}. If empty, the app gets the standard claims \
+            under their own names.",
         ..option(SAML_ATTRIBUTE, APPS, Section::Saml, "Attributes")
     },
     AppOption {
         protocols: Protocols::Saml,
-        hint: "Names that it gets too, such as urn:oid:2.5.4.42. One on each line.",
+        hint: "Additional attribute names, such as urn:oid:2.5.4.42. One per line.",
         ..option(
             SAML_REQUESTED_ATTRIBUTE,
             APPS,
@@ -266,7 +265,7 @@ pub const OPTIONS: &[AppOption] = &[
     },
     AppOption {
         protocols: Protocols::Saml,
-        hint: "One on each line, such as 1=https://wiki.example.org/acs.",
+        hint: "One per line, such as 1=https://wiki.example.org/acs.",
         ..option(
             SAML_CONSUMER_INDEX,
             APPS,
@@ -276,12 +275,12 @@ pub const OPTIONS: &[AppOption] = &[
     },
     AppOption {
         protocols: Protocols::Saml,
-        hint: "For logins that begin on the page Apps.",
+        hint: "For logins that start on the My apps page.",
         ..option(SAML_RELAY_STATE, APPS, Section::Saml, "RelayState")
     },
     AppOption {
         protocols: Protocols::Saml,
-        choices: Some(["are ignored", "refuse the login"]),
+        choices: Some(["are ignored", "deny the login"]),
         flag: Some(Flag {
             key: "saml_strict",
             title: "SAML strict",
@@ -320,7 +319,7 @@ pub const OPTIONS: &[AppOption] = &[
     AppOption {
         hint: "The audience of the API's tokens, such as https://billing.example.org.",
         protocols: Protocols::Oauth,
-        ..option(API_ADDRESS, APIS, Section::Api, "Address")
+        ..option(API_ADDRESS, APIS, Section::Api, "URL")
     },
     AppOption {
         hint: "As clients request them, such as billing:read. One per line.",
@@ -332,17 +331,17 @@ pub const OPTIONS: &[AppOption] = &[
         ..option(CALLS_API, ALL, Section::Tokens, "APIs that it calls")
     },
     AppOption {
-        hint: "Only the id never changes. Programs recognize people by this claim, so after a \
-            change they see new people.",
-        ..option(SUBJECT, AUDIENCES, Section::Tokens, "The claim sub is")
+        hint: "Only the ID never changes. Apps identify users by this claim, so after a change \
+            they treat everyone as a new user.",
+        ..option(SUBJECT, AUDIENCES, Section::Tokens, "Subject (sub claim)")
     },
     AppOption {
         hint: "CLAIM=ATTRIBUTE, such as dept=department. One per line.",
-        ..option(CLAIM, AUDIENCES, Section::Tokens, "Further claims")
+        ..option(CLAIM, AUDIENCES, Section::Tokens, "Additional claims")
     },
     AppOption {
-        hint: "CLAIM=ATTRIBUTE, also for attributes that only staff read, such as \
-            number=employee_number. The program learns these values.",
+        hint: "CLAIM=ATTRIBUTE, including attributes that only staff can read, such as \
+            number=employee_number. The app receives these values.",
         ..option(
             STAFF_CLAIM,
             AUDIENCES,
@@ -352,7 +351,7 @@ pub const OPTIONS: &[AppOption] = &[
     },
     AppOption {
         protocols: Protocols::Oauth,
-        hint: "One on each line, such as realm_access.roles={roles} or tenant=acme.",
+        hint: "One per line, such as realm_access.roles={roles} or tenant=acme.",
         ..option(
             MAPPED_CLAIM,
             AUDIENCES,
@@ -363,12 +362,7 @@ pub const OPTIONS: &[AppOption] = &[
     AppOption {
         hint: "Patterns such as git-*, one per line. The claim groups has only names that \
             match. Without a pattern, it has all.",
-        ..option(
-            GROUP_FILTER,
-            AUDIENCES,
-            Section::Tokens,
-            "Groups that it learns of",
-        )
+        ..option(GROUP_FILTER, AUDIENCES, Section::Tokens, "Group filter")
     },
     AppOption {
         hint: "From 1m to 24h, such as 8h. If this is empty, it is one hour.",
@@ -411,7 +405,7 @@ pub const OPTIONS: &[AppOption] = &[
         )
     },
     AppOption {
-        hint: "Once any is ticked, it gets tokens only in these ways.",
+        hint: "If any are selected, only these flows are allowed.",
         protocols: Protocols::Oauth,
         ..option(CLIENT_FLOW, ALL, Section::Flows, "Flows")
     },
@@ -470,12 +464,7 @@ pub const OPTIONS: &[AppOption] = &[
     AppOption {
         protocols: Protocols::Oauth,
         hint: "Its jwks_uri. The servers fetch the keys, and follow their rotation.",
-        ..option(
-            CLIENT_KEYS_ADDRESS,
-            ALL,
-            Section::Credentials,
-            "Address of its public keys",
-        )
+        ..option(CLIENT_KEYS_ADDRESS, ALL, Section::Credentials, "JWKS URL")
     },
     AppOption {
         protocols: Protocols::Oauth,
@@ -506,29 +495,29 @@ pub const OPTIONS: &[AppOption] = &[
     },
     AppOption {
         choices: Some(["not required by this app", "required"]),
-        ..option(
-            NEEDS_SECOND_FACTOR,
-            AUDIENCES,
-            Section::Access,
-            "Second factor",
-        )
+        ..option(NEEDS_SECOND_FACTOR, AUDIENCES, Section::Access, "MFA")
     },
     AppOption {
         choices: Some(["not required by this app", "required"]),
-        ..option(NEEDS_FRESH_LOGIN, APPS, Section::Access, "Fresh login")
+        ..option(
+            NEEDS_FRESH_LOGIN,
+            APPS,
+            Section::Access,
+            "Re-authentication",
+        )
     },
     AppOption {
-        choices: Some(["get in", "get in once they are confirmed"]),
+        choices: Some(["allowed", "allowed once confirmed"]),
         ..option(
             NEEDS_CONFIRMED_NAME,
             AUDIENCES,
             Section::Access,
-            "Names that people chose at a provider",
+            "Usernames chosen at an identity provider",
         )
     },
     AppOption {
         choices: Some(["active", "disabled: no logins and no tokens"]),
-        ..option(DISABLED, ALL, Section::Access, "State")
+        ..option(DISABLED, ALL, Section::Access, "Status")
     },
 ];
 

@@ -1,7 +1,7 @@
 ### Model-written translation. No native speaker has reviewed it.
 
-factors-title = Passkeys und zweite Faktoren
-factors-back = Zurück zu Passkeys und zweiten Faktoren
+factors-title = Passkeys und MFA
+factors-back = Zurück zu Passkeys und MFA
 factors-lead-required = Ihr Konto braucht einen zweiten Faktor. Fügen Sie einen Passkey oder eine Authenticator-App hinzu, um fortzufahren. Für E-Mail-Programme und ähnliche reicht Ihr Passwort allein nicht: Erstellen Sie danach unter „Mein Konto“ für jedes ein Token.
 factors-lead-for-app = Die App verlangt einen zweiten Faktor. Fügen Sie einen Passkey oder eine Authenticator-App hinzu, um fortzufahren.
 factors-lead-none = Mit einem zweiten Faktor kann sich niemand mehr allein mit Ihrem Passwort hier oder bei Web-Apps anmelden.

@@ -15,6 +15,6 @@ home-connected-lead = Diese Apps dürfen Daten über Sie lesen, weil Sie sich be
 home-none-connected = Keine App hat Zugriff auf Ihre Daten.
 home-app = App
 home-access = Zugriff
-home-end-access = Zugriff beenden
+home-end-access = Zugriff widerrufen
 home-end-access-of = für { $app }
 home-access-ended = Die App hat keinen Zugriff mehr.

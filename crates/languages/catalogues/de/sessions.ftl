@@ -3,7 +3,7 @@
 sessions-title = Sitzungen
 sessions-lead = Eine Sitzung endet, wenn sie { $idle } lang nicht benutzt wird, und dauert höchstens { $lifetime }.
 sessions-browser = Browser
-sessions-address = Adresse
+sessions-address = IP-Adresse
 sessions-since = Seit
 sessions-last-use = Zuletzt benutzt
 sessions-action = Aktion

@@ -4,11 +4,11 @@ device-malformed-code = A code has eight letters and no vowels, such as BCDF-GHJ
 device-unknown-code = No device is waiting for this code. It may have expired: ask the device for another one.
 device-question = Log in to { $app } on another device?
 device-caution = Allow this only if you have just started the login yourself, and the device shows this code.
-device-address = Address of the device
+device-address = IP address of the device
 # Label of the time at which the device asked.
-device-asked = Asked
-device-refuse = Refuse
+device-asked = Requested
+device-refuse = Deny
 device-allowed = The device is logged in
 device-allowed-lead = Continue on { $app }. You can close this page.
-device-refused = Refused
+device-refused = Denied
 device-refused-lead = The device was not logged in.

@@ -1,9 +1,9 @@
 reset-title = Forgot your password?
 reset-exceptions = No email is sent for accounts with an admin role, or whose password is managed in another system.
 reset-unavailable = This site does not send password reset emails. Ask your admin for a reset link.
-reset-lead = You will get a mail with a link to set a new password.
+reset-lead = You will get an email with a link to set a new password.
 reset-submit = Send the link
-reset-sent = If this account exists, a link is on its way to its mail address. The link is valid for an hour. If you get none, ask your administrator.
+reset-sent = If this account exists, a link is on its way to its email address. The link is valid for an hour. If you get none, ask your administrator.
 reset-subject = Reset your password for { $site }
 reset-email-lead = We received a request to set a new password for your account at { $site }.
 reset-email-button = Reset password

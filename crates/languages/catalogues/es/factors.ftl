@@ -1,7 +1,7 @@
 ### Model-written translation. No native speaker has reviewed it.
 
-factors-title = Llaves de acceso y segundos factores
-factors-back = Volver a llaves de acceso y segundos factores
+factors-title = Llaves de acceso y MFA
+factors-back = Volver a llaves de acceso y MFA
 factors-lead-required = Tu cuenta necesita un segundo factor. Añade una llave de acceso o una aplicación de autenticación para continuar. A programas como los clientes de correo no les basta tu contraseña: crea después un token para cada uno en «Mi cuenta».
 factors-lead-for-app = La aplicación exige un segundo factor. Añade una llave de acceso o una aplicación de autenticación para continuar.
 factors-lead-none = Con un segundo factor, nadie podrá iniciar sesión aquí ni en las aplicaciones web solo con tu contraseña.

@@ -15,6 +15,6 @@ home-connected-lead = Estas aplicaciones pueden leer datos sobre ti porque has i
 home-none-connected = Ninguna aplicación tiene acceso a tus datos.
 home-app = Aplicación
 home-access = Acceso
-home-end-access = Retirar el acceso
+home-end-access = Revocar el acceso
 home-end-access-of = a { $app }
 home-access-ended = La aplicación ya no tiene acceso.

@@ -3,8 +3,8 @@
 providers-continue = Continuar con { $provider }
 providers-title = Cuentas vinculadas
 providers-lead = Puede iniciar sesión con una cuenta vinculada en lugar de una contraseña. Si tiene un segundo factor, es posible que se le siga pidiendo.
-providers-provider = Proveedor
-providers-account = Cuenta en el proveedor
+providers-provider = Proveedor de identidad
+providers-account = Cuenta externa
 providers-none = No hay ningún proveedor que vincular.
 providers-linked = vinculada
 providers-no-link = sin vincular

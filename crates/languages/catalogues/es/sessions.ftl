@@ -3,7 +3,7 @@
 sessions-title = Sesiones
 sessions-lead = Una sesión se cierra tras { $idle } sin usarse y, como máximo, tras { $lifetime }.
 sessions-browser = Navegador
-sessions-address = Dirección
+sessions-address = Dirección IP
 sessions-since = Desde
 sessions-last-use = Último uso
 sessions-action = Acción

@@ -1,7 +1,7 @@
 ### Model-written translation. No native speaker has reviewed it.
 
-factors-title = Clés d’accès et seconds facteurs
-factors-back = Retour aux clés d’accès et seconds facteurs
+factors-title = Clés d’accès et MFA
+factors-back = Retour aux clés d’accès et à la MFA
 factors-lead-required = Votre compte nécessite un second facteur. Ajoutez une clé d’accès ou une application d’authentification pour continuer. Les logiciels tels que les clients de messagerie n’acceptent pas votre seul mot de passe : créez ensuite un jeton pour chacun dans « Mon compte ».
 factors-lead-for-app = L’application exige un second facteur. Ajoutez une clé d’accès ou une application d’authentification pour continuer.
 factors-lead-none = Avec un second facteur, votre mot de passe seul ne permet plus de se connecter ici ni aux applications web.

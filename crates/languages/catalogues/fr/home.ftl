@@ -15,6 +15,6 @@ home-connected-lead = Ces applications peuvent lire des données vous concernant
 home-none-connected = Aucune application n’a accès à vos données.
 home-app = Application
 home-access = Accès
-home-end-access = Retirer l’accès
+home-end-access = Révoquer l’accès
 home-end-access-of = à { $app }
 home-access-ended = L’application n’a plus accès à vos données.

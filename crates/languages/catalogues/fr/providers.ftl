@@ -3,8 +3,8 @@
 providers-continue = Continuer avec { $provider }
 providers-title = Comptes associés
 providers-lead = Vous pouvez vous connecter avec un compte associé au lieu d’un mot de passe. Si vous avez un second facteur, il peut tout de même vous être demandé.
-providers-provider = Fournisseur
-providers-account = Compte chez le fournisseur
+providers-provider = Fournisseur d’identité
+providers-account = Compte externe
 providers-none = Il n’y a aucun fournisseur à associer.
 providers-linked = associé
 providers-no-link = non associé

@@ -3,7 +3,7 @@
 sessions-title = Sessions
 sessions-lead = Une session se termine après { $idle } d’inactivité, et au plus tard après { $lifetime }.
 sessions-browser = Navigateur
-sessions-address = Adresse
+sessions-address = Adresse IP
 sessions-since = Depuis
 sessions-last-use = Dernière utilisation
 sessions-action = Action

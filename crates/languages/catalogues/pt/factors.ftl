@@ -1,7 +1,7 @@
 ### Model-written translation. No native speaker has reviewed it.
 
-factors-title = Chaves de acesso e segundos fatores
-factors-back = Voltar para chaves de acesso e segundos fatores
+factors-title = Chaves de acesso e MFA
+factors-back = Voltar para chaves de acesso e MFA
 factors-lead-required = Sua conta precisa de um segundo fator. Adicione uma chave de acesso ou um aplicativo autenticador para continuar. Programas como clientes de e-mail não aceitam apenas sua senha: depois, crie um token para cada um em “Minha conta”.
 factors-lead-for-app = O aplicativo exige um segundo fator. Adicione uma chave de acesso ou um aplicativo autenticador para continuar.
 factors-lead-none = Com um segundo fator, ninguém mais consegue entrar aqui ou nos aplicativos web apenas com sua senha.

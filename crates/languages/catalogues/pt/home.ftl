@@ -15,6 +15,6 @@ home-connected-lead = Estes aplicativos podem ler dados sobre você porque você
 home-none-connected = Nenhum aplicativo tem acesso aos seus dados.
 home-app = Aplicativo
 home-access = Acesso
-home-end-access = Encerrar o acesso
+home-end-access = Revogar o acesso
 home-end-access-of = de { $app }
 home-access-ended = O aplicativo não tem mais acesso.

@@ -3,8 +3,8 @@
 providers-continue = Continuar com { $provider }
 providers-title = Contas vinculadas
 providers-lead = Você pode fazer login com uma conta vinculada em vez de uma senha. Se tiver um segundo fator, ele ainda pode ser solicitado.
-providers-provider = Provedor
-providers-account = Conta no provedor
+providers-provider = Provedor de identidade
+providers-account = Conta externa
 providers-none = Não há nenhum provedor para vincular.
 providers-linked = vinculada
 providers-no-link = não vinculada

@@ -3,7 +3,7 @@
 sessions-title = Sessões
 sessions-lead = Uma sessão termina após { $idle } sem uso e, no máximo, após { $lifetime }.
 sessions-browser = Navegador
-sessions-address = Endereço
+sessions-address = Endereço IP
 sessions-since = Desde
 sessions-last-use = Último uso
 sessions-action = Ação

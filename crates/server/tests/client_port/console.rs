@@ -264,7 +264,7 @@ async fn an_import_has_a_preview_and_creates_nothing_twice() {
         let sent = server.post("/console/import", &headers, &form).await;
         assert_eq!(header(&sent, "location"), "/console/import", "{sent}");
         let page = server.get_with("/console/import", &[&cookie]).await;
-        for (name, number) in [("Would be created", created), ("Are there already", there)] {
+        for (name, number) in [("Would be created", created), ("Already exist", there)] {
             let fact = format!("{name}</dt><dd><bdi>{number}<");
             assert!(page.contains(&fact), "{fact} in {page}");
         }

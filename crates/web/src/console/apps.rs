@@ -122,7 +122,7 @@ pub(super) async fn list(visit: &Visit) -> Result<Reply, ServiceError> {
             .button("Add application", Url::NewApp)
             .link("New SAML app", Url::NewApp.with_query("protocol=saml"))
             .link("New API", Url::NewApi)
-            .link("New machine", Url::NewMachine);
+            .link("New M2M application", Url::NewMachine);
     }
     Ok(Reply::Page(
         page.section(PageSection::default().lead(lead).table(table)),
@@ -143,8 +143,8 @@ pub(super) fn link(visit: &Visit, app: &SsoApp) -> HtmlTableCell {
 }
 
 fn how_to_set_up() -> PageSection {
-    let lead = "With single sign-on, people log in to other web applications with their account here. It is not set up \
-                yet: it needs the address under which browsers reach all servers.";
+    let lead = "With single sign-on, users log in to other web applications with their account \
+                here. To set it up, you need the URL at which browsers reach all servers.";
     PageSection::new("Single sign-on")
         .lead(lead)
         .action(PageAction {
@@ -261,7 +261,7 @@ fn settings(
     let issuer = &sso.issuer;
     let mut section = section
         .setting("Issuer", issuer.as_str())
-        .setting("Discovery address", issuer.url(OPENID_CONFIGURATION_PATH))
+        .setting("Discovery URL", issuer.url(OPENID_CONFIGURATION_PATH))
         .setting("Client ID", usual_id(app));
     if let Some(secret) = secret {
         section = section.setting("Client secret", secret);
@@ -274,7 +274,7 @@ fn settings(
                 .setting("Public keys", issuer.url(JWKS_PATH))
                 .setting("Introspection", issuer.url(INTROSPECT_PATH)),
             Kind::Machine => section
-                .setting("Token address", issuer.url(TOKEN_PATH))
+                .setting("Token URL", issuer.url(TOKEN_PATH))
                 .setting("Grant type", "client_credentials"),
         };
     }
@@ -384,8 +384,8 @@ fn apis(reading: &Reader, machine: &DirectoryObject) -> Result<PageSection, Serv
         ]
     });
     Ok(PageSection::new("APIs")
-        .lead("The machine gets the scopes that its groups grant. The page of an API names these groups.")
-        .table(HtmlTable::new(&["API", "Address"], "", rows))
+        .lead("The application gets the scopes that its groups grant. Each API's page lists these groups.")
+        .table(HtmlTable::new(&["API", "URL"], "", rows))
         .action(PageAction {
             name: "Change its groups",
             to: subject::path(machine.kind, machine.id).into(),
@@ -399,11 +399,11 @@ async fn secrets(
     app: &DirectoryObject,
 ) -> Result<PageSection, ServiceError> {
     let to = Url::Secrets(app.id).to_string();
-    let lead = "To replace a client secret without an interruption: create another one, put it into the program, and \
-                revoke the old one.";
+    let lead = "To rotate a client secret without downtime, create a new one, configure the \
+                application with it, and then revoke the old one.";
     let mut table = tokens::table(visit, named, TokenPurpose::ClientSecret, &to).await?;
     if !is_app(app) || App::parse(app).has_key {
-        table.empty = "There is none.";
+        table.empty = "No client secrets.";
     }
     let form = PageForm {
         to,

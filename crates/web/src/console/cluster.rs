@@ -250,8 +250,8 @@ fn differences(all: &ClusterStatusReport) -> Option<String> {
         ));
     }
     if said().any(|(_, it)| it.status.creates_refused) {
-        let line = "New accounts, groups and members are refused until a majority of the servers has enough free disk \
-                    space.";
+        let line = "New users, groups and members are rejected until a majority of the servers has \
+                    enough free disk space.";
         lines.push(line.to_owned());
     }
     (!lines.is_empty()).then(|| lines.join(" "))
@@ -317,7 +317,7 @@ fn facts(
             time(Time(status.certificate_expires_ms)),
         )
         .fact(
-            "Certificate of the authority expires",
+            "CA certificate expires",
             time(Time(status.authority_expires_ms)),
         );
     let section = match status.public_certificate_expires_ms {

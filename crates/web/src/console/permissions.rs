@@ -31,18 +31,18 @@ const GROUPS_MAX: usize = 25;
 
 fn description(role: Role) -> &'static str {
     match role {
-        Role::Reader => "Sees all accounts and groups, with all their details.",
+        Role::Reader => "Sees all users and groups, with all their details.",
         Role::Auditor => {
             "Sees what a reader sees, and access reports, logins and all changes. Changes nothing."
         }
         Role::HelpDesk => {
-            "Also sets passwords, resets second factors and ends sessions of people without a role."
+            "Also sets passwords, resets MFA and revokes sessions of users without a role."
         }
         Role::UserManager => {
-            "Also creates, changes and deletes accounts and groups without a role, and reads all changes."
+            "Also creates, changes and deletes users and groups without a role, and reads all changes."
         }
         Role::Operator => {
-            "The administrator: may do everything, also with roles, apps and servers."
+            "Has full access, including roles, apps and servers. The command line and the API call this role operator."
         }
     }
 }
@@ -79,7 +79,7 @@ fn value(role: Role) -> AttributeValue {
 pub(super) async fn page(visit: &Visit) -> Result<Page, ServiceError> {
     let reading = visit.reading().await?;
     let mut page = Page::new("Roles")
-        .lead("People have the roles of all groups that they are in. To give somebody a role, add them to one of its groups.");
+        .lead("Users have the roles of all their groups. To give a user a role, add them to one of its groups.");
     if visit.query.get("done") == "saved" {
         page = page.with_success("Saved.");
     }
@@ -164,7 +164,7 @@ pub(super) async fn change(visit: &Visit) -> Result<Reply, ServiceError> {
         if role == Role::Operator
             && only_operator_group(visit, &visit.reading().await?).await? == Some(id)
         {
-            return refuse("Nothing was changed: you would no longer be an operator.".to_owned())
+            return refuse("Nothing was changed: you would no longer be an admin.".to_owned())
                 .await;
         }
         let edits = vec![edit(EditAction::Remove(vec![value(role)]))];

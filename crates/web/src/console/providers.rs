@@ -78,8 +78,8 @@ pub(super) async fn list(visit: &Visit) -> Result<Reply, Error> {
         ]
     });
     let table = HtmlTable::new(
-        &["Name", "Issuer", "State", "Linked accounts"],
-        "There is no provider yet.",
+        &["Name", "Issuer", "Status", "Linked accounts"],
+        "There are no identity providers yet.",
         rows,
     );
     let choices = Preset::ALL.map(|it| {
@@ -89,9 +89,9 @@ pub(super) async fn list(visit: &Visit) -> Result<Reply, Error> {
         )
     });
     Ok(Page::new("Identity providers")
-        .lead("People log in with their accounts at a provider, and workloads with its tokens.")
+        .lead("Users log in with their account at an identity provider, and workloads with its tokens.")
         .with_success(if visit.query.get("done") == "removed" {
-            "The provider was removed. For a while, you can restore it on the page Deleted."
+            "The provider was removed. For a while, you can restore it on the Deleted page."
         } else {
             ""
         })
@@ -235,14 +235,14 @@ fn page(visit: &Visit, status: &Status, form: PageForm) -> Page {
     let action = |action: Action| vec![(ACTION, action.to_string())];
     let to = Url::Provider(name).to_string();
     let mut facts =
-        PageSection::default().fact("State", problem::sentence(status.state.explanation()));
+        PageSection::default().fact("Status", problem::sentence(status.state.explanation()));
     if status.state != State::WorkloadsOnly {
         facts = facts
             .setting("Redirect URI", &status.redirect_uri)
             .fact("Linked accounts", links(status));
     }
     let removal = PageSection::new("Remove")
-        .lead("People without another way to log in are then locked out, and its workloads get no tokens. Sessions go on.")
+        .lead("Users without another login method are locked out, and its workloads get no tokens. Existing sessions continue.")
         .form(PageForm { to: to.clone(), hidden: action(Action::Remove), submit: "Remove the provider", is_danger: true, ..PageForm::default() });
     let is_fetched = why_not_fetched(status.settings.preset, &status.settings.keys).is_none();
     let mut page = Page::new(name)

@@ -28,8 +28,8 @@ use crate::{
 /// The choices for `scim_user_name`.
 pub(super) const USER_NAMES: [(&str, &str); 3] = [
     ("", "not set: as the preset or the app's subject says"),
-    ("login_name", "the login name"),
-    ("mail", "the mail address"),
+    ("login_name", "the username"),
+    ("mail", "the email address"),
 ];
 
 /// The forms on the page of an app's receivers.
@@ -72,13 +72,13 @@ pub(super) async fn list(visit: &Visit) -> Result<Page, ServiceError> {
         ]
     });
     let table = HtmlTable::new(
-        &["App", "By", "State", "Lag", "Details"],
-        "No app gets deliveries yet.",
+        &["App", "Method", "Status", "Lag", "Details"],
+        "There are no SCIM targets or webhooks yet.",
         rows,
     );
     let page = Page::new("Provisioning")
-        .lead("By SCIM, an app's own accounts are created, changed and deactivated. A webhook gets every change of the directory.")
-        .button("Add a SCIM receiver", of(Url::NewReceiver, Protocol::Scim))
+        .lead("SCIM creates, updates and deactivates users in an app. A webhook receives every change in the directory.")
+        .button("Add a SCIM target", of(Url::NewReceiver, Protocol::Scim))
         .link("Add a webhook", of(Url::NewReceiver, Protocol::Webhook))
         .section(PageSection::default().table(table));
     Ok(Page {
@@ -122,14 +122,14 @@ fn new_page(visit: &Visit, protocol: Protocol) -> (ReceiverSpec, Page) {
     };
     let (title, lead, app_help, address_help) = match protocol {
         Protocol::Scim => (
-            "Add a SCIM receiver",
-            "The app gets everybody who may open it, and the groups that open it. If it is open to everybody, it gets all persons.",
+            "Add a SCIM target",
+            "The app gets all users who have access to it, and its assigned groups. If it allows all users, it gets every user.",
             "The client ID of an existing app.",
             "The base URL of its SCIM server, without /Users.",
         ),
         Protocol::Webhook => (
             "Add a webhook",
-            "The address gets every change of the directory, with all attributes. Passwords and secrets are never sent.",
+            "The endpoint receives every change in the directory, with all attributes. Passwords and secrets are never sent.",
             "The client ID of an app, or a name for a new service account.",
             "For example https://audit.example.org/hook.",
         ),
@@ -139,7 +139,7 @@ fn new_page(visit: &Visit, protocol: Protocol) -> (ReceiverSpec, Page) {
         .help(app_help)
         .required()
         .suggestions = Some(SuggestionKind::Accounts);
-    form.text("address", "Address", &mut spec.address)
+    form.text("address", "URL", &mut spec.address)
         .help(address_help)
         .required();
     if protocol == Protocol::Scim {
@@ -148,7 +148,7 @@ fn new_page(visit: &Visit, protocol: Protocol) -> (ReceiverSpec, Page) {
     } else {
         form.add(header_field());
     }
-    form.flag("paused", "Begin paused", &mut spec.paused)
+    form.flag("paused", "Start paused", &mut spec.paused)
         .help("Then you can look at the dry run first.");
     if protocol == Protocol::Scim {
         bind_oauth(&mut form, &mut spec.scim);
@@ -174,7 +174,7 @@ fn bind_options(form: &mut BoundFields<'_>, options: &mut ScimOptions) {
         .input(FormInputType::choice(
             [("", "another app")].into_iter().chain(presets),
         ));
-    form.optional("user_name", "User name there", &mut options.user_name)
+    form.optional("user_name", "Username in the app", &mut options.user_name)
         .input(FormInputType::choice(USER_NAMES));
     form.flag("no_groups", "Send users only", &mut options.no_groups);
     form.flag("adopt", "Adopt existing users", &mut options.adopt)
@@ -203,7 +203,7 @@ fn bind_oauth(form: &mut BoundFields<'_>, options: &mut ScimOptions) {
 
 fn header_field() -> HtmlFormField {
     HtmlFormField {
-        help: Some("If the receiver needs a login, such as Authorization: Bearer TOKEN. It is never shown again.".to_owned()),
+        help: Some("If the endpoint requires authentication, such as Authorization: Bearer TOKEN. It is never shown again.".to_owned()),
         input: FormInputType::Password,
         autocomplete: Some("off"),
         ..HtmlFormField::new("header", "Header", "")
@@ -264,8 +264,8 @@ fn with_receiver(page: Page, visit: &Visit, status: &Status) -> Page {
     let (app, protocol, progress) = (status.id.app, status.id.protocol, &status.progress);
     let mut section = PageSection::new(label(protocol))
         .lead(problem::sentence(&status.explanation()))
-        .state("State", badge(status))
-        .fact("Address", &status.address)
+        .state("Status", badge(status))
+        .fact("URL", &status.address)
         .fact("Confirmed up to", format!("revision {}", progress.cursor))
         .fact("Lag", format!("{} s", status.lag_ms / 1_000));
     if !progress.error.is_empty() {
@@ -279,12 +279,15 @@ fn with_receiver(page: Page, visit: &Visit, status: &Status) -> Page {
             .read
             .map_or("not yet".to_owned(), |it| visit.time(it));
         section = section
-            .fact("Active accounts", status.accounts)
+            .fact("Active users", status.accounts)
             .fact("Failed objects", status.failed)
             .fact("Existing users", status.namesakes)
             .fact("Last comparison", compared);
         for feature in status.lacks.iter() {
-            section = section.fact(&format!("Lacks {}", feature.as_str()), feature.fallback());
+            section = section.fact(
+                &format!("Does not support {}", feature.as_str()),
+                feature.fallback(),
+            );
         }
     } else {
         let help = "Sends the changes after this revision again, or skips those before it.";
@@ -326,9 +329,9 @@ fn action_table(status: &Status) -> HtmlTable {
     let (deactivations, creations) = (status.progress.held, status.progress.held_creations);
     let held = deactivations + creations;
     let approval = match creations {
-        0 => format!("Deactivates {held} accounts at the app. The dry run lists them."),
+        0 => format!("Deactivates {held} users in the app. The dry run lists them."),
         _ => format!(
-            "Creates {creations} and deactivates {deactivations} accounts at the app. The dry run lists them."
+            "Creates {creations} and deactivates {deactivations} users in the app. The dry run lists them."
         ),
     };
     let (is_paused, is_scim) = (
@@ -357,7 +360,7 @@ fn action_table(status: &Status) -> HtmlTable {
         (
             is_paused,
             button("Resume", Action::Resume),
-            "Continues where the deliveries have stopped.",
+            "Continues where provisioning stopped.",
         ),
         (
             !is_paused && (status.failed > 0 || status.state == State::Failing),
@@ -385,15 +388,15 @@ fn action_table(status: &Status) -> HtmlTable {
                 "Existing users",
                 format!("{}&existing", of(Url::ReceiverPlan(app), protocol)),
             ),
-            "Lists the persons with an account there that is not managed from here.",
+            "Lists the users whose account in the app is not managed from here.",
         ),
         (
             !is_scim,
             link("Replace the header", Url::ReceiverHeader(app)),
             if status.header_fingerprint.is_empty() {
-                "The webhooks have no header for a login."
+                "The webhooks have no authentication header."
             } else {
-                "The webhooks have a header for a login."
+                "The webhooks have an authentication header."
             },
         ),
         (
@@ -413,7 +416,7 @@ fn action_table(status: &Status) -> HtmlTable {
         (
             is_paused,
             button("Remove", Action::Remove),
-            "Ends the deliveries. What the app has stays as it is.",
+            "Stops provisioning. The app keeps its current data.",
         ),
     ]
     .map(|(is_shown, action, effect)| is_shown.then(|| vec![action, HtmlTableCell::text(effect)]));

@@ -29,7 +29,7 @@ pub(super) fn without_sso(visit: &Visit, title: &str) -> Option<Page> {
     visit.web.issuer().is_none().then(|| {
         Page::new(title)
             .lead(lead)
-            .button("Set the name and address", Url::Appearance)
+            .button("Set the name and URL", Url::Appearance)
     })
 }
 

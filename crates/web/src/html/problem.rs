@@ -142,14 +142,14 @@ pub(crate) fn text(error: &ServiceError) -> String {
         ServiceError::Rejected {
             rejection: Rejection::NotPermitted { .. },
             ..
-        } => "If you need this role, ask an operator.",
+        } => "If you need this role, ask an admin.",
         ServiceError::Unavailable(ServerUnavailable::OutcomeUnknown) => {
             "Check whether the change was made before you repeat it."
         }
         ServiceError::Unavailable(_) => {
             "Reload the page in a moment. Changes that were saved are not lost."
         }
-        ServiceError::Fault(_) => "Report this to an operator.",
+        ServiceError::Fault(_) => "Report this to an admin.",
         ServiceError::Rejected { .. }
         | ServiceError::Denied(_)
         | ServiceError::TooManyFailures { .. }

@@ -585,7 +585,7 @@ fn refused(request: &SsoHttpRequest, fault: &NonRedirectableError) -> BrowserRep
     if matches!(fault, NonRedirectableError::UnknownClient { client_id } if client_id.starts_with("https://"))
     {
         section = section.setting(
-            "An operator accepts such a program by",
+            "An admin can register this client with",
             "quorid app add NAME --document URL --calls API",
         );
     }
@@ -624,7 +624,7 @@ pub(super) async fn refused_with_advice(
     let mut page = refusal(language, fault);
     if is_operator {
         let client_id = &app.login_name;
-        let mut section = PageSection::new("For operators");
+        let mut section = PageSection::new("For admins");
         section = section.fact("App", client_id);
         for uri in &app.registration.redirect_uris {
             section = section.fact("Registered", uri);
@@ -640,7 +640,7 @@ pub(super) async fn refused_with_advice(
                 section = section.form(PageForm {
                     to: Url::RedirectUris(app.id).into(),
                     hidden: vec![("seal", visitor.form_token), ("add", sent.clone())],
-                    submit: "Allow this address",
+                    submit: "Allow this URL",
                     ..PageForm::default()
                 });
             }

@@ -322,7 +322,7 @@ pub(super) fn unmet(
         return post(asked, &xml);
     }
     let name = &app.login_name;
-    let mut advice = PageSection::new("For operators");
+    let mut advice = PageSection::new("For admins");
     if matches!(why, Unmet::NameFormat { .. }) {
         let command = format!("quorid app modify {name} --subject id|mail");
         advice = advice.setting("To give it another NameID", command);

@@ -54,7 +54,7 @@ async fn a_manager_invites_everybody_but_no_account_with_a_role_and_cancels() {
     let page = browser.open(at, &format!("{PAGE}?do=cancel")).await;
     let page = browser.press(at, &page, "Cancel invitations", &[]).await;
     assert_has(&page, "28 cancelled.");
-    assert_has(&page, "No invitation is open");
+    assert_has(&page, "No pending invitations");
 }
 
 #[tokio::test(flavor = "multi_thread")]

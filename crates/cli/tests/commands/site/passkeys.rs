@@ -77,12 +77,12 @@ async fn a_lost_passkey_has_a_way_back_that_a_link_alone_is_not() {
     directory.set_up_sso();
     directory.succeed(&words("sso modify --help-contact help@example.org"));
     let (mut lost, home) = directory.add_person_with_passkey("ana", "").await;
-    assert!(home.contains("Add a second way to log in"), "{home}");
+    assert!(home.contains("Add a backup login method"), "{home}");
 
     let page = directory.set_password_by_link("ana").await;
     assert!(!page.contains("name=\"code\""), "{page}");
     assert!(
-        page.contains("lost your passkey") && page.contains("mailto:help@example.org"),
+        page.contains("Lost your passkey") && page.contains("mailto:help@example.org"),
         "{page}"
     );
     assert!(directory.passkey_suffices(Some("ana"), &mut lost).await);
@@ -141,7 +141,7 @@ async fn a_new_name_counts_whom_it_locks_out_and_invites_only_them_again() {
         directory
             .errors_of("sso reinvite --yes")
             .1
-            .contains("need a mail server")
+            .contains("need an SMTP server")
     );
 
     directory.succeed(&["sso", "init", ISSUER, "--replace"]);

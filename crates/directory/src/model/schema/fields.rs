@@ -115,13 +115,13 @@ const FIELDS: &[Field] = {
         Provisioning, Unix,
     };
     &[
-        field(Name, "login_name", "Login name"),
-        field(Name, "real_name", "Real name"),
+        field(Name, "login_name", "Username"),
+        field(Name, "real_name", "Full name"),
         field(Name, "given_name", "Given name"),
         field(Name, "family_name", "Family name"),
         field(Name, "group_name", "Group name"),
         field(Name, "description", "Description"),
-        field(Contact, "mail", "Mail"),
+        field(Contact, "mail", "Email"),
         field(Contact, "phone", "Phone"),
         field(Contact, "locale", "Language").hint("For example pt-PT."),
         field(Contact, "zone", "Time zone").hint("For example Europe/Lisbon."),
@@ -133,10 +133,10 @@ const FIELDS: &[Field] = {
         field(Access, "locked_until", "Locked until"),
         field(Access, "valid_from", "Valid from"),
         field(Access, "expires", "Expires"),
-        field(Access, "never_dormant", "Never dormant")
+        field(Access, "never_dormant", "Exempt from inactivity policy")
             .hint("The account is not disabled for inactivity."),
         field(Access, "role", "Role").hint(
-            "Help desk, User manager and Operator each include the one before, starting with \
+            "Help desk, User manager and Admin each include the one before, starting with \
          Reader. Auditor is a Reader who also sees changes, logins and access reports.",
         ),
         field(Access, "opens_app", "Apps")
@@ -145,8 +145,8 @@ const FIELDS: &[Field] = {
             "API scopes and app roles that members get, such as billing:read or \
          grafana:admin. One per line.",
         ),
-        field(Access, "needs_second_factor", "Needs second factor"),
-        field(Access, "needs_fresh_login", "Needs fresh login"),
+        field(Access, "needs_second_factor", "Require MFA"),
+        field(Access, "needs_fresh_login", "Require re-authentication"),
         field(Owners, "owned_by", "Owners")
             .hint("Usernames, one per line. Owners add and remove members."),
         field(Owners, "owned_by_group", "Owner groups").hint(
@@ -176,7 +176,7 @@ const FIELDS: &[Field] = {
         field(Unix, "shell", "Shell"),
         field(Unix, "ssh_public_key", "SSH public key")
             .hint("One key per line, as in the file id_ed25519.pub."),
-        field(Unix, "confirmed_login_name", "Confirmed login name")
+        field(Unix, "confirmed_login_name", "Confirmed username")
             .hint("A self-chosen username can have SSH keys only once it is confirmed here."),
         field(Login, "open_to", "Open to"),
         field(Provisioning, "scim_address", "SCIM URL"),
@@ -202,7 +202,7 @@ const FIELDS: &[Field] = {
         field(Provider, "provider_scope", "Scopes"),
         field(Provider, "provider_admits", "Required claims")
             .hint("Such as hd=example.org, one per line."),
-        field(Provider, "provider_creates", "Create accounts")
+        field(Provider, "provider_creates", "Create users")
             .hint("Admitted users get an account at their first login."),
         field(Provider, "provider_links_by", "Link by claim").hint(
             "A claim that equals the external IDs of a SCIM client, such as oid=provisioning.",

@@ -250,7 +250,7 @@ async fn a_machine_with_a_pasted_key_gets_no_secret() {
     let lines = PUBLIC_KEY.lines().filter(|line| !line.starts_with('-'));
     let stored: String = lines.collect();
     assert!(page.contains(&format!("{stored}</textarea>")), "{page}");
-    assert!(page.contains("There is none."), "{page}");
+    assert!(page.contains("No client secrets."), "{page}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -313,7 +313,7 @@ async fn the_page_of_an_api_previews_the_tokens_of_its_callers() {
     let (console, billing) = Console::with_billing().await;
     let portal = console.create("new", PORTAL).await;
     let page = console.get(&billing).await;
-    assert!(page.contains("No app or machine calls this API"), "{page}");
+    assert!(page.contains("No application calls this API"), "{page}");
     console.save(&portal, &[("a-calls_api", "billing")]).await;
     let form = [REPORTS, &[("groups", "writers")]].concat();
     let reports = console.create("new-machine", &form).await;
@@ -368,7 +368,7 @@ async fn a_person_without_the_role_gets_no_preview_even_of_themselves() {
     let refused = console.preview(&portal, &[("person", "ben")]).await;
     assert_eq!(status(&refused), "403", "{refused}");
     assert!(
-        refused.contains("Only operators") && rows(&refused).is_empty(),
+        refused.contains("Only admins") && rows(&refused).is_empty(),
         "{refused}"
     );
 }

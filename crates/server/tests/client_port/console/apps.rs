@@ -218,9 +218,9 @@ async fn the_fields_for_login_requirements_name_their_consequence() {
         (
             "apps/all",
             "app",
-            "must add one before they can open this app",
+            "must set it up before they can open this app",
         ),
-        ("groups", "group", "refuse the passwords of all"),
+        ("groups", "group", "reject the passwords of all"),
     ] {
         let list = server
             .get_with(&format!("/console/{list}"), &[&cookie])
@@ -295,7 +295,7 @@ async fn a_preset_takes_no_name_or_address_that_a_shell_would_interpret() {
     let (server, cookie, seal) = start().await;
     for (name, address, expected) in [
         ("git", "https://git.example.org/$(id)", "more than a host"),
-        ("git", "", "needs the address"),
+        ("git", "", "you need the URL"),
         (
             "g$t",
             "https://git.example.org",
@@ -449,15 +449,15 @@ async fn the_page_of_an_app_states_who_gets_in_and_by_which_flows() {
     );
     let [version, was] = ["version", "was-a-client_flow"].map(|name| hidden(&page, name));
     let unticked = post(&path, &format!("version={version}&was-a-client_flow={was}")).await;
-    assert!(unticked.contains("Tick at least one"), "{unticked}");
+    assert!(unticked.contains("Select at least one"), "{unticked}");
     for (form, lead) in [
         (
             &*format!("remove={}", hidden(&page, "remove")),
-            "Nobody may open it",
+            "No user has access",
         ),
-        ("open=everybody", "Everybody may open"),
+        ("open=everybody", "All users have access"),
         ("add=writers", "Only members of this group"),
-        ("open=everybody", "Everybody may open"),
+        ("open=everybody", "All users have access"),
     ] {
         post(&format!("{path}/groups"), form).await;
         let page = server.get_with(&path, &[&cookie]).await;

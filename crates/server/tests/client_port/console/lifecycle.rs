@@ -107,7 +107,7 @@ async fn a_dormant_person_gets_a_mail_once_an_operator_has_approved_the_list() {
 
     give_ana(&server, "operator").await;
     assert_eq!(save(0).await, "303");
-    assert!(page("").await.contains("nobody is warned or disabled"));
+    assert!(page("").await.contains("no user is warned or disabled"));
     assert_eq!(save(1).await, "303");
     let warning = timeout(Duration::from_secs(120), mails.recv())
         .await

@@ -16,7 +16,7 @@ async fn a_person_is_asked_until_the_app_has_access_to_all_that_it_wants() {
     testbed.set("gitea", "asks_consent", "true").await;
     let (_, page) = browser.open(&gitea.authorization(&[])).await.page();
     assert!(
-        page.contains("Allow Gitea?") && page.contains("Your mail address"),
+        page.contains("Allow Gitea?") && page.contains("Your email address"),
         "{page}"
     );
     assert_eq!(

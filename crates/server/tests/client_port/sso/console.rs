@@ -121,7 +121,7 @@ async fn the_help_desk_sees_why_a_login_failed_and_ends_all_sessions() {
         200
     );
 
-    let (_, page) = hedy.press(&page, "End all sessions", &[]).await.page();
+    let (_, page) = hedy.press(&page, "Revoke all sessions", &[]).await.page();
     assert!(!section(&page, "Sessions").contains("<tbody>"), "{page}");
     assert_eq!(title(&open(&mut ana, "/console").await), "Log in");
     assert_eq!(
@@ -144,7 +144,7 @@ async fn another_person_sees_no_logins_and_no_buttons() {
     assert_eq!(title(&page), "Ana Lima");
     for hidden in [
         "Recent logins",
-        "Ways to log in",
+        "Login methods",
         "Connected apps",
         "ana@example.org",
         "class=\"links\"",
@@ -315,7 +315,7 @@ async fn a_login_rule_names_whom_it_affects_before_it_holds() {
         ("scope=app&name=gitea", &["ana", "ben", "opal"]),
     ] {
         let preview = open(&mut opal, &format!("/console/rules?{query}")).await;
-        let persons = section(&preview, "Affected persons");
+        let persons = section(&preview, "Affected users");
         let is_named = |name: &&str| persons.contains(&format!("<bdi>{name}<"));
         assert_eq!(
             Vec::from_iter(["ana", "ben", "opal"].into_iter().filter(is_named)),
@@ -346,7 +346,7 @@ async fn a_rule_for_everybody_holds_for_a_person_without_groups() {
     let fresh = "/console/rules?scope=everybody&needs=fresh-login";
     assert_eq!(opal.open(fresh).await.page().0, 404);
     let preview = open(&mut opal, "/console/rules?scope=everybody").await;
-    assert!(section(&preview, "Affected persons").contains("<bdi>ana<"));
+    assert!(section(&preview, "Affected users").contains("<bdi>ana<"));
 
     opal.press(&preview, "Require it", &[]).await;
 

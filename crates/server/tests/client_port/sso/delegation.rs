@@ -153,7 +153,7 @@ async fn a_person_asks_the_owner_approves_and_the_review_renews_or_ends_it() {
         )
         .await
         .page();
-    assert_eq!(page.matches("ends soon").count(), 1, "{page}");
+    assert_eq!(page.matches("expires soon").count(), 1, "{page}");
 
     testbed.pass_s(11 * DAY_S);
     testbed.browser().log_in(&app, "ana").await.code();
@@ -267,7 +267,7 @@ async fn others_see_no_request_and_a_refusal_lasts() {
     assert_eq!(ana.open(&review).await.page().0, 404);
 
     let (mut olga, page) = visit(&testbed, "olga", REQUESTS).await;
-    assert_eq!(olga.press(&page, "Refuse", &[]).await.page().0, 200);
+    assert_eq!(olga.press(&page, "Deny", &[]).await.page().0, 200);
     assert_eq!(olga.press(&page, "Approve", &[]).await.page().0, 403);
     ben.languages = "de";
     let (_, page) = ask(&mut ben, &form, "please").await;
@@ -299,9 +299,6 @@ async fn a_renewal_from_an_old_page_brings_nobody_back() {
             )
             .await
             .page();
-        assert!(
-            status == expected && page.contains("has no members"),
-            "{page}"
-        );
+        assert!(status == expected && page.contains("No members"), "{page}");
     }
 }

@@ -72,7 +72,7 @@ async fn a_device_gets_tokens_after_a_person_allows_it_and_not_after_its_code_is
 async fn a_device_gets_no_tokens_if_the_person_refuses_or_nobody_answers() {
     let testbed = SsoTestbed::start().await;
     let (refused, forgotten) = (begin(&testbed).await, begin(&testbed).await);
-    answer(&testbed, &refused, "Refuse").await;
+    answer(&testbed, &refused, "Deny").await;
     assert_eq!(poll(&testbed, &refused).await["error"], "access_denied");
     testbed.pass_s(601);
     assert_eq!(poll(&testbed, &forgotten).await["error"], "expired_token");

@@ -70,12 +70,12 @@ async fn a_reloaded_page_goes_on_unless_a_new_login_is_wanted() {
 
     browser.open(&plain).await.code();
     for (path, shown) in [
-        (format!("{plain}&again="), "Login name or mail"),
+        (format!("{plain}&again="), "Username or email"),
         (
             login_path(&[("prompt", "login")]).await,
-            "Login name or mail",
+            "Username or email",
         ),
-        (login_path(&[("max_age", "1")]).await, "Login name or mail"),
+        (login_path(&[("max_age", "1")]).await, "Username or email"),
         (
             "/login?next=/device%3Fuser_code=".to_owned(),
             "Enter the code",

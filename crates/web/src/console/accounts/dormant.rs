@@ -45,16 +45,16 @@ pub(crate) async fn answer(visit: &Visit) -> Result<Reply, ServiceError> {
         .await?
         .value;
     let rule = match report.after_ms {
-        0 => "nobody is disabled for not logging in".to_owned(),
+        0 => "inactive users are not disabled".to_owned(),
         ms => format!(
-            "a person without a login for {} is warned by mail, and disabled 14 days later",
+            "users who have not logged in for {} are warned by email, and disabled 14 days later",
             span(ms)
         ),
     };
     let lead = if tried_ms.is_some() {
         format!("Nothing was changed yet. With this setting, {rule}.")
     } else {
-        format!("At present, {rule}.")
+        format!("Currently, {rule}.")
     };
     let trial = PageForm {
         to: Url::Dormant.into(),
@@ -64,7 +64,7 @@ pub(crate) async fn answer(visit: &Visit) -> Result<Reply, ServiceError> {
             is_required: true,
             ..HtmlFormField::new("days", "Days without a login", days)
         }],
-        submit: "Show the consequences",
+        submit: "Preview changes",
         is_quiet: true,
         ..PageForm::default()
     };
@@ -92,19 +92,22 @@ fn list(visit: &Visit, report: &DormancyReport) -> PageSection {
             HtmlTableCell::text(if account.has_mail {
                 "yes"
             } else {
-                "no address"
+                "no email address"
             }),
         ]
     });
-    let head = ["Login name", "Last login", "Disabled at", "Mail"];
-    let mut section = PageSection::new(&format!("Accounts: {}", report.total))
-        .table(HtmlTable::new(&head, "No account is dormant.", rows));
+    let head = ["Username", "Last login", "Disabled at", "Email"];
+    let mut section = PageSection::new(&format!("Users: {}", report.total)).table(HtmlTable::new(
+        &head,
+        "No inactive users.",
+        rows,
+    ));
     if report.is_held() {
-        section = section.item(format!("These are more than {}, so nobody is warned or disabled until an operator raises that limit.", report.limit));
+        section = section.item(format!("This exceeds the limit of {}, so no user is warned or disabled until an admin raises it.", report.limit));
     }
     if report.accounts.len() > ROWS_MAX {
         section = section.item(format!(
-            "The table has {ROWS_MAX} of them. The command quorid account dormant lists more."
+            "Showing the first {ROWS_MAX}. To list more, run quorid account dormant."
         ));
     }
     section
@@ -120,7 +123,7 @@ fn approval(report: &DormancyReport) -> PageForm {
         )],
         fields: vec![HtmlFormField {
             help: Some(
-                "With more dormant accounts than this, none is warned or disabled.".to_owned(),
+                "If more users than this are inactive, none is warned or disabled.".to_owned(),
             ),
             is_required: true,
             ..HtmlFormField::new(DirectorySetting::DormantLimit.as_str(), "Limit", &limit)

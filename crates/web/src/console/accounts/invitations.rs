@@ -111,7 +111,7 @@ pub(crate) async fn may_invite(
 /// Creates the box for the page *New account*, if the server can send mail.
 pub(crate) fn field(visit: &Visit) -> Option<HtmlFormField> {
     let is_checked = !visit.is_form() || visit.form.find(FIELD).is_some();
-    let help = "A person with a mail address and without a password gets a link to choose a passkey or a password.";
+    let help = "A user with an email address and no password gets a link to choose a passkey or a password.";
     visit.web.mail().map(|_| HtmlFormField {
         help: Some(help.to_owned()),
         input: FormInputType::Checkbox { is_checked },
@@ -130,13 +130,13 @@ pub(crate) async fn after_creation(
     let (status, why) = match apply(visit, &visit.caller, Action::Invite, &by_id([id])).await {
         Err(error) => (problem::status(&error), problem::text(&error)),
         Ok(tally) if tally.skipped.contains_key(&InvitationObstacle::NoAddress) => {
-            (StatusCode::OK, "It has no mail address.".to_owned())
+            (StatusCode::OK, "The user has no email address.".to_owned())
         }
         Ok(_) => return Ok(()),
     };
     Err((
         status,
-        format!("The account was created, but not invited. {why}"),
+        format!("The user was created, but not invited. {why}"),
     ))
 }
 
@@ -146,7 +146,8 @@ pub(crate) fn after_import(visit: &Visit, form: PageForm) -> PageSection {
     if visit.web.mail().is_none() {
         return section.lead(no_mail_text(Language::ENGLISH));
     }
-    let lead = "Each new person with a mail address and without a password gets a link that is valid for a week.";
+    let lead =
+        "Each new user with an email address and no password gets a link that is valid for a week.";
     section.lead(lead).form(form)
 }
 

@@ -29,7 +29,7 @@ pub(super) fn flows(app: &DirectoryObject) -> PageSection {
         flows.push("none");
     }
     let section = PageSection::new("How it gets tokens")
-        .fact("Kind", kinds.join(", "))
+        .fact("Type", kinds.join(", "))
         .fact("Flows", flows.join(", "));
     if !is_app(app) {
         return section;
@@ -56,20 +56,20 @@ pub(super) async fn groups(
     let is_app = App::parse(app).kinds().contains(&Kind::App);
     let lead = match (&open_to, open_to.groups().len()) {
         (OpenTo::Everybody, _) if is_app => {
-            "Everybody may open this app. Once you add a group, only its members may."
+            "All users have access to this app. Once you add a group, only its members do."
         }
         (OpenTo::Everybody, _) => {
             "No group is required beside the scopes. Once you add one, only its members get tokens."
         }
-        (_, 0) => "Nobody may open it, because it has no group.",
+        (_, 0) => "No user has access, because no group is assigned.",
         _ if !is_app => "Only members of these groups get tokens for the API.",
         (_, 1) if stays_closed => {
-            "Only members of this group may open the app. If you remove the group, nobody may."
+            "Only members of this group have access. If you remove the group, no user has access."
         }
         (_, 1) => {
-            "Only members of this group may open the app. If you remove the group, everybody may."
+            "Only members of this group have access. If you remove the group, all users have access."
         }
-        _ => "Only members of these groups may open the app.",
+        _ => "Only members of these groups have access.",
     };
     let rows = open_to.groups().iter().map(|group| {
         let remove = ButtonForm {
@@ -93,7 +93,7 @@ pub(super) async fn groups(
         submit: "Add",
         ..PageForm::default()
     };
-    let groups = PageSection::new("Who may open it")
+    let groups = PageSection::new("Who has access")
         .lead(lead)
         .table(table)
         .form(add);
@@ -101,12 +101,12 @@ pub(super) async fn groups(
         let open = PageForm {
             to,
             hidden: vec![("open", EVERYBODY.to_owned())],
-            submit: "Open to everybody",
+            submit: "Allow all users",
             is_quiet: true,
             ..PageForm::default()
         };
         PageSection::new("Without groups")
-            .lead("This removes its groups, and lets every account in.")
+            .lead("This removes its groups and gives all users access.")
             .form(open)
     });
     Ok((groups, opening))

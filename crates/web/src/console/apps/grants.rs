@@ -107,7 +107,7 @@ fn scopes(
         ..HtmlFormField::new("scope", "Scope", visit.form.get("scope"))
     };
     section
-        .lead("People and machines get the scopes that their groups grant. Without any, they get no token.")
+        .lead("Users and M2M applications get the scopes that their groups grant. Without a scope, they get no token.")
         .form(form(visit, api, picker, scope, "Grant scope"))
 }
 
@@ -123,7 +123,7 @@ fn roles(
         ..HtmlFormField::new("role", "Role", visit.form.get("role"))
     };
     PageSection::new("Roles")
-        .lead("The claim roles tells it which roles an account's groups grant.")
+        .lead("The roles claim lists the roles that a user's groups grant.")
         .table(HtmlTable::new(&["Role", "Group", "Action"], "", rows))
         .form(form(visit, app, picker, role, "Grant role"))
 }

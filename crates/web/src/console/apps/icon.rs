@@ -64,7 +64,7 @@ pub(crate) fn show(visit: &Visit) -> Result<Page, ServiceError> {
             to: path(&id).into(),
             icon,
         }],
-        ..PageSection::default().lead("People see this tile among their apps.")
+        ..PageSection::default().lead("Users see this tile on My apps.")
     };
     Ok(page
         .link("Back to the app", path(&id))

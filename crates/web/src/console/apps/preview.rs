@@ -31,24 +31,24 @@ pub(super) async fn section(
     if is_api(app) && !is_app(app) {
         let callers = callers(reading, &app.id).await?;
         if callers.is_empty() {
-            return Ok(section.lead("No app or machine calls this API yet."));
+            return Ok(section.lead("No application calls this API yet."));
         }
         fields.push(HtmlFormField {
             input: FormInputType::Choice(callers),
-            ..field("client", "App or machine")
+            ..field("client", "Application")
         });
     }
     if App::parse(app).kinds() != [Kind::Machine] {
         let help = if is_app(app) {
-            "A login name."
+            "A username."
         } else {
-            "A login name. Leave it empty for the token of a machine."
+            "A username. Leave it empty to preview an M2M token."
         };
         fields.push(HtmlFormField {
             help: Some(help.to_owned()),
             is_required: is_app(app),
             suggestions: Some(SuggestionKind::Accounts),
-            ..field("person", "Person")
+            ..field("person", "User")
         });
     }
     let apis = called_apis(reading, app)?;
@@ -63,7 +63,7 @@ pub(super) async fn section(
         });
     }
     fields.push(HtmlFormField {
-        help: Some("Optional. As in the program's request, separated by spaces.".to_owned()),
+        help: Some("Optional. As in the app's request, separated by spaces.".to_owned()),
         ..field("requested", "Requested scopes")
     });
     let form = PageForm {
@@ -103,7 +103,7 @@ pub(crate) async fn show(visit: &Visit, named: &ObjectSelector) -> Result<Reply,
             with_result(page, preview.await?.value)
         }
         None => {
-            let text = format!("There is no account \"{}\".", visit.form.get("person"));
+            let text = format!("There is no user \"{}\".", visit.form.get("person"));
             page.error(StatusCode::NOT_FOUND, text)
         }
     };

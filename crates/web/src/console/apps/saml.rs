@@ -30,7 +30,7 @@ pub(super) fn metadata_field(visit: &Visit) -> HtmlFormField {
 pub(super) fn settings(section: PageSection, sso: &Issuer, app: &DirectoryObject) -> PageSection {
     let Some(certificate) = sso.saml_certificate(app.text(SAML_KEY)) else {
         return section.setting(
-            "There is no key for SAML yet. An operator adds one by",
+            "There is no SAML key yet. An admin can add one with",
             "quorid sso saml-key add",
         );
     };
@@ -38,6 +38,6 @@ pub(super) fn settings(section: PageSection, sso: &Issuer, app: &DirectoryObject
     section
         .setting("Metadata", format!("{metadata}?app={}", app.id))
         .setting("Entity ID", metadata)
-        .setting("Login address", sso.issuer.url(LOGIN_PATH))
+        .setting("Login URL", sso.issuer.url(LOGIN_PATH))
         .setting("Certificate", certificate.to_pem())
 }

@@ -50,19 +50,21 @@ pub(super) fn section(app: &DirectoryObject) -> Option<PageSection> {
     if rows.is_empty() && !awaits_address(app) {
         return None;
     }
-    let mut lead = "A pattern of the earlier identity server allowed these addresses. Anybody can put one on this list, so \
-                    accept only the app's own: whoever has the address gets people's logins."
-        .to_owned();
+    let mut lead =
+        "A pattern on the previous identity server allowed these URLs. Anyone can add a \
+                    URL to this list, so accept only the app's own: whoever controls the URL \
+                    receives users' logins."
+            .to_owned();
     if is_full {
-        lead += " The list is full. Dismiss an address to make room.";
+        lead += " The list is full. Dismiss a URL to make room.";
     }
     let table = HtmlTable::new(
-        &["Address", "Use", "Accept", "Dismiss"],
+        &["URL", "Use", "Accept", "Dismiss"],
         "The app has no redirect URI yet. Begin a login there, and reload this page.",
         rows.into_iter(),
     );
     Some(
-        PageSection::new("Addresses that the app has tried")
+        PageSection::new("URLs that the app has tried")
             .lead(lead)
             .table(table),
     )

@@ -19,13 +19,13 @@ pub(crate) async fn page(visit: &Visit) -> Result<Page, ServiceError> {
         .all(&visit.caller, before, only_failed, PAGE)
         .await?
         .value;
-    let mut head = vec!["Account", "Time", "Result", "Way", "To"];
+    let mut head = vec!["User", "Time", "Result", "Method", "To"];
     head.extend(
         logins
             .entries
             .iter()
             .any(|(_, _, entry)| entry.address.is_some())
-            .then_some("Address"),
+            .then_some("IP address"),
     );
     let rows = logins.entries.iter().map(|(id, name, entry)| {
         let account = HtmlTableCell::link(name, Url::Account(*id).into());
@@ -42,7 +42,7 @@ pub(crate) async fn page(visit: &Visit) -> Result<Page, ServiceError> {
     };
     let table = HtmlTable {
         more: logins.next.map(older),
-        ..HtmlTable::new(&head, "There are none.", rows)
+        ..HtmlTable::new(&head, "No logins.", rows)
     };
     let mut lead = format!(
         "Logins are kept for {}.",

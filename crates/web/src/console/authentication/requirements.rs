@@ -50,9 +50,9 @@ impl Scope {
     fn parse(reading: &Reader, values: &FormValues) -> Result<Result<Self, String>, ServiceError> {
         let name = values.get("name").trim();
         Ok(match values.get("scope") {
-            "everybody" if requirement(values).setting_for_everybody().is_none() => {
-                Err("A fresh login can be required only for roles, a group or an app.".to_owned())
-            }
+            "everybody" if requirement(values).setting_for_everybody().is_none() => Err(
+                "Re-authentication can be required only for roles, a group or an app.".to_owned(),
+            ),
             "everybody" => Ok(Self::Everybody),
             "roles" => Ok(Self::Roles),
             "app" => {
@@ -130,8 +130,8 @@ pub(crate) fn members_of(groups: &[DirectoryObject]) -> SearchFilter {
 /// Value of the field `needs`, and the label.
 fn names(requirement: LoginRequirement) -> (&'static str, &'static str) {
     match requirement {
-        LoginRequirement::SecondFactor => ("second-factor", "a second factor"),
-        LoginRequirement::FreshLogin => ("fresh-login", "a fresh login"),
+        LoginRequirement::SecondFactor => ("second-factor", "MFA"),
+        LoginRequirement::FreshLogin => ("fresh-login", "re-authentication"),
     }
 }
 
@@ -157,8 +157,8 @@ pub(crate) async fn page(visit: &Visit) -> Result<Page, ServiceError> {
 
 async fn list(visit: &Visit, reading: &Reader) -> Result<Page, ServiceError> {
     let mut page = Page::new("Authentication policies").lead(
-        "A person who has a passkey or an authenticator app is always asked for it. These rules make people add one, or \
-         log in again before an app opens.",
+        "Users who have a passkey or an authenticator app are always asked for it. These \
+         policies make users set up MFA, or log in again before an app opens.",
     );
     if visit.query.get("done") == "saved" {
         page = page.with_success("Saved.");
@@ -191,11 +191,10 @@ async fn list(visit: &Visit, reading: &Reader) -> Result<Page, ServiceError> {
             rows.push(row(&scope, requirement));
         }
     }
-    let empty =
-        "There are no rules: a password alone is enough for everybody who has no second factor.";
+    let empty = "There are no policies: users without MFA can log in with a password alone.";
     let table = HtmlTable::new(&["For", "Required", "Action"], empty, rows.into_iter());
     page = page.section(PageSection::default().table(table));
-    let new = PageSection::new("New rule");
+    let new = PageSection::new("New policy");
     Ok(page.section(if has_sso(visit)? {
         new.form(form(&visit.query))
     } else {
@@ -207,7 +206,7 @@ async fn list(visit: &Visit, reading: &Reader) -> Result<Page, ServiceError> {
     }))
 }
 
-const WITHOUT_SSO: &str = "Nobody can add a second factor until single sign-on is set up.";
+const WITHOUT_SSO: &str = "Users cannot set up MFA until single sign-on is set up.";
 
 fn has_sso(visit: &Visit) -> Result<bool, ServiceError> {
     Ok(!matches!(
@@ -229,7 +228,7 @@ fn row(scope: &Scope, requirement: LoginRequirement) -> Vec<HtmlTableCell> {
     };
     let mut end = ButtonForm {
         name: "Remove",
-        about: format!("the rule for {}", scope.description()),
+        about: format!("the policy for {}", scope.description()),
         to: Url::Requirements.into(),
         hidden: scope.fields(requirement),
     };
@@ -267,7 +266,7 @@ fn form(values: &FormValues) -> PageForm {
                 ..field("name", "Group or app")
             },
         ],
-        submit: "Show whom it affects",
+        submit: "Show affected users",
         ..PageForm::default()
     }
 }
@@ -303,8 +302,8 @@ async fn preview(
     });
     let mut summary = PageSection::default()
         .lead(consequence(requirement, is_of_app))
-        .fact("Affected persons", count(persons.len()))
-        .fact("Without a second factor", count(without))
+        .fact("Affected users", count(persons.len()))
+        .fact("Without MFA", count(without))
         .form(PageForm {
             to: Url::Requirements.into(),
             hidden: scope.fields(requirement),
@@ -329,18 +328,18 @@ async fn preview(
         ]
     });
     let empty = if is_partial {
-        "Nobody was found so far."
+        "No users found so far."
     } else {
-        "Nobody is affected now."
+        "No users are currently affected."
     };
-    let mut list = PageSection::new("Affected persons").table(HtmlTable::new(
-        &["Login name", "Name", "Second factor"],
+    let mut list = PageSection::new("Affected users").table(HtmlTable::new(
+        &["Username", "Name", "MFA"],
         empty,
         rows,
     ));
     if persons.len() > PAGE {
         list = list.lead(format!(
-            "The first {PAGE}, beginning with those who have no second factor."
+            "Showing the first {PAGE}, starting with users without MFA."
         ));
     }
     let title = format!(

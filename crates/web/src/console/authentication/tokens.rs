@@ -48,7 +48,7 @@ async fn page(visit: &Visit, named: &ObjectSelector) -> Result<Page, ServiceErro
         }
         None => false,
     };
-    let lead = "Programs log in with a token instead of a password.";
+    let lead = "Apps and scripts log in with a token instead of a password.";
     let title = account.as_ref().map_or("", |account| account.login_name());
     let mut page = Page::new(format!("Tokens of {title}"))
         .link("The account", to.trim_end_matches("/tokens"))
@@ -102,15 +102,20 @@ pub(crate) async fn table(
         row
     });
     Ok(if is_client_secret {
-        let head = &["Client secret", "Created", "Expires", "Last use", "Action"];
+        let head = &["Client secret", "Created", "Expires", "Last used", "Action"];
         HtmlTable::new(
             head,
-            "There is none, so the app cannot log anybody in yet.",
+            "No client secrets. The app cannot log users in until it has one.",
             rows,
         )
     } else {
         let head = &[
-            "Token", "Access", "Created", "Expires", "Last use", "Action",
+            "Token",
+            "Access",
+            "Created",
+            "Expires",
+            "Last used",
+            "Action",
         ];
         HtmlTable::new(head, "This account has no tokens.", rows)
     })
@@ -131,7 +136,7 @@ fn form(visit: &Visit, to: &str) -> PageForm {
         to: to.to_owned(),
         fields: [
             HtmlFormField {
-                help: Some("For example the machine that uses the token. Optional.".to_owned()),
+                help: Some("Optional. For example, the host that uses the token.".to_owned()),
                 ..HtmlFormField::new("label", "Purpose", given("label"))
             },
             HtmlFormField {
@@ -176,7 +181,7 @@ pub(crate) async fn change(visit: &Visit, named: &ObjectSelector) -> Result<Repl
             let token = &created.shown.token;
             let section = PageSection::default()
                 .setting("Token", created.text.as_str())
-                .fact("Id", token.id)
+                .fact("ID", token.id)
                 .fact(
                     "Expires",
                     token.expires.map_or("when it is revoked".to_owned(), time),

@@ -214,9 +214,10 @@ pub(crate) fn invite(visit: &Visit) -> Result<Reply, ServiceError> {
 
 fn how_to_invite(name: &str, command: String) -> PageSection {
     let lead = format!(
-        "Run this command on the machine that has the key of the cluster's certificate authority. No server has that \
-         key, so that nobody who takes over a server can add others. The command prints a line with a one-time token: \
-         run that line on the new machine. {name} becomes a member as soon as it has a copy of the directory."
+        "Run this command on the host that has the cluster's CA key. No server has that \
+         key, so a compromised server cannot add others. The command prints a line with a \
+         one-time token: run that line on the new host. {name} becomes a member as soon \
+         as it has a copy of the directory."
     );
     PageSection::new(&format!("Invite {name}"))
         .lead(lead)

@@ -542,13 +542,11 @@ pub(crate) fn find_member(
         (Some(member), true) => Ok(member),
         (Some(_), false) => Err((
             StatusCode::CONFLICT,
-            format!(
-                "There is an account and a group with this name: write account:{name} or group:{name}."
-            ),
+            format!("A user and a group have this name: enter account:{name} or group:{name}."),
         )),
         (None, _) => Err((
             StatusCode::NOT_FOUND,
-            format!("No account and no group is called \"{typed}\"."),
+            format!("No user or group is called \"{typed}\"."),
         )),
     })
 }

@@ -29,12 +29,12 @@ pub(crate) async fn answer(visit: &Visit, id: ObjectId) -> Result<Reply, Service
             help: Some(HELP.to_owned()),
             ..HtmlFormField::new("rule", "Rule", entered.unwrap_or(group.text(MEMBER_RULE)))
         }],
-        submit: "Show the consequences",
+        submit: "Preview changes",
         is_quiet: entered.is_some(),
         ..PageForm::default()
     };
     let page = Page::new(format!("Rule of {}", group.name()))
-        .lead("A rule decides which persons are in the group. They join and leave when their accounts change.")
+        .lead("A rule decides which users are in the group. They join and leave as their attributes change.")
         .link("Cancel", Url::Group(id))
         .section(PageSection::default().form(form));
     let Some(rule) = entered else {
@@ -73,7 +73,7 @@ async fn act(visit: &Visit, id: ObjectId, rule: &str) -> quorid_plans::Result<Op
 
 fn preview(plan: &Plan, id: ObjectId, rule: &str) -> PageSection {
     let warning = plan.warning.map(|why| format!(" Warning: {why}."));
-    PageSection::new("Consequences")
+    PageSection::new("Impact")
         .lead(format!(
             "Nothing was changed yet.{}",
             warning.unwrap_or_default()

@@ -144,7 +144,7 @@ async fn table(visit: &Visit, changes: Vec<VisibleChange>) -> Result<HtmlTable, 
         let stamp = change.record.stamp();
         let who = match (&stamp.actor, change.actor.as_str()) {
             _ if stamp.is_by_server() => ChangeMetadata::SERVER_LABEL.to_owned(),
-            (ChangeAuthor::Operator(name), _) => format!("operator certificate \"{name}\""),
+            (ChangeAuthor::Operator(name), _) => format!("admin certificate \"{name}\""),
             (actor, "") => actor.to_string(),
             (_, name) => name.to_owned(),
         };
@@ -276,12 +276,12 @@ fn of_object(
     }
     let unnamed = record.members.len() - change.members.len();
     if unnamed > 0 {
-        lines.push(format!("Further changes of members: {unnamed}"));
+        lines.push(format!("More membership changes: {unnamed}"));
     }
     for token in &record.tokens {
         let done = if token.created { "created" } else { "revoked" };
         lines.push(match token.purpose {
-            TokenPurpose::PasswordLink => format!("Link for a new password {done}"),
+            TokenPurpose::PasswordLink => format!("Password reset link {done}"),
             TokenPurpose::ClientSecret => format!("Client secret {} {done}", token.id),
             TokenPurpose::SecondFactor(SecondFactorKind::Passkey) => {
                 format!("Passkey {done}: {}", token.label.as_str())
@@ -356,7 +356,7 @@ fn of_directory(change: &DirectoryWideChange) -> Vec<String> {
         }
         DirectoryWideChange::NameFreed { owner } => {
             vec![format!(
-                "The login name that was reserved for account {owner} can be used again"
+                "The username that was reserved for account {owner} can be used again"
             )]
         }
         DirectoryWideChange::Revoked(revocation) => {

@@ -46,10 +46,10 @@ pub(crate) async fn list(visit: &Visit) -> Result<Reply, ServiceError> {
             HtmlTableCell::button(visit.has(Role::UserManager).then_some(restore)),
         ]
     });
-    let head = &["Name", "Kind", "Deleted", "Restorable until", "Action"];
+    let head = &["Name", "Type", "Deleted", "Restorable until", "Action"];
     let table = HtmlTable::new(
         head,
-        "There are no deleted accounts or groups that can be restored.",
+        "There are no deleted users or groups that can be restored.",
         rows,
     );
     let mut page = Page::new("Deleted").section(PageSection::default().table(table));

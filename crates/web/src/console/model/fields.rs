@@ -287,16 +287,16 @@ pub(crate) fn field(row: &SchemaAttribute) -> HtmlFormField {
             ("ES256", "ES256"),
         ]),
         AttributeSyntax::Oauth(OauthSyntax::Subject) => FormInputType::choice(vec![
-            ("", "not set: the account's id"),
-            ("id", "the account's id"),
-            ("mail", "the mail address"),
-            ("login_name", "the login name"),
+            ("", "not set: the user ID"),
+            ("id", "the user ID"),
+            ("mail", "the email address"),
+            ("login_name", "the username"),
         ]),
         AttributeSyntax::Oauth(OauthSyntax::ScimUserName) => {
             FormInputType::choice(crate::console::provisioning::USER_NAMES)
         }
         AttributeSyntax::Oauth(OauthSyntax::OpenTo) => FormInputType::choice(vec![
-            ("", "not set: everybody, unless a group opens it"),
+            ("", "not set: all users, unless a group is assigned"),
             (EVERYBODY, "everybody"),
             (GROUPS, "the members of its groups"),
         ]),
@@ -331,7 +331,7 @@ fn boxes(row: &SchemaAttribute) -> Option<Vec<(&'static str, &'static str)>> {
         Flow::AuthorizationCode => "Login in a browser",
         Flow::RefreshToken => "Refresh tokens",
         Flow::DeviceCode => "Login of a device",
-        Flow::ClientCredentials => "Client credentials, without a person",
+        Flow::ClientCredentials => "Client credentials, without a user",
         Flow::TokenExchange => "Token exchange",
     };
     (row.number == CLIENT_FLOW).then(|| Flow::ALL.map(|flow| (flow.as_str(), label(flow))).into())
@@ -397,7 +397,7 @@ pub(crate) fn edits(
         };
         // Without a value, the client would have every flow.
         if row.number == CLIENT_FLOW && sent.is_empty() {
-            wrong.insert(row.number, "Tick at least one.".to_owned());
+            wrong.insert(row.number, "Select at least one.".to_owned());
             continue;
         }
         let was = match object {
@@ -458,17 +458,17 @@ fn keys(text: &str) -> Vec<&str> {
 pub(crate) fn consequence(requirement: LoginRequirement, is_of_app: bool) -> &'static str {
     match (requirement, is_of_app) {
         (LoginRequirement::SecondFactor, false) => {
-            "People without a second factor must add one at their next login in a browser. LDAP, SCIM and the API \
-             refuse the passwords of all affected people, who need tokens there."
+            "Users without MFA must set it up at their next browser login. LDAP, SCIM and the \
+             API reject the passwords of all affected users, who need tokens there."
         }
         (LoginRequirement::SecondFactor, true) => {
-            "People without a second factor must add one before they can open this app."
+            "Users without MFA must set it up before they can open this app."
         }
         (LoginRequirement::FreshLogin, false) => {
-            "People must log in again to open an app, unless they have just done so. Remembered devices do not count."
+            "Users must log in again to open an app, unless they have just done so. Remembered devices do not count."
         }
         (LoginRequirement::FreshLogin, true) => {
-            "People must log in again to open this app, unless they have just done so. Remembered devices do not count."
+            "Users must log in again to open this app, unless they have just done so. Remembered devices do not count."
         }
     }
 }
@@ -479,7 +479,7 @@ pub(crate) fn role_label(role: Role) -> &'static str {
         Role::Auditor => "Auditor",
         Role::HelpDesk => "Help desk",
         Role::UserManager => "User manager",
-        Role::Operator => "Operator",
+        Role::Operator => "Admin",
     }
 }
 

@@ -432,16 +432,16 @@ async fn new_page(
         .collect();
     if is_group {
         fields.push(HtmlFormField {
-            help: Some("Optional. Names of accounts and groups, one on each line.".to_owned()),
+            help: Some("Optional. Usernames and group names, one per line.".to_owned()),
             input: FormInputType::Lines,
             suggestions: Some(SuggestionKind::Members),
             ..HtmlFormField::new("members", "Members", visit.form.get("members"))
         });
     } else {
         let help = if is_service {
-            "Optional. Only for programs that cannot use a token."
+            "Optional. Only for apps that cannot use a token."
         } else {
-            "Optional. The user can also choose one by a link."
+            "Optional. The user can also choose one via a link."
         };
         fields.push(HtmlFormField {
             legend: Some("Login"),
@@ -452,7 +452,7 @@ async fn new_page(
         fields.extend(invitations::field(visit).filter(|_| !is_service));
         fields.push(HtmlFormField {
             legend: Some("Memberships"),
-            help: Some("Optional. One name on each line.".to_owned()),
+            help: Some("Optional. One name per line.".to_owned()),
             input: FormInputType::Lines,
             suggestions: Some(SuggestionKind::Groups),
             ..HtmlFormField::new("groups", "Groups", visit.form.get("groups"))

@@ -67,14 +67,11 @@ impl Draft {
         } = self;
         let preset = settings.preset;
         let (issuer, issuer_help) = match preset {
-            _ if !*is_new => (
-                "Issuer",
-                "After a change, the present links no longer work.",
-            ),
+            _ if !*is_new => ("Issuer", "After a change, existing links no longer work."),
             Preset::Entra => ("Tenant", "The directory (tenant) ID, or the whole issuer."),
             Preset::Oidc | Preset::Adfs | Preset::Okta | Preset::Keycloak => (
                 "Issuer",
-                "The address before /.well-known/openid-configuration.",
+                "The URL before /.well-known/openid-configuration.",
             ),
             Preset::Google | Preset::Gitlab | Preset::Github => {
                 ("Issuer", "Change this only for a server of your own.")
@@ -83,7 +80,7 @@ impl Draft {
         let admitted = match preset {
             Preset::Google => "hd=example.org for a Google Workspace",
             Preset::Entra => "roles=staff for a role of the application",
-            Preset::Github => "organisation=acme, in small letters",
+            Preset::Github => "organisation=acme, in lower case",
             Preset::Gitlab => "groups=acme",
             Preset::Oidc | Preset::Adfs | Preset::Okta | Preset::Keycloak => {
                 "email_domain=example.org"
@@ -92,13 +89,13 @@ impl Draft {
         let secret_help = if *is_new {
             "It is stored encrypted, and never shown again."
         } else {
-            "Leave this empty to keep the present one."
+            "Leave this empty to keep the current one."
         };
 
         let mut form = BoundFields::new(is_sent.then_some(&visit.form));
         if *is_new {
             form.text("name", "Name", &mut settings.name)
-                .help("For commands and addresses, such as google.")
+                .help("Used in commands and URLs, such as google.")
                 .required();
         }
         form.text("label", "Name on the login page", &mut settings.label)
@@ -112,10 +109,10 @@ impl Draft {
             .help(secret_help)
             .input(FormInputType::Password)
             .autocomplete = Some("off");
-        form.lines("admits", "Needed claims", &mut settings.admits).first_of("Accounts")
-            .help(format!("One on each line, such as {admitted}. Every login needs one of the values of each claim."));
-        form.flag("creates", "Create an account at the first login", &mut settings.creates)
-            .help("This needs a restriction above. Otherwise people link their accounts themselves. An equal mail address never links them.");
+        form.lines("admits", "Required claims", &mut settings.admits).first_of("Users")
+            .help(format!("One per line, such as {admitted}. Every login needs one of the values of each claim."));
+        form.flag("creates", "Create users at first login", &mut settings.creates)
+            .help("This needs a restriction above. Otherwise users link their accounts themselves. Accounts are never linked by a matching email address.");
         for (permission, name, label, help) in PERMISSIONS {
             let mut is_given = permissions.contains(&permission);
             form.flag(name, label, &mut is_given).help(help);
@@ -123,16 +120,16 @@ impl Draft {
             permissions.extend(is_given.then_some(permission));
         }
         form.text("links_by", "Link by external ID", &mut settings.links_by)
-            .help("A claim and the SCIM client that has created the accounts, such as oid=entra-scim.");
-        form.words("scopes", "Further scopes", &mut settings.scopes)
+            .help("A claim and the SCIM client that created the users, such as oid=entra-scim.");
+        form.words("scopes", "Additional scopes", &mut settings.scopes)
             .first_of("Advanced")
             .help("Separated by spaces, such as groups.");
         form.words(
             "trusted_amr",
-            "Trusted second factors",
+            "Trusted MFA methods",
             &mut settings.trusted_amr,
         )
-        .help("Values of the claim amr that replace the second factor here, such as mfa.");
+        .help("Values of the amr claim that count as MFA, such as mfa.");
         for quirk in Quirk::ALL {
             let mut has = settings.has(quirk);
             form.flag(quirk.as_str(), quirk.effect(), &mut has);
@@ -172,18 +169,18 @@ const PERMISSIONS: [(Permission, &str, &str, &str); Permission::ALL.len()] = [
         Permission::LocalLogins,
         "allows_local_logins",
         "Allow local logins",
-        "Its accounts may add a password or a passkey, and then get in after the provider has removed them.",
+        "Its users can add a password or a passkey, and can then log in even after the provider has removed them.",
     ),
     (
         Permission::Names,
         "confirms_names",
-        "Confirm the names of new accounts",
-        "Only if people cannot choose their names there. A confirmed name gets SSH keys.",
+        "Trust the usernames of new users",
+        "Only if users cannot choose their usernames there. A confirmed username can have SSH keys.",
     ),
     (
         Permission::Guests,
         "allows_guests",
         "Allow guests",
-        "For Entra ID: also admit the people whom the tenant has invited.",
+        "For Entra ID: also admit the tenant's guest users.",
     ),
 ];

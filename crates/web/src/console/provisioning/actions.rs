@@ -85,7 +85,7 @@ fn secret(visit: &Visit, protocol: Protocol) -> Result<Zeroizing<String>, Error>
 }
 
 fn secret_page(next: Url<'_>, secret: &str) -> Page {
-    let lead = "The receiver verifies the webhooks with this secret. It is shown only now.";
+    let lead = "The endpoint verifies webhooks with this secret. It is shown only once.";
     Page::new("Secret for webhooks")
         .button("I have copied it", next)
         .section(PageSection::default().lead(lead).setting("Secret", secret))
@@ -142,7 +142,7 @@ pub(crate) async fn replace_header(visit: &Visit, app: ObjectId) -> Result<Reply
         .link("Cancel", Url::Receivers(app))
         .section(
             PageSection::default()
-                .lead("An empty header removes the present one.")
+                .lead("An empty header removes the current one.")
                 .form(form),
         );
     if !visit.is_form() {
@@ -170,7 +170,7 @@ async fn test(visit: &Visit, app: ObjectId, protocol: Protocol) -> Result<Reply,
     let page = app_page(visit, app).await?;
     Ok(match tested {
         Ok(findings) if findings.error.is_empty() => Reply::Page(
-            page.with_success("The receiver has accepted the test.")
+            page.with_success("The test succeeded.")
                 .with_warnings(&describe_findings(&findings)),
         ),
         Ok(findings) => refuse(
@@ -244,9 +244,9 @@ pub(crate) async fn plan(visit: &Visit, app: ObjectId) -> Result<Reply, ServiceE
     };
     let lists_namesakes = visit.query.find("existing").is_some();
     let page = if lists_namesakes {
-        Page::new("Existing users").lead("These persons have an active user there that is not managed from here, as of the last comparison.")
+        Page::new("Existing users").lead("As of the last comparison, these users have an active account in the app that is not managed from here.")
     } else {
-        Page::new("Dry run").lead("What the receiver would get next. Nothing was sent.")
+        Page::new("Dry run").lead("What would be sent next. Nothing was sent.")
     };
     let page = page.link("Back", Url::Receivers(app));
     let receiver = (&ObjectSelector::AccountId(app), protocol);
@@ -288,7 +288,7 @@ pub(crate) async fn plan(visit: &Visit, app: ObjectId) -> Result<Reply, ServiceE
         "There is nothing more to send."
     };
     let detail = if lists_namesakes {
-        "Id there"
+        "ID in the app"
     } else if protocol == Protocol::Scim {
         "Group"
     } else {

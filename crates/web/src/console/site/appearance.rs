@@ -64,14 +64,14 @@ pub(crate) fn show(visit: &Visit) -> Result<Page, ServiceError> {
         }
     };
     if matches!(sso, SsoAvailability::Off) {
-        let help = "Saving sets up single sign-on at this address. Apps and passkeys are bound to it, so it should stay.";
+        let help = "Saving sets up single sign-on at this URL. Apps and passkeys are bound to it, so it should not change.";
         let usual = usual_issuer(&visit.web);
         fields.push(HtmlFormField {
             help: Some(help.to_owned()),
             is_required: true,
             ..HtmlFormField::new(
                 "issuer",
-                "Address of the login page",
+                "Login page URL",
                 visit.form.find("issuer").unwrap_or(&usual),
             )
         });
@@ -95,7 +95,7 @@ pub(crate) fn show(visit: &Visit) -> Result<Page, ServiceError> {
         .with_success(done)
         .section(PageSection::default().lead(lead).form(form));
     if let SsoAvailability::Ready(sso) = &sso {
-        page = page.link("Change the public name", Url::PublicName);
+        page = page.link("Change the domain", Url::PublicName);
         page.sections.extend(dark_logo_section(&sso.appearance));
     }
     Ok(page)
@@ -160,14 +160,14 @@ fn fields(visit: &Visit, stored: &LoginPageAppearance) -> Vec<HtmlFormField> {
         let (label, help) = match text {
             SiteText::HelpContact => (
                 "Help contact",
-                Some("A mail address, a URL or a line of text. Every page shows it."),
+                Some("An email address, a URL or a line of text. Every page shows it."),
             ),
             SiteText::PrivacyUrl => ("URL of the privacy policy", None),
             SiteText::TermsUrl => ("URL of the terms of use", None),
             SiteText::ImprintUrl => ("URL of the legal notice", None),
             SiteText::InvitationText => (
-                "Your words in invitations",
-                Some("They follow the greeting, in every language."),
+                "Custom invitation message",
+                Some("It follows the greeting, in every language."),
             ),
         };
         fields.push(HtmlFormField {

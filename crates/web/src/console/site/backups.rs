@@ -22,8 +22,8 @@ use crate::{
 /// Shows the state of the backups, or asks for one now.
 pub(crate) async fn answer(visit: &Visit) -> Result<Reply, ServiceError> {
     let mut page = Page::new("Backups")
-        .lead("After the loss of all machines, an encrypted backup and its key bring everything back: quorid init --from-backup")
-        .button("Change the settings", Url::BackupSettings);
+        .lead("If all hosts are lost, an encrypted backup and its key restore everything: quorid init --from-backup")
+        .button("Edit settings", Url::BackupSettings);
     if visit.is_form() {
         let request = ChangeSiteRequest {
             back_up_now: true,
@@ -39,7 +39,7 @@ pub(crate) async fn answer(visit: &Visit) -> Result<Reply, ServiceError> {
     }
     if visit.query.get("done") == "due" {
         page = page
-            .with_success("A backup is being made in each place. Load this page again to see it.");
+            .with_success("A backup is being made in each location. Reload this page to see it.");
     }
     let places = visit.web.all_servers().await?.site().places;
     page.buttons
@@ -88,7 +88,7 @@ pub(crate) fn section(visit: &Visit, places: &[BackupPlace]) -> PageSection {
     });
     let head = &[
         "Server",
-        "Place",
+        "Location",
         "Last backup",
         "Recoverable until",
         "Problems",
@@ -96,8 +96,10 @@ pub(crate) fn section(visit: &Visit, places: &[BackupPlace]) -> PageSection {
     let lead = match visit.web.backup_gap(places) {
         Some(_) if places.is_empty() => String::new(),
         Some(gap) => problem::sentence(gap),
-        None => "A recent backup with the keys was read back, and outlives the loss of a machine."
-            .to_owned(),
+        None => {
+            "A recent backup, including the keys, was verified and survives the loss of a host."
+                .to_owned()
+        }
     };
     let empty = "No server makes scheduled backups.";
     PageSection::new("Backups")
@@ -107,7 +109,7 @@ pub(crate) fn section(visit: &Visit, places: &[BackupPlace]) -> PageSection {
 
 /// Shows or saves the form for schedule, key and bucket.
 pub(crate) async fn settings(visit: &Visit) -> Result<Reply, ServiceError> {
-    const TITLE: &str = "Settings of backups";
+    const TITLE: &str = "Backup settings";
     if let Some(page) = site::without_sso(visit, TITLE) {
         return Ok(page.into());
     }
@@ -120,11 +122,11 @@ pub(crate) async fn settings(visit: &Visit) -> Result<Reply, ServiceError> {
     let form = PageForm {
         to: Url::BackupSettings.into(),
         fields,
-        submit: "Try and save",
+        submit: "Test and save",
         ..PageForm::default()
     };
     let page = Page::new(TITLE)
-        .lead("They hold for all servers. A directory is a setting in a server's configuration file, which also wins over these.")
+        .lead("These settings apply to all servers. A backup directory is set in a server's configuration file, which also overrides them.")
         .section(PageSection::default().form(form));
     if !visit.is_form() {
         return Ok(page.into());
@@ -175,7 +177,7 @@ fn fields(
     );
     bound.lines("recipients", "Public keys", &mut backups.recipients)
         .first_of("Encryption")
-        .help("Keys of the program age, one on each line. Whoever has one of their private keys can open the backups. Without any, the key of quorid init applies again.");
+        .help("Public age keys, one per line. Anyone with one of their private keys can decrypt the backups. If empty, the key from quorid init applies again.");
     bound.flag("new-key", "Add a new key, and show it once", makes_key);
     bound.text("bucket", "URL", &mut backups.bucket)
         .first_of("S3 bucket")

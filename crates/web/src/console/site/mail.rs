@@ -14,19 +14,21 @@ use crate::{
 
 /// Shows the page, after sending the test mail that its form asks for.
 pub(crate) async fn answer(visit: &Visit) -> Result<Reply, ServiceError> {
-    let page = Page::new("Email").lead("Quorid mails invitations, links for forgotten passwords, and notices about changed credentials.");
+    let page = Page::new("Email")
+        .lead("Quorid sends invitations, password reset links and security alerts by email.");
     let Some(mail) = visit.web.mail() else {
-        let section = PageSection::new("Mail is not set up")
-            .lead(format!("The server {} sends no mail.", visit.web.name));
+        let section = PageSection::new("Email is not set up")
+            .lead(format!("The server {} sends no email.", visit.web.name));
         return Ok(Reply::Page(
-            page.button("Set up mail", Url::MailServer).section(section),
+            page.button("Set up email", Url::MailServer)
+                .section(section),
         ));
     };
     let page = match visit.query.get("done") {
-        "saved" => page.with_success("Saved for all servers. Now send a test mail."),
+        "saved" => page.with_success("Saved for all servers. Now send a test email."),
         _ => page,
     };
-    let page = page.link("Change the settings", Url::MailServer);
+    let page = page.link("Edit settings", Url::MailServer);
     let page = if visit.is_form() {
         send(visit, page).await?
     } else {
@@ -46,7 +48,7 @@ async fn send(visit: &Visit, page: Page) -> Result<Page, ServiceError> {
     };
     Ok(match visit.web.send_test_mail(&visit.caller, &to).await? {
         Ok(()) => page.with_success(&format!(
-            "The mail server has accepted a mail to {to}. Check that it arrives, and not as spam."
+            "The SMTP server accepted an email to {to}. Check that it arrives and is not marked as spam."
         )),
         // A reverse proxy might replace a page with the status 502.
         Err(why) => page.error(StatusCode::CONFLICT, format!("Nothing was sent: {why}")),
@@ -55,7 +57,7 @@ async fn send(visit: &Visit, page: Page) -> Result<Page, ServiceError> {
 
 /// Shows or saves the form for the site's mail server.
 pub(crate) async fn settings(visit: &Visit) -> Result<Reply, ServiceError> {
-    const TITLE: &str = "Mail server";
+    const TITLE: &str = "SMTP server";
     if let Some(page) = site::without_sso(visit, TITLE) {
         return Ok(page.into());
     }
@@ -71,7 +73,7 @@ pub(crate) async fn settings(visit: &Visit) -> Result<Reply, ServiceError> {
     let form = PageForm {
         to: Url::MailServer.into(),
         fields,
-        submit: "Try and save",
+        submit: "Test and save",
         ..PageForm::default()
     };
     let own = stored
@@ -80,10 +82,10 @@ pub(crate) async fn settings(visit: &Visit) -> Result<Reply, ServiceError> {
         .servers_with_own_mail
         .join(", ");
     let own = (!own.is_empty()).then(|| {
-        format!("the table [mail] in the configuration file wins over these settings at: {own}")
+        format!("the [mail] table in the configuration file overrides these settings on: {own}")
     });
     let page = Page::new(TITLE)
-        .lead("The settings hold for all servers. They are saved only if the mail server accepts the login and the sender.")
+        .lead("These settings apply to all servers. They are saved only if the SMTP server accepts the login and the sender.")
         .section(PageSection::default().form(form))
         .with_warnings(own.as_slice());
     if !visit.is_form() {
@@ -113,31 +115,31 @@ fn form_fields(
     let mut bound = BoundFields::new(visit.is_form().then_some(&visit.form));
     bound
         .text("server", "Host and port", &mut mail.server)
-        .help("Such as mail.example.org:587. Leave it empty to send no mail.");
+        .help("Such as mail.example.org:587. Leave it empty to send no email.");
     bound
         .text("tls", "Encryption", &mut mail.tls)
         .input(FormInputType::choice([
             ("starttls", "STARTTLS, as on port 587"),
             ("implicit", "TLS, as on port 465"),
-            ("none", "none, for a relay on each server's machine"),
+            ("none", "none, for a relay on each server's host"),
         ]));
     bound
         .text("from", "Sender", &mut mail.from)
         .help("Such as id@example.org.");
     bound
-        .text("user", "User name", &mut mail.user)
-        .help("Leave it empty if the mail server needs no login.");
+        .text("user", "Username", &mut mail.user)
+        .help("Leave it empty if the SMTP server needs no login.");
     bound.add(site::secret_field("Password or client secret", has_secret));
     site::number(
         &mut bound,
-        ("rate", "Invitations in a minute (600 if empty)"),
+        ("rate", "Invitations per minute (600 if empty)"),
         &mut mail.invitations_per_minute,
         invalid,
     );
     bound
         .text("token-address", "Token endpoint", &mut mail.token_address)
-        .first_of("Only for a login by XOAUTH2");
-    bound.text("client-id", "Client id", &mut mail.client_id);
+        .first_of("Only for XOAUTH2");
+    bound.text("client-id", "Client ID", &mut mail.client_id);
     bound.text("scope", "Scopes", &mut mail.scope);
     if let Some(field) = confirmation::field(visit) {
         bound.add(field).first_of("Confirmation");
@@ -149,22 +151,22 @@ fn facts(visit: &Visit, settings: &MailSettings) -> PageSection {
     let encryption = match settings.tls {
         MailTlsMode::Starttls => "STARTTLS",
         MailTlsMode::Implicit => "TLS",
-        MailTlsMode::None => "none: the relay is on the same machine",
+        MailTlsMode::None => "none: the relay is on the same host",
     };
     let login = match (&settings.user, &settings.oauth) {
         (Some(user), Some(oauth)) => {
-            format!("{user}, by XOAUTH2 as the client {}", oauth.client_id)
+            format!("{user}, via XOAUTH2 as the client {}", oauth.client_id)
         }
         (Some(user), None) => user.clone(),
         (None, _) => "none".to_owned(),
     };
     PageSection::new(&format!("Settings of the server {}", visit.web.name))
         .lead(if visit.web.shared.mail.is_some() {
-            "They are in the table [mail] of its configuration file, which wins over the settings for all servers."
+            "They are in the [mail] table of its configuration file, which overrides the settings for all servers."
         } else {
-            "They hold for all servers."
+            "They apply to all servers."
         })
-        .fact("Mail server", settings.server())
+        .fact("SMTP server", settings.server())
         .fact("Sender", &settings.from)
         .fact("Encryption", encryption)
         .fact("Login", login)
@@ -178,9 +180,9 @@ fn test_form(visit: &Visit) -> PageSection {
         fields: vec![HtmlFormField {
             is_required: true,
             autocomplete: Some("email"),
-            ..HtmlFormField::new("to", "Mail address", to)
+            ..HtmlFormField::new("to", "Email address", to)
         }],
-        submit: "Send a test mail",
+        submit: "Send a test email",
         ..PageForm::default()
     })
 }

@@ -19,7 +19,7 @@ use crate::{
     url::Url,
 };
 
-const TITLE: &str = "Public name";
+const TITLE: &str = "Domain";
 /// Time limit for asking whether a name leads to a server.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(5);
 /// Maximum number of persons that one request invites, so that it ends in time.
@@ -57,7 +57,7 @@ fn again() -> Page {
 
 async fn overview(visit: &Visit, present: &str, client: &Client) -> quorid_plans::Result<Page> {
     let mut page = Page::new(TITLE)
-        .lead("Apps and passkeys are bound to the address at which browsers reach the servers.");
+        .lead("Apps and passkeys are bound to the URL at which browsers reach the servers.");
     let stranded = Stranded::at(present, client).await?;
     let mut items = Vec::new();
     if !stranded.locked_out.is_empty() {
@@ -90,14 +90,14 @@ async fn overview(visit: &Visit, present: &str, client: &Client) -> quorid_plans
         is_query: true,
         fields: vec![HtmlFormField {
             is_required: true,
-            ..HtmlFormField::new("url", "New address", present)
+            ..HtmlFormField::new("url", "New URL", present)
         }],
-        submit: "Show the consequences",
+        submit: "Preview changes",
         ..PageForm::default()
     };
     Ok(page.section(
         PageSection::new("Change it")
-            .fact("Present address", present)
+            .fact("Current URL", present)
             .form(form),
     ))
 }
@@ -105,22 +105,22 @@ async fn overview(visit: &Visit, present: &str, client: &Client) -> quorid_plans
 async fn preview(visit: &Visit, url: &str, client: &Client) -> quorid_plans::Result<Page> {
     let mut warnings = Stranded::at(url, client).await?.warnings();
     if visit.web.shared.url.is_some() && !visit.web.shared.fallback.has_url {
-        warnings.push("links keep the old name until you remove the setting `url` from each server's configuration".to_owned());
+        warnings.push("links keep the old domain until you remove the setting `url` from each server's configuration".to_owned());
     }
     let form = PageForm {
         to: Url::PublicName.into(),
         hidden: vec![("url", url.to_owned())],
         fields: confirmation::field(visit).into_iter().collect(),
-        submit: "Change the name",
+        submit: "Change the domain",
         is_danger: true,
         ..PageForm::default()
     };
     let lead = format!(
-        "The name must lead to the servers, with a certificate for it. Nothing was changed yet: {url}"
+        "DNS must point the domain to the servers, and they need a certificate for it. Nothing was changed yet: {url}"
     );
     let section = PageSection {
         items: problem::sentences(&warnings),
-        ..PageSection::new("Consequences").form(form)
+        ..PageSection::new("Impact").form(form)
     };
     Ok(again().lead(lead).section(section))
 }
@@ -131,8 +131,8 @@ async fn act(visit: &Visit, present: &str, client: &Client) -> quorid_plans::Res
     };
     if let Err(why) = probe(visit, present, url).await {
         let text = format!(
-            "Nothing was changed: this server does not reach the new address ({why}). If only browsers can, use the command \
-             quorid sso init with --replace."
+            "Nothing was changed: this server cannot reach the new URL ({why}). If only \
+             browsers can, run quorid sso init with --replace."
         );
         return Ok(again().error(StatusCode::UNPROCESSABLE_ENTITY, text));
     }
@@ -143,7 +143,7 @@ async fn act(visit: &Visit, present: &str, client: &Client) -> quorid_plans::Res
     };
     let issuer = client.change_sso(change).await?.issuer;
     Ok(again().with_success(&format!(
-        "The public name is {issuer} now. Give it to all apps."
+        "The public URL is now {issuer}. Update it in all apps."
     )))
 }
 

@@ -32,7 +32,7 @@ pub(crate) async fn list(visit: &Visit) -> Result<Page, ServiceError> {
             HtmlTableCell::text(last_success(visit, source)),
         ])
     });
-    let head = &["Name", "Kind", "Status", "Last success"];
+    let head = &["Name", "Type", "Status", "Last success"];
     let table = HtmlTable::new(head, "There are no sources yet.", rows);
     Ok(Page::new("Sources")
         .lead("Users and groups are synced from these directories and HR files. A file appears here after its first quorid import --sync.")
@@ -100,7 +100,7 @@ fn page(visit: &Visit, source: &Source, settings: &SourceSettings) -> Page {
     });
     let interval = Language::ENGLISH.duration(u64::from(source.interval_minutes) * 60_000);
     let mut facts = PageSection::default()
-        .fact("Kind", kind(settings))
+        .fact("Type", kind(settings))
         .fact("Interval", interval)
         .fact("Last success", last_success(visit, source));
     if let Some(ldap) = &settings.ldap {
@@ -168,7 +168,7 @@ pub(crate) async fn sync(visit: &Visit, name: &str) -> Result<Reply, ServiceErro
     }
     let mut adopt = false;
     bound
-        .flag("adopt", "Adopt existing accounts", &mut adopt)
+        .flag("adopt", "Adopt existing users", &mut adopt)
         .help("Links existing accounts that can log in to the matching directory entries. Whoever has the directory password gets the account, so preview this first.");
     let form = PageForm {
         to: Url::SyncSource(name).into(),

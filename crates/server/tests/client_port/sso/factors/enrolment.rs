@@ -159,7 +159,7 @@ async fn the_second_step_ends_after_ten_minutes() {
     testbed.pass_s(10 * 60);
     let late = enter_code(&mut browser, &page, &app.next_code(&testbed)).await;
     let page = assert_page(late, 403, "open for too long");
-    assert!(page.contains("Login name"), "{page}");
+    assert!(page.contains("Username"), "{page}");
 }
 
 #[tokio::test]
@@ -196,8 +196,8 @@ async fn a_remembered_device_skips_the_code_for_thirty_days_or_until_it_is_forgo
     let mut browser = remembered().await;
     assert_logged_in(browser.log_in(LOGIN, "ana").await);
     let (mut helper, account) = help_desk_at_ana(&testbed, &mut browser, "").await;
-    let ended = helper.press(&account, "End all sessions", &[]).await;
-    assert_page(ended, 200, "All sessions have ended");
+    let ended = helper.press(&account, "Revoke all sessions", &[]).await;
+    assert_page(ended, 200, "All sessions were revoked");
     browser.cookie = None;
     second_page(&mut browser, LOGIN).await;
 }
@@ -264,7 +264,7 @@ async fn the_help_desk_resets_factors_with_an_audit_line() {
         [&line["actor_login_name"], &line["display_name"]],
         ["helper", "ana"]
     );
-    assert_page(own.open(FACTORS).await, 200, "Login name");
+    assert_page(own.open(FACTORS).await, 200, "Username");
     assert_logged_in(testbed.browser().log_in(LOGIN, "ana").await);
 }
 

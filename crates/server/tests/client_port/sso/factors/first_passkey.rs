@@ -90,7 +90,7 @@ async fn a_newcomers_passkey_is_confirmed_and_opens_apps() {
     assert_page(
         testbed.browser().log_in(LOGIN, "nia").await,
         403,
-        "Wrong login name",
+        "Wrong username",
     );
 }
 
@@ -183,7 +183,7 @@ async fn a_link_bypasses_no_passkey_until_a_reset() {
     };
     let mut factors = FactorsClient::new(testbed.operator.clone());
     factors.reset_factors(reset).await.expect("reset");
-    let page = assert_page(own.open(FACTORS).await, 200, "Login name or mail address");
+    let page = assert_page(own.open(FACTORS).await, 200, "Username or email");
     assert_page(
         use_passkey(&mut own, &page, &mut lost).await,
         403,
@@ -204,7 +204,7 @@ async fn the_last_passkey_stays_and_a_first_password_needs_a_fresh_login() {
     let (mut browser, mut device) = nia(&testbed).await;
     let (_, factors) = browser.open(FACTORS).await.page();
     let refused = browser.press(&factors, "Remove", &[]).await;
-    assert_page(refused, 409, "your only way to log in");
+    assert_page(refused, 409, "your only login method");
 
     let form = assert_page(
         browser.open("/console/password").await,
@@ -311,7 +311,7 @@ async fn recovery_codes_end_an_admins_warning_only_with_a_password() {
     for path in ["/console", "/console/apps", FACTORS] {
         let (status, page) = browser.open(path).await.page();
         assert!(
-            status == 200 && !page.contains(LISTED) && !page.contains("Add a second way"),
+            status == 200 && !page.contains(LISTED) && !page.contains("Add a backup login method"),
             "{page}"
         );
     }

@@ -81,7 +81,11 @@ async fn an_app_that_needs_a_second_factor_leads_through_the_enrolment() {
         browser.open(&testbed.cli.authorization(&[])).await.code();
 
         let asked = browser.open(&testbed.gitea.authorization(&[acr])).await;
-        let page = assert_page(asked, 200, "The application needs a second factor");
+        let page = assert_page(
+            asked,
+            200,
+            "The application requires multi-factor authentication",
+        );
         let code = enrol_and_continue(&testbed, &mut browser, &page).await;
         let claims = login_claims(&testbed, &code).await;
         assert_eq!(claims, json!(["mfa", ["pwd", "otp", "mfa"]]));
@@ -93,7 +97,7 @@ async fn a_member_of_a_group_that_needs_a_second_factor_adds_one_before_anything
     let testbed = SsoTestbed::start().await;
     require_of_ana(&testbed, "needs_second_factor").await;
     let mut browser = testbed.browser();
-    let needed = "Your account needs a second factor";
+    let needed = "Your account requires";
 
     let asked = browser
         .log_in(&testbed.gitea.authorization(&[]), "ana")
@@ -107,7 +111,7 @@ async fn a_member_of_a_group_that_needs_a_second_factor_adds_one_before_anything
     assert_page(
         browser.open(&step_up).await,
         403,
-        "needs a confirmed second factor",
+        "requires a confirmed MFA method",
     );
 
     let (_, page) = browser.open("/console/password").await.page();

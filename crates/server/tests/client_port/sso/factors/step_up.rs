@@ -60,7 +60,10 @@ async fn the_password_alone_gives_no_step_up_however_factors_are_added() {
     let step_up = testbed.gitea.authorization(&[MFA, ("max_age", "0")]);
     let mut browser = testbed.browser();
     let page = assert_page(browser.log_in(&step_up, "ana").await, 403, REFUSED);
-    assert!(page.contains("Ask your administrator for a link"), "{page}");
+    assert!(
+        page.contains("Ask your admin for a password reset link"),
+        "{page}"
+    );
     assert!(
         page.contains("error=unmet_authentication_requirements"),
         "{page}"
@@ -69,11 +72,7 @@ async fn the_password_alone_gives_no_step_up_however_factors_are_added() {
     let (app, _) = TestTotpApp::add(&testbed, &mut browser, "/console/factors/totp").await;
     browser.open(&testbed.cli.authorization(&[])).await.code();
     assert_no_step_up(&testbed, &mut browser).await;
-    assert_page(
-        browser.open(FACTORS).await,
-        200,
-        "Confirm your second factor",
-    );
+    assert_page(browser.open(FACTORS).await, 200, "Confirm your MFA method");
 
     for code in [&app.next_code(&testbed), &app.recovery_codes[0]] {
         let mut again = testbed.browser();

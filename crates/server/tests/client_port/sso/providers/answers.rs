@@ -92,7 +92,7 @@ async fn a_wrong_token_or_person_gets_a_page_with_the_cause_and_no_account() {
     assert_page(
         site.log_in(&unverified).await,
         403,
-        "Confirm your mail address",
+        "Verify your email address",
     );
     site.save(site.settings(), "wrong").await.expect("saved");
     assert_page(
@@ -268,7 +268,7 @@ async fn github_admits_the_members_of_an_organisation_by_their_ids() {
     assert_page(
         site.log_in(&user(2, "ben", "Acme")).await,
         409,
-        "has this name or mail address already",
+        "already has this username or email address",
     );
     assert_page(
         site.log_in(&user(1, "ben", "other")).await,

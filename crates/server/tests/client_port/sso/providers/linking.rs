@@ -43,7 +43,7 @@ async fn an_equal_mail_address_or_name_never_links() {
         assert_page(
             site.log_in(&person(name)).await,
             409,
-            "log in in another way and link",
+            "log in with another method and link",
         );
     }
     assert_page(
@@ -75,14 +75,18 @@ async fn a_provider_that_is_disabled_meanwhile_neither_links_nor_logs_in() {
     }
     site.set("acme", "disabled", "true").await;
     for (mut browser, callback) in waiting {
-        assert_page(browser.open(&callback).await, 404, "cannot be used here");
+        assert_page(
+            browser.open(&callback).await,
+            404,
+            "currently unavailable here",
+        );
     }
     assert_eq!(site.account("ben").await, None);
     assert!(!site.browser().open(LOGIN).await.page().1.contains(BUTTON));
     assert_page(
         site.browser().open("/login/provider/acme").await,
         404,
-        "cannot be used here",
+        "currently unavailable here",
     );
 }
 
@@ -244,7 +248,7 @@ async fn a_person_keeps_the_last_way_in_and_the_help_desk_removes_it() {
     assert_page(
         ben.press(&page, "Unlink", &[]).await,
         409,
-        "your last way to log in",
+        "your last login method",
     );
 
     let request = RemoveProviderLinkRequest {
@@ -331,7 +335,7 @@ async fn a_stranger_cannot_take_a_linked_account_in_an_open_directory() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_pages_of_a_bound_account_say_why_it_gets_no_password_and_no_keys() {
-    const BOUND: &str = "only by the provider that created it";
+    const BOUND: &str = "only via the identity provider that created it";
     const KEY: &str =
         "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIOMqqnkVzrm0SdG6UOoqKLsabgH5C9okWi0dh2l9GKJl";
     let site = Site::start().await;

@@ -110,7 +110,7 @@ impl UploadedImportFile {
                     state.rejected.push(rejected);
                 }
                 Ok(account) if account.credentials.is_some() && !self.takes_seeds => {
-                    let why = "only operators can import totp_seed";
+                    let why = "only admins can import totp_seed";
                     state.rejected.push(RejectedImportLine::new(
                         line.number,
                         &account.login_name,

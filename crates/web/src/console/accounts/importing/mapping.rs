@@ -106,7 +106,7 @@ pub(super) fn missing_choice(columns: &[ImportColumn]) -> Option<String> {
             names.join(", ")
         ))
     } else if !fills("login_name") {
-        Some("Choose login_name for the column with the login names.".to_owned())
+        Some("Choose login_name for the column with the usernames.".to_owned())
     } else if !["real_name", "given_name", "family_name"]
         .into_iter()
         .any(fills)

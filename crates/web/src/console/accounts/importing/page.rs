@@ -27,7 +27,7 @@ pub(super) const SHOWN_MAX: usize = 100;
 pub(super) fn page(visit: &Visit) -> Page {
     let page = Page::new("Import users");
     if !visit.has(Role::UserManager) {
-        let text = "Only user managers can do this. If you need this role, ask an operator.";
+        let text = "Only user managers can do this. If you need this role, ask an admin.";
         return page.error(StatusCode::FORBIDDEN, text);
     }
     match visit.web.imports.of(&visit.visitor.account.id) {
@@ -37,9 +37,10 @@ pub(super) fn page(visit: &Visit) -> Page {
 }
 
 fn form() -> PageSection {
-    let lead = "CSV with column names in the first line, JSON, or LDIF, up to 1 MiB. You see a preview before anything \
-                is changed. Existing accounts stay as they are. A column called groups may name groups, also new \
-                ones. The command quorid import takes larger files, and can change existing accounts.";
+    let lead = "CSV with a header row, JSON, or LDIF, up to 1 MiB. You see a preview before \
+                anything is changed. Existing users stay as they are. A column called groups can \
+                name existing or new groups. To import larger files or update existing users, \
+                run quorid import.";
     let lines = |name, label, help: &str| HtmlFormField {
         input: FormInputType::Lines,
         help: non_empty(help),
@@ -60,10 +61,10 @@ fn form() -> PageSection {
                 ..lines(
                     "map",
                     "Columns with other names",
-                    "One on each line, for example Konto=login_name.",
+                    "One per line, for example Konto=login_name.",
                 )
             },
-            lines("ignore", "Columns to ignore", "One on each line."),
+            lines("ignore", "Columns to ignore", "One per line."),
             HtmlFormField {
                 input: FormInputType::Checkbox { is_checked: false },
                 ..HtmlFormField::new("ignore-others", "Ignore all unknown columns", "yes")
@@ -100,20 +101,20 @@ fn of_import(mut page: Page, visit: &Visit, import: &WebConsoleImportJob) -> Pag
         WebConsoleImportPhase::Planned => section
             .lead("Nothing was changed yet.")
             .fact("Would be created", state.created)
-            .fact("Are there already", state.unchanged)
+            .fact("Already exist", state.unchanged)
             .fact("Would be rejected", rejected),
         WebConsoleImportPhase::Running => section
-            .lead("The accounts are being created. You can leave this page, but the import stops when you log out.")
+            .lead("The users are being created. You can leave this page, but the import stops when you log out.")
             .fact("Done so far", done),
         WebConsoleImportPhase::Done => section
             .lead("Done.")
             .fact("Created", state.created)
             .fact("New groups", state.new_groups.len())
-            .fact("Were there already", state.unchanged)
+            .fact("Already existed", state.unchanged)
             .fact("Rejected", rejected),
         WebConsoleImportPhase::Stopped(why) => section
             .lead(format!(
-                "The import stopped. {why} Choose the same file again to continue: no account is created twice."
+                "The import stopped. {why} Choose the same file again to continue: no user is created twice."
             ))
             .fact("Created", state.created),
     };
@@ -153,13 +154,13 @@ fn of_import(mut page: Page, visit: &Visit, import: &WebConsoleImportJob) -> Pag
     if state.phase == WebConsoleImportPhase::Planned && state.created > 0 {
         let rows = state.first_created.iter();
         let rows = rows.map(|cells| cells.iter().map(HtmlTableCell::text).collect());
-        let mut section = PageSection::new("Accounts that would be created").table(HtmlTable::new(
-            &["Line", "Login name", "Name"],
+        let mut section = PageSection::new("Users that would be created").table(HtmlTable::new(
+            &["Line", "Username", "Name"],
             "",
             rows,
         ));
         if state.created > SHOWN_MAX {
-            section = section.lead(format!("The first {SHOWN_MAX}."));
+            section = section.lead(format!("Showing the first {SHOWN_MAX}."));
         }
         page = page.section(section);
     }
@@ -244,9 +245,9 @@ fn list(title: &str, lines: &RejectedImportLines) -> PageSection {
         cells.into_iter().map(HtmlTableCell::text).collect()
     });
     let section =
-        PageSection::new(title).table(HtmlTable::new(&["Line", "Login name", "Reason"], "", rows));
+        PageSection::new(title).table(HtmlTable::new(&["Line", "Username", "Reason"], "", rows));
     if lines.count() > SHOWN_MAX {
-        section.lead(format!("The first {SHOWN_MAX}."))
+        section.lead(format!("Showing the first {SHOWN_MAX}."))
     } else {
         section
     }

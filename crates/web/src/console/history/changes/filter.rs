@@ -18,7 +18,7 @@ const PARAMETERS: [&str; 5] = ["object", "by", "kind", "change", "before"];
 type Choice<T> = (&'static str, &'static str, fn(&T) -> bool);
 
 const KINDS: [Choice<HistoryRecord>; 4] = [
-    ("person", "persons", |it| is_of(it, ObjectKind::Person)),
+    ("person", "users", |it| is_of(it, ObjectKind::Person)),
     ("group", "groups", |it| is_of(it, ObjectKind::Group)),
     ("service", "apps and services", |it| {
         is_of(it, ObjectKind::Service)
@@ -34,7 +34,7 @@ const CHANGES: [Choice<ChangeRecord>; 6] = [
         it.done == ObjectChangeKind::Changed && !it.attributes.is_empty()
     }),
     ("members", "members", |it| !it.members.is_empty()),
-    ("credentials", "passwords, factors, tokens", |it| {
+    ("credentials", "passwords, MFA, tokens", |it| {
         it.password != PasswordEffect::Kept || !it.tokens.is_empty()
     }),
     ("deleted", "deleted", |it| {
@@ -110,14 +110,14 @@ pub(super) fn form(visit: &Visit) -> PageForm {
         to: Url::Changes.into(),
         is_search: true,
         fields: vec![
-            field("object", "Account or group"),
+            field("object", "User or group"),
             HtmlFormField {
                 suggestions: Some(SuggestionKind::Accounts),
                 ..field("by", "Changed by")
             },
             HtmlFormField {
                 input: selection(&KINDS),
-                ..field("kind", "Kind")
+                ..field("kind", "Type")
             },
             HtmlFormField {
                 input: selection(&CHANGES),

@@ -102,7 +102,7 @@ pub(super) fn form(visit: &Visit, query: &ListQuery) -> PageForm {
 pub(crate) async fn act(visit: &Visit, kind: ListKind) -> Result<Reply, ServiceError> {
     let form = &visit.form;
     let query = ListQuery::parse(&FormValues::parse(form.get("list").as_bytes()), kind);
-    let page = Page::new("Selected accounts").link("Back to the list", query.url(&[]));
+    let page = Page::new("Selected users").link("Back to the list", query.url(&[]));
     let refuse = |page: Page, status, why: &str| {
         Ok(Reply::Page(
             page.error(status, format!("Nothing was changed: {why}.")),
@@ -129,9 +129,9 @@ pub(crate) async fn act(visit: &Visit, kind: ListKind) -> Result<Reply, ServiceE
     let group = find_group(&reading, form.get("to-group"))?
         .filter(|_| action == SelectionAction::AddToGroup);
     let obstacle = match accounts.len() {
-        0 => Some("no account is selected"),
+        0 => Some("no user is selected"),
         count if count > ACCOUNTS_MAX => {
-            Some("more than 1,000 accounts match; narrow the filters, or use the command line")
+            Some("more than 1,000 users match; narrow the filters, or use the command line")
         }
         _ if action == SelectionAction::AddToGroup && group.is_none() => {
             Some("enter the name of an existing group")
@@ -283,7 +283,7 @@ fn confirmation(
     let ids: Vec<_> = accounts.iter().map(|it| it.id.to_string()).collect();
     let mut section = PageSection::new(&format!("{} will be {done}", count(accounts.len())))
         .lead("Nothing was changed yet.")
-        .fact("Accounts", names.join(", ") + &more);
+        .fact("Users", names.join(", ") + &more);
     if action == SelectionAction::AddToGroup {
         section = section.fact("Group", form.get("to-group"));
     }
@@ -415,13 +415,13 @@ fn outcome(page: Page, action: SelectionAction, selected: usize, failures: &[[St
         .take(PAGE)
         .map(|cells| cells.iter().map(HtmlTableCell::text).collect());
     let lead = if failures.len() > PAGE {
-        format!("The first {PAGE}.")
+        format!("Showing the first {PAGE}.")
     } else {
         String::new()
     };
     let section = PageSection::new("Failures")
         .lead(lead)
-        .table(HtmlTable::new(&["Login name", "Reason"], "", rows));
+        .table(HtmlTable::new(&["Username", "Reason"], "", rows));
     page.error(
         StatusCode::OK,
         format!("{text} It failed for {}.", count(failures.len())),
@@ -430,7 +430,7 @@ fn outcome(page: Page, action: SelectionAction, selected: usize, failures: &[[St
 }
 
 fn count(accounts: usize) -> String {
-    format!("{accounts} account{}", if accounts == 1 { "" } else { "s" })
+    format!("{accounts} user{}", if accounts == 1 { "" } else { "s" })
 }
 
 /// Turns accounts into records of CSV that spreadsheets open without running a value as a formula, and that an import reads.

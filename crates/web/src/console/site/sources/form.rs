@@ -63,7 +63,7 @@ async fn answer(
             .flag("skip-test", "Save without testing", &mut skip_test)
             .first_of("Saving");
         if visit.web.issuer().is_none() {
-            let warning = "a bind password can be saved only after single sign-on is set up, on the page Appearance";
+            let warning = "a bind password can be saved only after single sign-on is set up, on the Appearance page";
             page = page.with_warnings(&[warning.to_owned()]);
         }
     }
