@@ -78,7 +78,8 @@ class Site:
         self.ben.shows("Your request was sent")
         self.check_page(self.ben, "asked")
 
-        self.olga.follow("Requests and reviews")
+        self.olga.open()
+        self.olga.follow("Requests 1")
         self.olga.shows(console.HOSTILE)
         self.check_page(self.olga, "waiting")
         self.olga.press("Approve ben, writers")
@@ -111,9 +112,9 @@ class Site:
         audrey = console.Browser(chromium, self.cluster.issuer).log_in("audrey")
         page = audrey.page
         without_suggestions(page)
-        audrey.follow("Logins")
+        audrey.follow("Logs")
         self.check_page(audrey, "logins")
-        audrey.follow("Access report")
+        audrey.follow("Reports")
         self.check_page(audrey, "report")
         page.get_by_label("App or API").fill("wiki")
         page.get_by_label("Changes since").fill(f"{datetime.now(UTC) - timedelta(days=91):%Y-%m-%dT%H:%M}")

@@ -135,13 +135,16 @@ class Browser:
             self.page.locator("header", has=self.page.locator("#pages", has=hidden)).locator(".drawer"),
         ]:
             if not control.count() and opener.is_visible():
-                opener.click()
+                self.activate(opener)
         return control
+
+    def activate(self, target):
+        target.click()
 
     def press(self, name):
         button = self.control("button", name)
         with self.page.expect_navigation():
-            button.click()
+            self.activate(button)
 
     def follow(self, name):
         self.click_link(self.control("link", name))
@@ -153,11 +156,11 @@ class Browser:
             self.page.get_by_role("dialog").wait_for()
             return
         with self.page.expect_navigation():
-            link.click()
+            self.activate(link)
 
     def open_tab(self, name):
         with self.page.expect_navigation():
-            self.page.locator(".tabs").get_by_role("link", name=name, exact=True).click()
+            self.activate(self.page.locator(".tabs").get_by_role("link", name=name, exact=True))
 
     def unfold(self, title):
         self.page.locator("summary", has=self.page.get_by_role("heading", name=title, exact=True)).click()
@@ -410,7 +413,7 @@ def check_imports(chromium, cluster, scripts):
     ana.page.get_by_label("File").set_input_files(file)
     ana.page.get_by_label("Columns with other names").fill("Postbox=mail")
     ana.press("Show preview")
-    expect(fact.filter(has_text="already30").count() == 1, f"{fact.all_inner_texts()}")
+    expect(fact.filter(has_text="Already exist30").count() == 1, f"{fact.all_inner_texts()}")
     ana.press("Choose another file")
     report(f"a file is shown before it is imported, and may be imported again, {kind} scripts")
 
@@ -515,7 +518,7 @@ def check_apps(chromium, cluster, issuer, scripts):
     tile = ben.page.locator(".tiles").get_by_role("link", name=name)
     expect(tile.get_attribute("href") == f"{app.address}/", "people cannot open their app")
     ben.shows("Your name, username")
-    ben.press(f"End access of {name}")
+    ben.press(f"Revoke access for {name}")
     ben.shows("No app has access to your data.")
     ben.open("/apps/all")
     ben.shows("This page is for")
@@ -554,7 +557,7 @@ def check_apps(chromium, cluster, issuer, scripts):
     # Who has given access already is not asked again.
     open_app(ben, app, "Hello ben")
     ben.open("/apps")
-    ben.press(f"End access of {name}")
+    ben.press(f"Revoke access for {name}")
     for button, answer in [("Cancel", "access_denied"), ("Allow", "Hello ben")]:
         open_app(ben, app, f"Allow {name}?")
         ben.press(button)
@@ -565,7 +568,7 @@ def check_apps(chromium, cluster, issuer, scripts):
     open_app(ana, app, "Difference", redirect_uri=f"{app.address}/callback/")
     ana.press("Allow this URL")
     ana.shows("Saved.")
-    expect(f"{app.address}/callback/" in ana.page.get_by_label("Redirect URIs").input_value(), "the address is not allowed")
+    expect(f"{app.address}/callback/" in ana.page.get_by_label("Redirect URIs", exact=True).input_value(), "the address is not allowed")
 
     ben.page.goto(f"{app.address}/logout")
     ben.shows("You are logged out")
@@ -657,8 +660,8 @@ def check_apis(chromium, cluster, issuer, pictures):
     api = {"Client ID": "billing", "URL": "https://billing.example.org", "Scopes": "read=writers\nwrite"}
     machine = {"Client ID": "reports", "APIs that it calls": "billing", "Groups": "writers"}
     paths = ["/console/apps/all", "/console/apps/new-api", "/console/apps/new-machine"]
-    for kind, fields in [("API", api), ("machine", machine)]:
-        ana.follow(f"New {kind}")
+    for link, kind, fields in [("New API", "API", api), ("New M2M application", "machine", machine)]:
+        ana.follow(link)
         for label, text in {**fields, "Your own password": PASSWORD}.items():
             ana.page.get_by_label(label, exact=True).fill(text)
         ana.press(f"Create {kind}")
@@ -860,7 +863,7 @@ def check_server_removal(chromium, cluster):
     lost = cluster.names[-1]
     ana = Browser(chromium, cluster.followers[0]).log_in(path=f"/servers/{lost}")
     ana.shows("It does not answer")
-    ana.page.get_by_role("link", name="Remove it").click()
+    ana.follow("Remove it")
     ana.shows("may fail drops from 1 to none")
     elsewhere = ana.page.get_by_role("link", name="Continue at")
     if elsewhere.count():

@@ -25,6 +25,11 @@ BROWSER_ZONE = "Europe/Berlin"
 # Number of rows on a page of a list.
 PAGE = 40
 TIMEOUT_MS = 60_000
+TEXTS_WITHOUT_AVATARS = """cells => cells.map((cell) => {
+    const copy = cell.cloneNode(true);
+    copy.querySelector(".avatar")?.remove();
+    return copy.textContent;
+})"""
 
 
 @dataclass(frozen=True)
@@ -137,14 +142,6 @@ class ModeBrowser(console.Browser):
         else:
             target.click()
 
-    def press(self, name):
-        with self.page.expect_navigation():
-            self.activate(self.page.get_by_role("button", name=name, exact=True))
-
-    def follow(self, name):
-        with self.page.expect_navigation():
-            self.activate(self.page.get_by_role("link", name=name, exact=True))
-
     def tick(self, label):
         self.activate(self.field(label), "Space")
 
@@ -193,8 +190,8 @@ class ModeBrowser(console.Browser):
 
     def column(self, heading):
         """Returns the texts in a column of the page's first table."""
-        cells = self.page.locator("table").first.locator(f"td[data-name='{heading}']")
-        return [text.strip() for text in cells.all_text_contents()]
+        cells = self.page.locator("table:visible").first.locator(f"td[data-name='{heading}']")
+        return [text.strip() for text in cells.evaluate_all(TEXTS_WITHOUT_AVATARS)]
 
     def lists(self, team, *names):
         same(self.column("Username"), [f"{team}.{name}" for name in names], f"the rows of {self.page.url}")
@@ -314,7 +311,7 @@ def check_selection(browser, directory, team):
     """selected accounts are added to a group, disabled and enabled"""
     for group, answer, members in [
         ("nothing", "enter the name of an existing group", []),
-        (f"{team}-writers", "2 accounts added to the group.", team_of(team, "ben mia")),
+        (f"{team}-writers", "2 users added to the group.", team_of(team, "ben mia")),
     ]:
         select(browser, team, "ben mia", "Add to a group")
         browser.enter("Group to add them to", group)
@@ -334,7 +331,7 @@ def check_selection(browser, directory, team):
     browser.press("Apply")
     if not browser.has_scripts:
         browser.press("Enable")
-    browser.shows("5 accounts enabled.")
+    browser.shows("5 users enabled.")
     same(directory.names(team, "--where", "disabled=true"), [], "the disabled accounts")
 
 
@@ -347,13 +344,13 @@ def check_deletion(browser, directory, team):
     browser.choose("Apply to", "all that match, on all pages")
     browser.choose("Action", "Delete")
     browser.press("Apply")
-    browser.shows(f"{PAGE + 2} accounts will be deleted")
+    browser.shows(f"{PAGE + 2} users will be deleted")
     browser.shows("Your own account")
     browser.check_page("confirmation")
     same(len(directory.names(f"{team}.left")), PAGE + 2, "the accounts before the confirmation")
     directory.add(columns, [[f"{team}.left-later", "Leo", group]])
     browser.press("Delete")
-    browser.shows(f"{PAGE + 2} accounts deleted")
+    browser.shows(f"{PAGE + 2} users deleted")
     same(directory.members(group), ["ana", f"{team}.left-later"], "the remaining members")
     same(directory.names(f"{team}.left"), [f"{team}.left-later"], "the remaining accounts")
 
@@ -388,6 +385,7 @@ def check_new_account(browser, directory, team):
         browser.enter("Groups", f"admins\n{team}-writers")
     browser.check_page("new-account")
     browser.press("Create")
+    browser.open_tab("Groups")
     browser.shows("Roles: operator (from group admins)")
     same(sorted(directory.account(name)["groups"]), ["admins", f"{team}-writers"], "the groups")
 
@@ -412,13 +410,15 @@ def check_account_form(browser, directory, team):
     same(directory.values(name, "manager"), [directory.account(f"{team}.ben")["id"]], "the manager")
     same(directory.values(name, "zone"), ["Europe/Lisbon"], "the time zone")
 
+    browser.open_tab("Groups")
     browser.enter("Add to a group", "writers")
     browser.press("Add")
     browser.press(f"Remove from {team}-writers")
     account = directory.account(name)
     same(sorted(account["groups"]), [team, "writers"], "the groups")
+    browser.open_tab("Profile")
     if browser.has_scripts:
-        browser.activate(browser.page.get_by_role("button", name="Copy Id"))
+        browser.activate(browser.page.get_by_role("button", name="Copy ID"))
         browser.shows("Copied")
         same(browser.page.evaluate("navigator.clipboard.readText()"), account["id"], "the clipboard")
     else:
@@ -444,7 +444,7 @@ def check_times(browser, directory, team):
         browser.follow("Edit")
         same(browser.field("Expires").input_value(), "2040-07-01T18:30", "the time in the picker")
     browser.follow("Cancel")
-    browser.follow("History")
+    browser.open_tab("Activity")
     browser.shows("Expires: 2040-07-01 18:30:00 JST")
     directory.run("modify", "ana", "--clear", "zone")
 
@@ -522,10 +522,10 @@ def check_undo(browser, directory, team):
         directory.run("modify", name, "--set", f"title={title}")
     directory.run("modify", name, "--new-password-stdin", typed=PASSWORD)
     browser.open_object("accounts", name)
-    browser.follow("History")
+    browser.open_tab("Activity")
     same(browser.column("Change")[:3], ["Password: set", "Title: Chair, before: Clerk", "Title: Clerk"], "the changes")
     same([bool(it) for it in browser.column("Action")[:3]], [False, True, False], "the buttons")
-    same(browser.column("Changed by")[0], 'operator certificate "operator"', "the author")
+    same(browser.column("Changed by")[0], 'admin certificate "operator"', "the author")
     browser.check_page("history")
     with browser.page.expect_navigation():
         browser.activate(browser.page.get_by_role("button", name="Undo").first)
@@ -540,12 +540,17 @@ def check_help_desk(browser, directory, team):
     guesser.context.close()
     browser.open()
     browser.check_page("overview")
-    browser.enter("Name or mail address", name)
-    browser.press("Find")
+    finder = browser.page.get_by_role("searchbox", name="Search users, groups and applications")
+    browser.activate(finder, "End")
+    browser.page.keyboard.type(name)
+    with browser.page.expect_navigation():
+        browser.page.keyboard.press("Enter")
     browser.follow(name)
     browser.shows("wrong password")
-    top = browser.page.get_by_role("button", name="Disable", exact=True).bounding_box()["y"]
+    top = browser.page.locator("summary", has_text="Actions").bounding_box()["y"]
     expect(top < 600, f"the buttons are {top} px down")
+    browser.follow("Disable")
+    same(directory.values(name, "disabled"), [], "the account before the confirmation")
     for button, disabled in [("Disable", ["true"]), ("Enable", [])]:
         browser.press(button)
         same(directory.values(name, "disabled"), disabled, f"the account after {button}")

@@ -241,7 +241,7 @@ def check_security_key(site):
         browser.has_title("Add a passkey")
         expect(why in browser.page.locator("main").inner_text(), f"the enrolment does not say: {why}")
         browser.press("Add the passkey")
-        browser.shows(f"and the address {site.cluster.issuer}")
+        browser.shows(f"and the URL {site.cluster.issuer}")
     site.check_page(browser, "add-passkey-impossible")
     report("where passkeys cannot work, the pages say why, and a recovery code logs in")
 

@@ -42,7 +42,7 @@ def test(site: Site, crm: PythonSaml) -> None:
         ("a long ID", REQUEST.replace('"_1"', f'"{"_" * 1025}"'), 400, "1024 bytes in its ID"),
         ("a long Subject", REQUEST.replace("</Issuer>", f"</Issuer>{LONG_SUBJECT}"), 400, "1024 bytes in its Subject"),
         ("a compression bomb", " " * 4_000_000, 400, "32 KiB"),
-        ("a second factor that she lacks", REQUEST.replace("</Issuer>", f"</Issuer>{MFA}"), 403, "second factor"),
+        ("a second factor that she lacks", REQUEST.replace("</Issuer>", f"</Issuer>{MFA}"), 403, "MFA"),
     ]:
         send(xml)
         expect_page(f"refused: {what}", ana, status, text)

@@ -87,7 +87,7 @@ def apply_and_undo(screen: Screen, cluster: Cluster, file: Path) -> None:
         screen.event("kill")
         screen.event("click")
         screen.button("Apply").click()
-        screen.shows("2 accounts disabled")
+        screen.shows("2 users disabled")
         figures = {"old": old, "disabled": disabled(), "logged_in": screen.button("Log out").is_visible()}
         screen.look(3000)
         screen.note("")

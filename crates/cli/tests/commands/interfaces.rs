@@ -497,7 +497,7 @@ async fn each_dry_run_shows_old_and_new_values_and_changes_nothing() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_app_is_no_person_and_its_page_begins_with_its_groups() {
+async fn an_app_is_not_counted_as_a_user_and_its_access_tab_has_its_groups_and_roles() {
     let site = start().await;
     let at = Server(&site.cluster, 0);
     let mut browser = Browser::default();
@@ -512,12 +512,11 @@ async fn an_app_is_no_person_and_its_page_begins_with_its_groups() {
         site.lookup("notes")["id"].as_str().expect("an id")
     );
     let page = browser.open(at, &path).await;
-    let first = between(page.body(), "<section>", "</section>");
+    let access = between(page.body(), "data-tab=\"access\"", "</section>");
     assert!(
-        first.contains("Who has access") && first.contains("<option>staff</option>"),
-        "{first}"
+        access.contains("Who has access") && access.contains("<option>staff</option>"),
+        "{access}"
     );
-    assert!(!page.body().contains("<details open>"));
     let page = browser
         .press(
             at,
@@ -526,7 +525,8 @@ async fn an_app_is_no_person_and_its_page_begins_with_its_groups() {
             &[("role", "admin"), ("role-group", "staff")],
         )
         .await;
-    assert!(between(page.body(), "<details open>", "</summary>").contains("Roles"));
+    let open_tab = between(page.body(), "data-tab=\"access\">", "data-tab=");
+    assert!(open_tab.contains("admin from staff"), "{open_tab}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

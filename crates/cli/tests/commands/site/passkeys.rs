@@ -141,7 +141,7 @@ async fn a_new_name_counts_whom_it_locks_out_and_invites_only_them_again() {
         directory
             .errors_of("sso reinvite --yes")
             .1
-            .contains("need an SMTP server")
+            .contains("need a mail server")
     );
 
     directory.succeed(&["sso", "init", ISSUER, "--replace"]);

@@ -391,7 +391,7 @@ async fn a_connected_app_names_the_api_and_the_allowed_scopes() {
     assert!(tokens["access_token"].is_string(), "{tokens}");
 
     let page = console.get("/console/apps").await;
-    let access = "|Access to <i>Billing</i> in your name: billing:read, write|";
+    let access = "|Access to <i>Billing</i> on your behalf: billing:read, write|";
     assert!(rows(&page).iter().any(|it| it.contains(access)), "{page}");
     assert!(!page.contains("<i>"), "{page}");
 }

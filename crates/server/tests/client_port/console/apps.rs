@@ -179,7 +179,7 @@ async fn the_page_about_sessions_shows_their_limits() {
     let (server, cookie, _) = start().await;
     let page = server.get_with("/console/sessions", &[&cookie]).await;
     assert!(
-        page.contains("after 1 hour without use, and after 12 hours"),
+        page.contains("after 1 hour of inactivity, and after 12 hours"),
         "{page}"
     );
     let set = |name: &str, minutes: u64| SettingChange {
@@ -197,7 +197,7 @@ async fn the_page_about_sessions_shows_their_limits() {
     cluster.change_settings(change).await.expect("changed");
     let page = server.get_with("/console/sessions", &[&cookie]).await;
     assert!(
-        page.contains("after 90 minutes without use, and after 7 days"),
+        page.contains("after 90 minutes of inactivity, and after 7 days"),
         "{page}"
     );
 }
@@ -295,7 +295,7 @@ async fn a_preset_takes_no_name_or_address_that_a_shell_would_interpret() {
     let (server, cookie, seal) = start().await;
     for (name, address, expected) in [
         ("git", "https://git.example.org/$(id)", "more than a host"),
-        ("git", "", "you need the URL"),
+        ("git", "", "needs the address"),
         (
             "g$t",
             "https://git.example.org",

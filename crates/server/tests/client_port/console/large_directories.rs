@@ -31,7 +31,7 @@ async fn the_page_of_changes_counts_further_members_and_shows_a_new_change() {
     large_changes(&operator, 41).await;
 
     let page = server.get_with("/console/changes", &[&cookie]).await;
-    assert_eq!(page.matches("Further changes of members: 180").count(), 40);
+    assert_eq!(page.matches("More membership changes: 180").count(), 40);
     assert!(page.len() < 100_000, "{} bytes", page.len());
 
     let request = format!(

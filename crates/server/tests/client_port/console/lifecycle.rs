@@ -88,7 +88,7 @@ async fn a_dormant_person_gets_a_mail_once_an_operator_has_approved_the_list() {
     };
     let trial = page("?days=1").await;
     assert!(
-        trial.contains("Accounts: 1") && trial.contains("not warned"),
+        trial.contains("Users: 1") && trial.contains("not warned"),
         "{trial}"
     );
     let save = async |limit: u8| {

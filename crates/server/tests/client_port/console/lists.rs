@@ -178,7 +178,7 @@ async fn a_preview_skips_the_account_of_the_admin() {
     for action in ["disable", "delete"] {
         let form = format!("scope=all&do={action}");
         let preview = console.post("/accounts/selection", &form).await;
-        assert!(preview.contains("1 account will be"), "{preview}");
+        assert!(preview.contains("1 user will be"), "{preview}");
         assert!(preview.contains("Your own account"), "{preview}");
         assert!(!preview.contains("are not known"), "{preview}");
         let form = format!("{form}&list=q%3Dana");

@@ -358,7 +358,7 @@ async fn an_operator_sends_a_test_mail_through_a_local_relay_and_sees_its_refusa
             "422",
             "Nothing was sent",
         ),
-        ("ana@example.org", "200", "has accepted"),
+        ("ana@example.org", "200", "accepted an email"),
     ] {
         let form = format!("seal={seal}&to={to}");
         let page = server.post("/console/mail", &[OWN, &cookie], &form).await;

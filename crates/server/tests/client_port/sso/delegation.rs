@@ -299,6 +299,9 @@ async fn a_renewal_from_an_old_page_brings_nobody_back() {
             )
             .await
             .page();
-        assert!(status == expected && page.contains("No members"), "{page}");
+        assert!(
+            status == expected && page.contains("has no members"),
+            "{page}"
+        );
     }
 }

@@ -226,7 +226,7 @@ async fn consent_is_for_one_api_and_its_scopes() {
     let login = |scope| apis.gitea.authorization(&[("scope", scope)]);
     let (_, page) = browser.open(&login("openid billing:read")).await.page();
     assert!(
-        page.contains("Access to billing in your name: billing:read"),
+        page.contains("Access to billing on your behalf: billing:read"),
         "{page}"
     );
     let code = browser.press(&page, "Allow", &[]).await.code();
@@ -291,7 +291,7 @@ async fn a_device_gets_a_token_for_the_api_that_the_person_has_seen() {
 
     let codes = begin(&apis.cli, "billing:write").await;
     let (_, page) = browser.open(&path(&codes)).await.page();
-    assert!(page.contains("in your name: billing:write"), "{page}");
+    assert!(page.contains("on your behalf: billing:write"), "{page}");
     browser.press(&page, "Log in", &[]).await.page();
     let poll = async |resource| {
         let fields = [

@@ -22,7 +22,7 @@ use crate::{
 };
 
 const MFA: (&str, &str) = ("acr_values", "mfa");
-const REFUSED: &str = "Gitea needs a confirmed second factor";
+const REFUSED: &str = "Gitea requires a confirmed MFA method";
 
 fn link_request(login_name: &str) -> CreatePasswordLinkRequest {
     CreatePasswordLinkRequest {

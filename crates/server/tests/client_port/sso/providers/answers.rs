@@ -229,7 +229,7 @@ async fn a_provider_that_is_down_keeps_nobody_else_out() {
             .open(&site.approve(at_provider, &person("ben")))
             .await,
         424,
-        "does not answer",
+        "is not responding",
     );
     assert_eq!(site.account("ben").await, None);
     let metrics = site.servers[0].get("/metrics").await;

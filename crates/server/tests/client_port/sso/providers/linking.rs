@@ -335,7 +335,7 @@ async fn a_stranger_cannot_take_a_linked_account_in_an_open_directory() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_pages_of_a_bound_account_say_why_it_gets_no_password_and_no_keys() {
-    const BOUND: &str = "only via the identity provider that created it";
+    const BOUND: &str = "provider that created it";
     const KEY: &str =
         "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIOMqqnkVzrm0SdG6UOoqKLsabgH5C9okWi0dh2l9GKJl";
     let site = Site::start().await;
@@ -355,7 +355,7 @@ async fn the_pages_of_a_bound_account_say_why_it_gets_no_password_and_no_keys() 
     assert_page(
         browser.press(&page, "Save", &key).await,
         403,
-        "confirmed login name",
+        "confirmed username",
     );
     site.set("ubuntu", "confirmed_login_name", "ubuntu").await;
     let (_, page) = browser.open("/console/account/edit").await.page();
