@@ -550,7 +550,7 @@ def check_help_desk(browser, directory, team):
     top = browser.page.locator("summary", has_text="Actions").bounding_box()["y"]
     expect(top < 600, f"the buttons are {top} px down")
     browser.follow("Disable")
-    same(directory.values(name, "disabled"), [], "the account before the confirmation")
+    same(directory.names(name, "--where", "disabled=true"), [], "the disabled accounts before the confirmation")
     for button, disabled in [("Disable", ["true"]), ("Enable", [])]:
         browser.press(button)
         same(directory.values(name, "disabled"), disabled, f"the account after {button}")

@@ -355,7 +355,7 @@ async fn the_pages_of_a_bound_account_say_why_it_gets_no_password_and_no_keys() 
     assert_page(
         browser.press(&page, "Save", &key).await,
         403,
-        "confirmed username",
+        "confirmed login name",
     );
     site.set("ubuntu", "confirmed_login_name", "ubuntu").await;
     let (_, page) = browser.open("/console/account/edit").await.page();
