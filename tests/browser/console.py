@@ -152,7 +152,7 @@ class Browser:
     def click_link(self, link):
         """Waits for the next page, or for the dialog of a destructive action."""
         if self.has_scripts and link.get_attribute("class") == "danger":
-            link.click()
+            self.activate(link)
             self.page.get_by_role("dialog").wait_for()
             return
         with self.page.expect_navigation():

@@ -220,6 +220,9 @@ def check_filters(browser, directory, team):
     """lists filter by group, department, state, last login, and words in any order"""
     browser.as_person(f"{team}.eva").context.close()
     browser.open("/accounts")
+    # On a phone, the script folds filters that are not in use.
+    if browser.has_scripts and browser.mode.width < 600:
+        browser.activate(browser.page.get_by_role("button", name="Filters"))
     browser.enter("In group", team[:3])
     browser.suggests("In group", team, "group")
     browser.enter("In group", team)
