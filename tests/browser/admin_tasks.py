@@ -178,11 +178,13 @@ def approve_a_request(admin):
 
 def add_an_application(admin):
     admin.click("Add application")
-    for label, text in [("Name", "Wiki"), ("Client ID", "wiki"), ("Redirect URIs", "https://wiki.example.org/cb")]:
+    admin.click("GitLab OpenID Connect")
+    admin.sees("Step 2 of 3")
+    for label, text in [("Application URL", "https://gitlab.example.org"), ("Assigned groups", "Engineering")]:
         admin.page.get_by_label(label, exact=True).fill(text)
     admin.page.get_by_label("Your own password").fill(PASSWORD)
     admin.press("Create app")
-    admin.sees("Client secret")
+    admin.sees("Lines for GitLab")
 
 
 def check_the_cluster(admin):

@@ -445,16 +445,17 @@ def check_operators(chromium, cluster, scripts):
 
 def register_app(browser, name, app, groups=""):
     """Registers an app in the console. Returns the path of its page."""
-    browser.open("/apps/new")
+    browser.open("/apps/new?protocol=oidc")
     app.client_id = name.lower()
     for label, text in [
         ("Name", name),
         ("Client ID", app.client_id),
         ("Start page", f"{app.address}/"),
         ("Redirect URIs", f"{app.address}/callback"),
-        ("Groups that may open it", groups),
+        ("Assigned groups", groups),
     ]:
         browser.page.get_by_label(label, exact=True).fill(text)
+    browser.page.get_by_label("Who has access").select_option("Selected groups" if groups else "All users")
     for password, answer in [("wrong", "password is wrong"), (PASSWORD, "shown only once")]:
         browser.page.get_by_label("Your own password").fill(password)
         browser.press("Create app")
@@ -650,8 +651,9 @@ def check_apis(chromium, cluster, issuer, pictures):
     api = {"Client ID": "billing", "Address": "https://billing.example.org", "Scopes": "read=writers\nwrite"}
     machine = {"Client ID": "reports", "APIs that it calls": "billing", "Groups": "writers"}
     paths = ["/console/apps/all", "/console/apps/new-api", "/console/apps/new-machine"]
-    for kind, fields in [("API", api), ("machine", machine)]:
-        ana.follow(f"New {kind}")
+    for tile, kind, fields in [("API Accepts access tokens", "API", api), ("Machine-to-machine Calls APIs without a user", "app", machine)]:
+        ana.follow("Add application")
+        ana.follow(tile)
         for label, text in {**fields, "Your own password": PASSWORD}.items():
             ana.page.get_by_label(label, exact=True).fill(text)
         ana.press(f"Create {kind}")

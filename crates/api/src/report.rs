@@ -63,23 +63,29 @@ impl Draft {
 
 impl Client {
     /// Streams the pages of a report about who has access to what. All show the same state.
+    /// A request with a page token resumes there.
     pub fn access(
         &self,
         mut request: ListAccessRequest,
     ) -> impl Stream<Item = Result<ListAccessResponse, Error>> + Send + use<> {
         pages(self.clone(), move |client, token| {
-            request.query.get_or_insert_default().page_token = token;
+            if !token.is_empty() {
+                request.query.get_or_insert_default().page_token = token;
+            }
             client.report_page(request.clone(), |response| &response.page)
         })
     }
 
     /// Streams the pages of a report about who has gained and lost access in a period.
+    /// A request with a page token resumes there.
     pub fn access_changes(
         &self,
         mut request: ListAccessChangesRequest,
     ) -> impl Stream<Item = Result<ListAccessChangesResponse, Error>> + Send + use<> {
         pages(self.clone(), move |client, token| {
-            request.query.get_or_insert_default().page_token = token;
+            if !token.is_empty() {
+                request.query.get_or_insert_default().page_token = token;
+            }
             client.report_page(request.clone(), |response| &response.page)
         })
     }

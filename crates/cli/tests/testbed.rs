@@ -275,3 +275,33 @@ fn a_demonstration_is_ended_by_a_signal_right_after_its_servers_are_announced() 
         std::thread::sleep(Duration::from_millis(10));
     }
 }
+
+#[test]
+fn a_demonstration_has_sample_data_only_from_its_first_start() {
+    let folder = tempfile::tempdir().expect("a folder");
+    for is_first in [true, false] {
+        let mut demo = Command::new(env!("CARGO_BIN_EXE_quorid"))
+            .args(["demo", "--servers", "1", "--dir"])
+            .arg(folder.path().join("demo"))
+            .stdout(Stdio::piped())
+            .spawn()
+            .expect("started");
+        let mut output = BufReader::new(demo.stdout.take().expect("a pipe")).lines();
+        let lines = output.by_ref().map(|line| line.expect("a line"));
+        let printed = Vec::from_iter(lines.take_while(|line| !line.starts_with("Ctrl-C")));
+        let variables = printed
+            .iter()
+            .filter_map(|line| line.trim().strip_prefix("export ")?.split_once('='));
+        let report = Command::new(env!("CARGO_BIN_EXE_quorid"))
+            .args(["access", "omar.haddad"])
+            .envs(variables.filter(|(name, _)| name.starts_with("QUORID_")))
+            .env("XDG_CACHE_HOME", folder.path())
+            .output();
+        kill_process(Pid::from_child(&demo), Signal::TERM).expect("signalled");
+        demo.wait().expect("ended");
+        let has_loaded = printed.iter().any(|line| line.contains("are fictional"));
+        assert_eq!(has_loaded, is_first, "{printed:?}");
+        let report = String::from_utf8(report.expect("run").stdout).expect("text");
+        assert!(report.contains("Platform > Engineering"), "{report}");
+    }
+}

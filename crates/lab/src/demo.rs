@@ -6,6 +6,7 @@ mod interactive;
 mod measure;
 mod narrator;
 mod record;
+mod sample;
 mod start_time;
 mod tour;
 mod trace;

@@ -76,6 +76,8 @@ pub struct Table {
     pub state: AccessPage,
     /// Whether the table has the rows of all accounts.
     pub is_complete: bool,
+    /// Page token of the rows that follow. Empty if there are none.
+    pub next_page_token: String,
 }
 
 impl Table {
@@ -123,6 +125,10 @@ impl Table {
         Ok(Self {
             columns,
             rows,
+            next_page_token: pages
+                .last()
+                .map(|page| page.next_page_token.clone())
+                .unwrap_or_default(),
             state: pages.into_iter().next().unwrap_or_default(),
             is_complete,
         })

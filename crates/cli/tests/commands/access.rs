@@ -346,6 +346,48 @@ async fn the_dry_run_of_an_import_has_the_effects_for_new_people_too_or_says_tha
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn the_console_sums_up_each_app_and_pages_through_all_its_rows() {
+    let site = Site::start().await;
+    let lines = Vec::from_iter((0..520).map(|number| format!("user{number},User,team;staff")));
+    let users = format!("login_name,real_name,groups\n{}", lines.join("\n"));
+    site.directory
+        .succeed(&["import", &site.directory.write_file("users.csv", &users)]);
+    let mut browser = Browser::default();
+    browser.log_in(site.at(), "audrey").await;
+    let summary = browser.open(site.at(), "/console/report").await;
+    assert!(
+        summary.body().contains(">521<") && !summary.body().contains("user0"),
+        "{summary:?}"
+    );
+
+    let mut names = Vec::new();
+    let mut path = "/console/report?app=payroll".to_owned();
+    loop {
+        let page = browser.open(site.at(), &path).await;
+        let rows = Vec::from_iter(page.body().split("<bdi>user").skip(1));
+        assert!((1..=50).contains(&rows.len()), "{page:?}");
+        names.extend(
+            rows.iter()
+                .map(|row| row.split('<').next().expect("a name").to_owned()),
+        );
+        let Some((before, _)) = page.body().split_once("\">Next page<") else {
+            assert!(page.body().contains("521 of 521"), "{page:?}");
+            break;
+        };
+        let (_, next) = before.rsplit_once('"').expect("a link");
+        path = next.replace("&#38;", "&").replace("&amp;", "&");
+    }
+    assert_eq!(names.len(), 520);
+    names.sort();
+    names.dedup();
+    assert_eq!(names.len(), 520);
+    let forged = browser
+        .open(site.at(), "/console/report?app=payroll&from=x&offset=9999")
+        .await;
+    assert!((400..500).contains(&forged.status()), "{forged:?}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn an_auditor_reads_reports_apps_and_exports_without_a_secret() {
     let site = Site::start().await;
     site.run("modify payroll --set webhook_address=https://hooks.example.org/hidden-path");

@@ -28,7 +28,7 @@ struct Case {
     expected: Expected,
 }
 
-const APP: [&str; 2] = ["apps/new", "Create app"];
+const APP: [&str; 2] = ["apps/new?protocol=oidc", "Create app"];
 const API: [&str; 2] = ["apps/new-api", "Create API"];
 const PROVIDER: [&str; 2] = ["new-provider?preset=oidc", "Add the provider"];
 const CALLBACK: (&str, &str) = ("a-redirect_uri", "https://app.example/back");
@@ -576,7 +576,7 @@ async fn a_new_app_in_the_console_takes_over_no_service_account() {
     let at = Server(&site.cluster, 0);
     let mut browser = Browser::default();
     browser.log_in(at, "olga").await;
-    let form = browser.open(at, "/console/apps/new").await;
+    let form = browser.open(at, "/console/apps/new?protocol=oidc").await;
     let fields = [("a-login_name", "backup"), CALLBACK, ("password", PASSWORD)];
     let page = browser.press(at, &form, "Create app", &fields).await;
     assert!(

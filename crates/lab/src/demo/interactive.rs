@@ -17,6 +17,7 @@ use tokio::time::{MissedTickBehavior, interval};
 use super::{
     app::DemoSsoWebApp,
     commands::{quoted, variables},
+    sample,
 };
 use crate::{
     error::{LabError, LabResult},
@@ -48,6 +49,8 @@ const FIRST_COMMANDS: &str = "  quorid create ana 'Ana Lima'     prints the new 
   quorid get users
   quorid cluster status            shows the status of each server
   quorid cluster leader --watch    prints each new leader";
+
+const SAMPLE_NOTICE: &str = "The users, groups and apps at example.org are fictional. None of these users has a password.\n";
 
 pub(super) async fn run(
     builder: TestbedBuilder,
@@ -87,11 +90,27 @@ pub(super) async fn run(
         )?;
         print_ldap(&cluster, out)?;
     }
+    // The addresses are printed first, so that nobody waits for the sample data.
+    if !out.json && !cluster.existed() {
+        tokio::select! {
+            // Ctrl-C also ends the commands that load it, which is no failure.
+            biased;
+            () = &mut interrupted => return stop(cluster, kept, out).await,
+            loaded = sample::load(&cluster, program) => match loaded {
+                Ok(()) => out.line(SAMPLE_NOTICE)?,
+                Err(error) => out.note(&format!("the sample data is incomplete: {error}")),
+            },
+        }
+    }
     print_exit_notice(&cluster, kept, out)?;
     tokio::select! {
         failed = follow(&mut cluster, program, out) => return failed,
         () = &mut interrupted => {}
     }
+    stop(cluster, kept, out).await
+}
+
+async fn stop(mut cluster: Testbed, kept: bool, out: Printer) -> LabResult {
     if kept {
         out.note("stopping the servers");
         cluster.stop_all().await?;

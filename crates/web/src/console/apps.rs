@@ -4,6 +4,7 @@
 //! creates its client secrets.
 
 pub(super) mod access;
+mod catalog;
 mod details;
 pub(super) mod grants;
 mod group_picker;
@@ -118,11 +119,7 @@ pub(super) async fn list(visit: &Visit) -> Result<Reply, ServiceError> {
         rows.into_iter(),
     );
     if operates {
-        page = page
-            .button("Add application", Url::NewApp)
-            .link("New SAML app", Url::NewApp.with_query("protocol=saml"))
-            .link("New API", Url::NewApi)
-            .link("New machine", Url::NewMachine);
+        page = page.button("Add application", Url::NewApp);
     }
     Ok(Reply::Page(
         page.section(PageSection::default().lead(lead).table(table)),
@@ -256,7 +253,8 @@ fn settings(
         }
     };
     if uses_saml(app) {
-        return Ok((saml::settings(section, &sso, app), None));
+        let steps = presets::chosen_saml(visit).map_or("", |preset| preset.steps);
+        return Ok((saml::settings(section.lead(steps), &sso, app), None));
     }
     let issuer = &sso.issuer;
     let mut section = section
@@ -304,6 +302,9 @@ pub(super) async fn page(
         .await?;
     let mut page = Page::new(display_name(&app));
     page.avatar = Some(avatar(visit, &app));
+    if visit.query.get("done") == "created" {
+        page.badges.push(catalog::step(3));
+    }
     if !reading.lets_in(&app) {
         page.badges.push(Tone::Bad.badge("disabled"));
     }

@@ -132,17 +132,24 @@ pub(crate) struct LabeledWebPageValue {
 }
 
 /// Link to an app, as a tile with its icon, that of a known program of its name, or the first letter of its name.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct AppLinkTile {
     pub(crate) name: String,
     pub(crate) to: String,
     /// URL of the app's icon at this server.
     pub(crate) icon: Option<String>,
+    /// Drawing for a tile that stands for a type of app.
+    pub(crate) symbol: Option<Icon>,
+    /// Text below the name, instead of the host.
+    pub(crate) caption: Option<&'static str>,
 }
 
 impl AppLinkTile {
     fn avatar(&self) -> Avatar {
-        Avatar::of_app(&self.name, self.icon.clone())
+        match self.symbol {
+            Some(symbol) => Avatar::with_icon(&self.name, symbol),
+            None => Avatar::of_app(&self.name, self.icon.clone()),
+        }
     }
 
     /// Host name in the app's URL, which the tile shows below the app's name.

@@ -14,6 +14,7 @@ use crate::{
 };
 
 /// Fields of a valid form for a new app.
+const CUSTOM: &str = "/console/apps/new?protocol=oidc";
 const GITEA: &str = "a-app_name=Gitea&a-login_name=gitea&a-redirect_uri=https://git.example.org/callback&password=sesame";
 
 /// Starts a server with single sign-on, at which the operator ana is logged in. Returns her session cookie and the CSRF
@@ -250,7 +251,7 @@ async fn the_pages_of_an_app_use_built_in_attributes_whose_names_the_site_has_ta
         define(&operator, name).await;
         form = form.replace(name, &format!("quorid_{name}"));
     }
-    let page = server.get_with("/console/apps/new", &[&cookie]).await;
+    let page = server.get_with(CUSTOM, &[&cookie]).await;
     assert!(page.contains("a-quorid_redirect_uri"), "{page}");
     let created = server
         .post("/console/apps/new", &[&cookie, OWN], &form)
@@ -291,6 +292,67 @@ async fn every_preset_makes_an_app_and_shows_its_lines() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_saml_preset_of_the_catalog_makes_an_app_in_three_steps() {
+    let (server, cookie, seal) = start().await;
+    let catalog = server.get_with("/console/apps/new", &[&cookie]).await;
+    assert!(catalog.contains("Step 1 of 3"), "{catalog}");
+    for preset in quorid_presets::SAML_PRESETS {
+        let name = preset.name;
+        let path = format!("/console/apps/new?preset={name}");
+        assert!(catalog.contains(&path), "{name}");
+        let page = server.get_with(&path, &[&cookie]).await;
+        assert!(
+            page.contains("Step 2 of 3") && !page.contains("name=\"metadata\""),
+            "{page}"
+        );
+        let post = async |tenant| {
+            let form = format!(
+                "seal={seal}&password=sesame&preset={name}&a-login_name={name}&access=all&tenant={tenant}"
+            );
+            server
+                .post("/console/apps/new", &[OWN, &cookie], &form)
+                .await
+        };
+        let rejected = post("<b>").await;
+        assert!(
+            status(&rejected) == "422" && !rejected.contains("\"<b>"),
+            "{rejected}"
+        );
+        let created = post("123456789012").await;
+        let page = server
+            .get_with(header(&created, "location"), &[&cookie])
+            .await;
+        assert!(
+            page.contains("Step 3 of 3") && page.contains(&preset.steps[..12]),
+            "{page}"
+        );
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn access_for_all_users_is_an_explicit_choice() {
+    let (server, cookie, seal) = start().await;
+    let page = server
+        .get_with("/console/apps/new?preset=gitea", &[&cookie])
+        .await;
+    assert!(
+        page.contains("All users") && !page.contains("authorization_code"),
+        "{page}"
+    );
+    for (access, code, expected) in [
+        ("access=groups", "422", "Enter at least one group"),
+        ("access=all&groups=staff", "422", "Remove the groups"),
+        ("access=all", "200", "Step 3 of 3"),
+    ] {
+        let form = format!("{GITEA}&seal={seal}&password=sesame&{access}");
+        let page = server
+            .post("/console/apps/new", &[OWN, &cookie], &form)
+            .await;
+        assert!(status(&page) == code && page.contains(expected), "{page}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_preset_takes_no_name_or_address_that_a_shell_would_interpret() {
     let (server, cookie, seal) = start().await;
     for (name, address, expected) in [
@@ -310,7 +372,7 @@ async fn a_preset_takes_no_name_or_address_that_a_shell_would_interpret() {
             .await;
         assert_eq!(status(&page), "422", "{page}");
         assert!(
-            page.contains(expected) && page.contains("New app: Gitea"),
+            page.contains(expected) && page.contains("Add Gitea"),
             "{page}"
         );
     }
@@ -424,7 +486,7 @@ async fn the_page_of_an_app_states_who_gets_in_and_by_which_flows() {
             .post(path, &headers, &format!("{form}&seal={seal}"))
             .await
     };
-    let new = server.get_with("/console/apps/new", &[&cookie]).await;
+    let new = server.get_with(CUSTOM, &[&cookie]).await;
     for (flow, is_ticked) in [
         ("authorization_code", true),
         ("refresh_token", true),

@@ -63,6 +63,7 @@ pub(crate) fn show(visit: &Visit) -> Result<Page, ServiceError> {
             name,
             to: path(&id).into(),
             icon,
+            ..AppLinkTile::default()
         }],
         ..PageSection::default().lead("People see this tile among their apps.")
     };

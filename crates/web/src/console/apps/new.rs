@@ -1,21 +1,21 @@
-//! Forms that create an app, an API or a machine.
+//! Forms that create an app, an API or a machine: the step after the [`catalog`].
 
 use http::StatusCode;
 use quorid_directory::{
     API_ADDRESS, APP_ADDRESS, APP_NAME, ASKS_CONSENT, AttributeNumber, CALLS_API, CLIENT_FLOW,
-    CLIENT_KEY, ObjectId, ObjectKind, ObjectSelector, PUBLIC_CLIENT, REDIRECT_URI, WORKLOAD,
-    app::Kind, client::Flow, is_true,
+    CLIENT_KEY, OPENS_APP, ObjectId, ObjectKind, ObjectSelector, PUBLIC_CLIENT, REDIRECT_URI,
+    WORKLOAD, app::Kind, client::Flow, is_true,
 };
 use quorid_plans::app::{
     groups::Grant,
     plan::{Mode, Outcome, Plan},
     spec::AppSpec,
 };
-use quorid_presets::SsoAppPreset;
+use quorid_presets::{SamlPreset, SsoAppPreset};
 use quorid_service::{ChangeRequest, Fault, Reader, ServiceError, SsoAvailability};
 
 use super::{
-    find, how_to_set_up, page, path,
+    catalog, find, how_to_set_up, page, path,
     plan::{self, Pasted},
     presets, saml, secret_page,
 };
@@ -31,7 +31,8 @@ use crate::{
     },
     html::{
         page::{
-            FormInputType, HtmlFormField, Page, PageForm, PageSection, SuggestionKind, non_empty,
+            Avatar, FormInputType, HtmlFormField, Page, PageForm, PageSection, SuggestionKind,
+            non_empty,
         },
         problem,
     },
@@ -40,6 +41,12 @@ use crate::{
 
 /// Hidden field of a form with boxes for the flows. A browser sends nothing else if none is ticked.
 const HAS_FLOWS: &str = "has-flows";
+/// The field that says who has access to an app, and its values. Without it, an app without groups is open to all.
+const ACCESS: &str = "access";
+const SOME_USERS: &str = "groups";
+const ALL_USERS: &str = "all";
+/// The field for the organisation's account at the service of a SAML preset.
+const TENANT: &str = "tenant";
 
 /// The parts of the form that differ between the three kinds.
 struct Form {
@@ -57,8 +64,8 @@ struct Form {
 }
 
 const APP: Form = Form {
-    title: "New app",
-    lead: "",
+    title: "Add an OpenID Connect app",
+    lead: "Set up the application and choose who has access. Its settings follow in the next step.",
     submit: "Create app",
     url: Url::NewApp,
     flows: &[Flow::AuthorizationCode, Flow::RefreshToken],
@@ -70,19 +77,12 @@ const APP: Form = Form {
         "public_client",
         "asks_consent",
     ],
-    required: (
-        REDIRECT_URI,
-        "An app needs at least one address to which a login returns.",
-    ),
-    groups: [
-        "groups",
-        "Groups that may open it",
-        "Names of groups, one on each line. Without a group, everybody may open it.",
-    ],
+    required: (REDIRECT_URI, "Enter at least one redirect URI."),
+    groups: ["groups", "Assigned groups", "Group names, one per line."],
 };
 
 const SAML_APP: Form = Form {
-    title: "New SAML app",
+    title: "Add a SAML app",
     flows: &[],
     attributes: &["app_name", "login_name", "app_address"],
     ..APP
@@ -92,25 +92,25 @@ const SAML_APP: Form = Form {
 const PRESET_ATTRIBUTES: &[&str] = &["app_address", "app_name", "login_name"];
 
 const API: Form = Form {
-    title: "New API",
-    lead: "An API accepts access tokens that apps and machines get for it.",
+    title: "Add an API",
+    lead: "An API accepts access tokens that other applications request for it.",
     submit: "Create API",
     url: Url::NewApi,
     flows: &[Flow::TokenExchange],
     attributes: &["app_name", "login_name", "api_address"],
-    required: (API_ADDRESS, "An API needs an address."),
+    required: (API_ADDRESS, "Enter the URL of the API."),
     groups: [
         "scopes",
         "Scopes",
-        "One on each line, with the group that grants it, such as billing:read=staff. The group can be added later. \
+        "One per line, with the group that grants it, such as billing:read=staff. The group can be added later. \
          Without scopes, tokens need no grant.",
     ],
 };
 
 const MACHINE: Form = Form {
-    title: "New machine",
-    lead: "A machine is a program that calls APIs in its own name, without a person.",
-    submit: "Create machine",
+    title: "Add a machine-to-machine app",
+    lead: "A machine-to-machine app calls APIs on its own behalf, without a user.",
+    submit: "Create app",
     url: Url::NewMachine,
     flows: &[Flow::ClientCredentials],
     attributes: &[
@@ -120,18 +120,20 @@ const MACHINE: Form = Form {
         "client_key",
         "workload",
     ],
-    required: (CALLS_API, "A machine needs at least one API to call."),
+    required: (CALLS_API, "Enter at least one API to call."),
     groups: [
         "groups",
         "Groups",
-        "Names of groups, one on each line. The machine joins them, and gets the scopes that they grant.",
+        "Group names, one per line. The app joins them, and gets the scopes that they grant.",
     ],
 };
 
 impl Form {
     fn of(visit: &Visit, kind: Kind) -> &'static Self {
         match kind {
-            Kind::App if saml::is_chosen(visit) => &SAML_APP,
+            Kind::App if saml::is_chosen(visit) || presets::chosen_saml(visit).is_some() => {
+                &SAML_APP
+            }
             Kind::App => &APP,
             Kind::Api => &API,
             Kind::Machine => &MACHINE,
@@ -161,13 +163,17 @@ impl From<quorid_plans::Error> for Refusal {
     }
 }
 
-/// Shows the empty form.
+/// Shows the catalog, or the empty form for what was chosen there.
 pub(crate) async fn show(visit: &Visit, kind: Kind) -> Result<Reply, ServiceError> {
+    let is_chosen = kind != Kind::App
+        || preset_names(visit, kind).is_some()
+        || visit.query.find("protocol").is_some();
     let page = match visit.service().sso().availability()? {
-        SsoAvailability::Off => Page::new(Form::of(visit, kind).title).section(how_to_set_up()),
-        SsoAvailability::Ready(_) | SsoAvailability::SecretMissing => {
+        SsoAvailability::Off => Page::new("Add application").section(how_to_set_up()),
+        SsoAvailability::Ready(_) | SsoAvailability::SecretMissing if is_chosen => {
             form_page(visit, kind, &FormFieldErrors::new()).await?
         }
+        SsoAvailability::Ready(_) | SsoAvailability::SecretMissing => catalog::page(),
     };
     Ok(Reply::Page(page))
 }
@@ -177,44 +183,68 @@ async fn form_page(
     kind: Kind,
     wrong: &FormFieldErrors,
 ) -> Result<Page, ServiceError> {
-    let (reading, form) = (visit.reading().await?, Form::of(visit, kind));
+    let reading = visit.reading().await?;
+    let form = Form::of(visit, kind);
     let preset = preset_for(visit, kind);
+    let saml_preset = saml_preset_for(visit, kind);
+    // A web server protects another app, so it suggests no names.
+    let (name, title) = preset
+        .map(|preset| (preset.name, preset.title))
+        .or(saml_preset.map(|preset| (preset.name, preset.title)))
+        .filter(|(_, title)| !title.is_empty())
+        .unwrap_or_default();
     let given = |attribute: &&str| {
         let row = reading.schema().by_usual_name(attribute)?;
-        let mut input = fields::field(row);
-        let suggested = match (preset, *attribute) {
-            (Some(preset), "app_name") => preset.title,
-            (Some(preset), "login_name") if !preset.title.is_empty() => preset.name,
+        let mut input = fields::as_app_option(row, fields::field(row));
+        let suggested = match *attribute {
+            "app_name" => title,
+            "login_name" => name,
             _ => "",
         };
         input.value = visit.form.find(&input.name).unwrap_or(suggested).to_owned();
-        input.is_required |=
-            row.number == APP_ADDRESS && preset.is_some_and(SsoAppPreset::needs_url);
+        if row.number == APP_ADDRESS && preset.is_some_and(SsoAppPreset::needs_url) {
+            input.is_required = true;
+            "Application URL".clone_into(&mut input.label);
+            input.help = Some("Where users open it, such as https://app.example.org.".to_owned());
+        }
         input.error = wrong.get(&row.number).cloned();
         input.is_required |= row.number == form.required.0;
-        Some(fields::as_app_option(row, input))
+        Some(input)
     };
     let attributes = preset.map_or(form.attributes, |_| PRESET_ATTRIBUTES);
-    let mut all: Vec<_> = attributes.iter().filter_map(given).collect();
-    let is_saml = kind == Kind::App && saml::is_chosen(visit);
-    all.extend(is_saml.then(|| saml::metadata_field(visit)));
-    let [name, label, help] = form.groups;
+    let mut all = Vec::from_iter(saml_preset.map(|preset| HtmlFormField {
+        help: Some(format!("Enter {}.", preset.tenant)),
+        is_required: true,
+        ..HtmlFormField::new(TENANT, "Account or organization", visit.form.get(TENANT))
+    }));
+    all.extend(attributes.iter().filter_map(given));
+    let has_metadata = needs_metadata(visit, kind);
+    all.extend(has_metadata.then(|| saml::metadata_field(visit)));
+    all.extend((kind == Kind::App).then(|| HtmlFormField {
+        input: FormInputType::choice([(SOME_USERS, "Selected groups"), (ALL_USERS, "All users")]),
+        ..HtmlFormField::new(ACCESS, "Who has access", visit.form.get(ACCESS))
+    }));
+    let [field, label, help] = form.groups;
     all.push(HtmlFormField {
         help: Some(help.to_owned()),
         input: FormInputType::Lines,
         suggestions: (kind != Kind::Api).then_some(SuggestionKind::Groups),
-        ..HtmlFormField::new(name, label, visit.form.get(name))
+        error: wrong.get(&OPENS_APP).cloned(),
+        ..HtmlFormField::new(field, label, visit.form.get(field))
     });
     let flows = flows_field(visit, &reading, form, wrong)?;
+    // Without the boxes, this field gives a preset the usual flows.
     let has_flows = flows.is_some().then(|| (HAS_FLOWS, "true".to_owned()));
-    all.extend(flows);
+    all.extend(flows.filter(|_| preset.is_none()));
     all.extend(confirmation::field(visit));
+    let chosen = preset_names(visit, kind);
     let inputs = PageForm {
+        id: Some("new-app"),
         to: form.url.into(),
         hidden: Vec::from_iter(
-            preset
-                .map(|it| ("preset", it.name.to_owned()))
-                .or(is_saml.then(|| ("protocol", "saml".to_owned())))
+            chosen
+                .map(|(name, _)| ("preset", name.to_owned()))
+                .or(has_metadata.then(|| ("protocol", "saml".to_owned())))
                 .into_iter()
                 .chain(has_flows),
         ),
@@ -223,21 +253,13 @@ async fn form_page(
         dry_run: Some("Show changes"),
         ..PageForm::default()
     };
-    let page = match preset {
-        Some(preset) => {
-            Page::new(format!("New app: {}", preset.program())).link("Another program", Url::NewApp)
-        }
-        None => Page::new(form.title).lead(form.lead),
-    };
-    let page = page.link("All apps", Url::AllApps);
-    Ok(
-        if kind == Kind::App && preset.is_none() && !is_saml && !visit.is_form() {
-            let other = PageSection::new("Any other program").form(inputs);
-            page.section(presets::list()).section(other)
-        } else {
-            page.section(PageSection::default().form(inputs))
-        },
-    )
+    let mut page = Page::new(chosen.map_or(form.title.to_owned(), |(_, app)| format!("Add {app}")));
+    page.avatar = chosen.map(|(_, app)| Avatar::of_app(app, None));
+    page.badges.push(catalog::step(2));
+    Ok(page
+        .lead(form.lead)
+        .link("Back to the catalog", Url::NewApp)
+        .section(PageSection::default().form(inputs)))
 }
 
 /// The boxes for the flows, unless the kind or the feature level has none.
@@ -267,6 +289,20 @@ fn flows_field(
 
 fn preset_for(visit: &Visit, kind: Kind) -> Option<&'static SsoAppPreset> {
     presets::chosen(visit).filter(|_| kind == Kind::App)
+}
+
+fn saml_preset_for(visit: &Visit, kind: Kind) -> Option<&'static SamlPreset> {
+    presets::chosen_saml(visit).filter(|_| kind == Kind::App)
+}
+
+/// The name and the display name of the chosen preset, for either protocol.
+fn preset_names(visit: &Visit, kind: Kind) -> Option<(&'static str, &'static str)> {
+    let oidc = preset_for(visit, kind).map(|preset| (preset.name, preset.program()));
+    oidc.or(saml_preset_for(visit, kind).map(|preset| (preset.name, preset.title)))
+}
+
+fn needs_metadata(visit: &Visit, kind: Kind) -> bool {
+    kind == Kind::App && saml::is_chosen(visit)
 }
 
 /// Creates an app, an API or a machine, and shows its settings and, only this once, its client secret.
@@ -336,11 +372,19 @@ async fn write(visit: &Visit, kind: Kind) -> Result<Reply, Refusal> {
             ));
         }
     }
-    let page = match app.secret {
+    let mut page = match app.secret {
         Some(secret) => secret_page(visit, &find(&visit.reading().await?, &named)?, &secret)?,
-        None if warnings.is_empty() => return Ok(Reply::To(path(&id).done("created"))),
+        None if warnings.is_empty() => {
+            let mut to = path(&id).done("created");
+            // No attribute names a SAML preset, whose instructions the next page shows.
+            to.extend(
+                saml_preset_for(visit, kind).map(|preset| format!("&preset={}", preset.name)),
+            );
+            return Ok(Reply::To(to));
+        }
         None => page(visit, &named, None).await?.with_success("Created."),
     };
+    page.badges.push(catalog::step(3));
     Ok(Reply::Page(page.with_warnings(&warnings)))
 }
 
@@ -362,17 +406,18 @@ fn spec(
     };
     let one = |attribute| list(attribute)?.pop();
     let flag = |attribute| Some((attribute, is_true(&one(attribute)?)));
-    let preset = preset_for(visit, kind);
-    let is_saml = kind == Kind::App && saml::is_chosen(visit);
+    let preset = preset_names(visit, kind);
+    let has_metadata = needs_metadata(visit, kind);
     let (required, if_missing) = form.required;
-    if preset.is_none() && !is_saml && list(required).is_none() {
+    if preset.is_none() && !has_metadata && list(required).is_none() {
         return Err(Refusal::Fields([(required, if_missing.to_owned())].into()));
     }
     let usual_flows = || form.flows.iter().map(Flow::to_string).collect();
     let mut spec = AppSpec {
         // As typed, because a spelling with capitals becomes a further client id.
         name: visit.form.get("a-login_name").trim().to_owned(),
-        preset: Some(preset.map_or("", |preset| preset.name).to_owned()),
+        preset: Some(preset.map_or("", |(name, _)| name).to_owned()),
+        tenant: saml_preset_for(visit, kind).map(|_| visit.form.get(TENANT).trim().to_owned()),
         url: one(APP_ADDRESS),
         display_name: one(APP_NAME),
         redirect_uris: list(REDIRECT_URI).unwrap_or_default(),
@@ -385,10 +430,18 @@ fn spec(
         calls: list(CALLS_API),
         keys: list(CLIENT_KEY).map(|keys| keys.iter().map(|key| pasted.add(key)).collect()),
         workloads: list(WORKLOAD),
-        metadata: is_saml.then(|| pasted.add(visit.form.get("metadata"))),
+        metadata: has_metadata.then(|| pasted.add(visit.form.get("metadata"))),
         ..AppSpec::default()
     };
     let lines = group_lines(visit, kind);
+    let conflict = match visit.form.get(ACCESS) {
+        SOME_USERS if lines.is_empty() => Some("Enter at least one group, or choose All users."),
+        ALL_USERS if !lines.is_empty() => Some("Remove the groups, or choose Selected groups."),
+        _ => None,
+    };
+    if let Some(text) = conflict {
+        return Err(Refusal::Fields([(OPENS_APP, text.to_owned())].into()));
+    }
     match kind {
         _ if lines.is_empty() => {}
         Kind::App => spec.groups = Some(lines.into_iter().map(str::to_owned).collect()),

@@ -1,39 +1,29 @@
-//! Presets of known programs: their list, and the settings to paste.
+//! Presets of the app catalog: the chosen one, and the settings to paste.
 
 use quorid_directory::{
     APP_ADDRESS, DirectoryObject, ID_TOKEN_LIFETIME, LOGOUT_NOTICE_ADDRESS, REDIRECT_URI,
     client::usual_id,
 };
 use quorid_presets::{
-    HIDDEN_SECRET, PRESETS, PUBLIC_AUTHORITIES, Snippet, SnippetValues, SsoAppPreset, plain_address,
+    HIDDEN_SECRET, PUBLIC_AUTHORITIES, SamlPreset, Snippet, SnippetValues, SsoAppPreset,
+    plain_address,
 };
 use quorid_service::{ServiceError, SsoAvailability};
 
-use crate::{
-    console::visit::Visit,
-    html::page::{AppLinkTile, PageSection},
-    url::Url,
-};
+use crate::{console::visit::Visit, html::page::PageSection};
 
-/// The preset that the form or the URL names.
+/// The OpenID Connect preset that the form or the URL names.
 pub(super) fn chosen(visit: &Visit) -> Option<&'static SsoAppPreset> {
-    SsoAppPreset::named(visit.form.find("preset").or(visit.query.find("preset"))?)
+    SsoAppPreset::named(chosen_name(visit)?)
 }
 
-/// Creates the section with a tile for each preset.
-pub(super) fn list() -> PageSection {
-    let tiles = PRESETS.iter().map(|preset| AppLinkTile {
-        name: preset.program().to_owned(),
-        to: Url::NewApp.with_query(format_args!("preset={}", preset.name)),
-        icon: None,
-    });
-    PageSection {
-        tiles: tiles.collect(),
-        ..PageSection::new("Known programs").lead(
-            "Give the address, and get the settings to paste. Apache, Caddy, nginx, oauth2-proxy and Traefik protect sites \
-             that have no login of their own.",
-        )
-    }
+/// The SAML preset that the form or the URL names.
+pub(super) fn chosen_saml(visit: &Visit) -> Option<&'static SamlPreset> {
+    SamlPreset::named(chosen_name(visit)?)
+}
+
+fn chosen_name(visit: &Visit) -> Option<&str> {
+    visit.form.find("preset").or(visit.query.find("preset"))
 }
 
 /// Creates a section with the settings of each preset that fits an app.

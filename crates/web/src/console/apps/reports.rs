@@ -1,5 +1,7 @@
 //! The page *Access report*, and the effects of a change on access.
 
+mod summary;
+
 use std::time::{Duration, UNIX_EPOCH};
 
 use http::StatusCode;
@@ -24,15 +26,19 @@ use crate::{
     url::Url,
 };
 
-/// Number of rows from which the page refers to the file.
-const SHOWN_MAX: u32 = 500;
+/// Number of rows on a page.
+const PAGE: usize = 50;
+/// Number of rows that are read and sorted together. The server lists accounts by id, not by name.
+const BATCH: u32 = 500;
+/// Parameter with the position of a page. A URL without it and without filters shows the summary.
+const OFFSET: &str = "offset";
 /// Number of rows from which a file is left to the command line. The server has all of them in memory.
 const DOWNLOADED_MAX: usize = 50_000;
 const DAY_MS: u64 = 24 * 60 * 60 * 1_000;
 const FIELDS: [&str; 6] = ["account", "app", "group", "show", "since", "at"];
 const FILTERS: [(&str, &str); 7] = [
     ("", "all access"),
-    ("refused", "refusals too"),
+    ("refused", "denied access too"),
     ("renewals", "renewals too"),
     ("privileged", "privileged accounts"),
     ("30", "unused for 30 days"),
@@ -42,23 +48,34 @@ const FILTERS: [(&str, &str); 7] = [
 
 pub(crate) async fn page(visit: &Visit) -> Result<Reply, ServiceError> {
     let page = Page::new("Access report")
-        .lead("Who can open what, and why. With a period: who gained and lost access.")
+        .lead("Who has access to what, and why. Enter a period to see who gained or lost access.")
         .section(form(visit));
     let is_download = visit.query.find("csv").is_some();
-    let question = match question(visit, if is_download { 0 } else { SHOWN_MAX }) {
+    let download = url_with(visit, &[("csv", "yes")]);
+    let has_filter = FIELDS
+        .iter()
+        .any(|name| !visit.query.get(name).trim().is_empty());
+    if !is_download && !has_filter && visit.query.find(OFFSET).is_none() {
+        return Ok(page
+            .button("Download CSV", download)
+            .link("View all rows", url([(OFFSET, "0")]))
+            .section(summary::section(visit).await?)
+            .into());
+    }
+    let question = match question(visit, if is_download { 0 } else { BATCH }) {
         Ok(question) => question,
         Err(why) => return Ok(page.error(StatusCode::UNPROCESSABLE_ENTITY, why).into()),
     };
     let rows_max = if is_download {
         DOWNLOADED_MAX
     } else {
-        SHOWN_MAX as usize
+        BATCH as usize
     };
     Ok(
         match Table::read(&visit.client(visit.caller.clone()), question, rows_max).await {
             Ok(table) if !is_download => page
-                .button("Download CSV", download_url(visit))
-                .section(section(&table))
+                .button("Download CSV", download)
+                .section(section(visit, &table))
                 .into(),
             Ok(table) if table.is_complete => Reply::csv("access.csv", table.records()),
             Ok(_) => {
@@ -95,6 +112,7 @@ fn question(visit: &Visit, page_size: u32) -> Result<Question, &'static str> {
         resource,
         time: time("at")?,
         page_size,
+        page_token: field("from").unwrap_or_default().to_owned(),
         ..AccessQuery::default()
     });
     match (time("since")?, field("show")) {
@@ -156,7 +174,7 @@ fn form(visit: &Visit) -> PageSection {
             name("group", "Group", SuggestionKind::Groups),
             HtmlFormField {
                 input: FormInputType::choice(FILTERS),
-                ..field("show", "Lines")
+                ..field("show", "Include")
             },
             time("since", "Changes since"),
             time("at", "As of"),
@@ -166,11 +184,10 @@ fn form(visit: &Visit) -> PageSection {
     })
 }
 
-fn download_url(visit: &Visit) -> String {
-    url(FIELDS
-        .into_iter()
-        .map(|name| (name, visit.query.get(name)))
-        .chain([("csv", "yes")]))
+/// The URL of the current report with additional parameters.
+fn url_with(visit: &Visit, more: &[(&str, &str)]) -> String {
+    let filters = FIELDS.into_iter().map(|name| (name, visit.query.get(name)));
+    url(filters.chain(more.iter().copied()))
 }
 
 fn url<'a>(fields: impl IntoIterator<Item = (&'a str, &'a str)>) -> String {
@@ -182,21 +199,46 @@ fn url<'a>(fields: impl IntoIterator<Item = (&'a str, &'a str)>) -> String {
     )
 }
 
-fn section(table: &Table) -> PageSection {
-    let (head, rows) = table.shown();
-    let lead = if table.is_complete {
-        format!("Lines: {}. Times are in UTC.", rows.len())
-    } else {
-        "These are the lines of some accounts. The CSV file has all. Times are in UTC.".to_owned()
+/// Creates one page of a batch of rows.
+///
+/// `from` is the batch's page token, `skipped` the number of rows before the batch, and `offset` the position in it.
+fn section(visit: &Visit, batch: &Table) -> PageSection {
+    let number = |name| visit.query.get(name).parse::<u32>().unwrap_or(0) as usize;
+    let (head, rows) = batch.shown();
+    let skipped = number("skipped");
+    let start = number(OFFSET).min(rows.len());
+    let end = rows.len().min(start + PAGE);
+    let cells = rows[start..end]
+        .iter()
+        .map(|row| row.iter().copied().map(HtmlTableCell::text).collect());
+    let mut table = HtmlTable::new(&head, "Nothing matches.", cells);
+    let range = format!("{}\u{2013}{}", skipped + start + 1, skipped + end);
+    table.range = (start < end).then(|| {
+        if batch.is_complete {
+            format!("{range} of {}", skipped + rows.len())
+        } else {
+            range
+        }
+    });
+    let link = |name, from: &str, skipped: usize, offset: usize| {
+        let position = [
+            ("from", from),
+            ("skipped", &skipped.to_string()),
+            (OFFSET, &offset.to_string()),
+        ];
+        PageLink::new(name, url_with(visit, &position))
     };
-    let rows = rows
-        .into_iter()
-        .map(|row| row.into_iter().map(HtmlTableCell::text).collect());
+    table.first = (skipped + start > 0).then(|| link("First page", "", 0, 0));
+    table.more = if end < rows.len() {
+        Some(link("Next page", visit.query.get("from"), skipped, end))
+    } else {
+        (!batch.is_complete).then(|| link("Next page", &batch.next_page_token, skipped + end, 0))
+    };
     PageSection {
-        items: problem::sentences(&access::gaps(&table.state)),
+        items: problem::sentences(&access::gaps(&batch.state)),
         ..PageSection::default()
-            .lead(lead)
-            .table(HtmlTable::new(&head, "Nothing matches.", rows))
+            .lead("Times are in UTC.")
+            .table(table)
     }
 }
 

@@ -106,6 +106,7 @@ fn tiles(visit: &Visit, apps: Vec<SsoApp>) -> PageSection {
         name: app.registration.name,
         to: app.address,
         icon: visit.web.app_icon(&app.id),
+        ..AppLinkTile::default()
     });
     section.tiles = tiles.collect();
     section

@@ -257,10 +257,11 @@ async fn a_new_operator_chooses_names_and_creates_an_app_without_a_password() {
         assert_eq!(browser.press(&page, SUBMIT, &fields).await.page().0, status);
     }
 
-    let (_, form) = browser.open("/console/apps/new").await.page();
+    let (_, form) = browser.open("/console/apps/new?protocol=oidc").await.page();
     assert!(!form.contains("current-password"), "{form}");
     let app = [
         ("a-login_name", "wiki"),
+        ("access", "all"),
         ("a-redirect_uri", "https://wiki.example.org/cb"),
     ];
     let (_, created) = browser.press(&form, "Create app", &app).await.page();

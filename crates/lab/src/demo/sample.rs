@@ -1,0 +1,78 @@
+//! The fictional company with which a new `quorid demo` starts.
+//!
+//! Its names differ from those in the manual's examples, so that these work in the demo.
+
+use std::{fs, path::Path};
+
+use quorid_api::{
+    AccountName, AttributeEdit, Client, Credentials, GroupName, Password, PasswordChange,
+    UpdateAccount,
+};
+
+use super::commands::DemoCliRunner;
+use crate::{
+    error::{IoErrorContextExt as _, LabError, LabResult},
+    testbed::Testbed,
+};
+
+/// The subcommand that loads each file, with the file's name and content.
+const FILES: [(&str, &str, &str); 2] = [
+    (
+        "import",
+        "sample-users.csv",
+        include_str!("sample/users.csv"),
+    ),
+    (
+        "apply",
+        "sample.toml",
+        include_str!("sample/directory.toml"),
+    ),
+];
+const REQUESTER: &str = "nora.jensen";
+const LEAVER: &str = "victor.novak";
+
+/// Adds users, groups, apps, an access request and an offboarding. Single sign-on must be set up.
+pub(super) async fn load(cluster: &Testbed, program: &Path) -> LabResult {
+    let cli = DemoCliRunner::new(program, cluster);
+    for (command, name, content) in FILES {
+        let file = cluster.directory().join(name);
+        fs::write(&file, content).or_fail(format_args!("cannot write {}", file.display()))?;
+        let output = cli.run(&[command, &file.to_string_lossy()]).await?;
+        if output.exit != Some(0) {
+            return Err(LabError::fault(format!("{}: {}", output.line, output.text)));
+        }
+    }
+    let operator = cluster.operator()?;
+    let offboarding = UpdateAccount {
+        edits: vec![AttributeEdit::replace("disabled", ["true".to_owned()])],
+        ..UpdateAccount::of(AccountName::meant_by(LEAVER))
+    };
+    operator.update_account(offboarding).await?;
+    request_access(cluster, &operator).await
+}
+
+/// Only users themselves can request access, so the requester has a random password for a moment.
+async fn request_access(cluster: &Testbed, operator: &Client) -> LabResult {
+    let change = |password| {
+        operator.update_account(UpdateAccount {
+            password,
+            ..UpdateAccount::of(AccountName::meant_by(REQUESTER))
+        })
+    };
+    let password = Password::from(format!("{:032x}", rand::random::<u128>()));
+    change(PasswordChange::Set(password.clone())).await?;
+    let mut config = cluster.client_config()?;
+    config.credentials = Some(Credentials {
+        login_name: REQUESTER.to_owned(),
+        password,
+    });
+    let group = GroupName::meant_by("Analytics");
+    Client::new(config)?
+        .request_membership(
+            &group,
+            "I need the sales dashboards for the quarterly review",
+        )
+        .await?;
+    change(PasswordChange::Remove).await?;
+    Ok(())
+}
