@@ -651,7 +651,7 @@ def check_apis(chromium, cluster, issuer, pictures):
     api = {"Client ID": "billing", "Address": "https://billing.example.org", "Scopes": "read=writers\nwrite"}
     machine = {"Client ID": "reports", "APIs that it calls": "billing", "Groups": "writers"}
     paths = ["/console/apps/all", "/console/apps/new-api", "/console/apps/new-machine"]
-    for tile, kind, fields in [("API Accepts access tokens", "API", api), ("Machine-to-machine Calls APIs without a user", "app", machine)]:
+    for tile, kind, fields in [("API Accepts tokens", "API", api), ("Machine-to-machine Calls APIs", "app", machine)]:
         ana.follow("Add application")
         ana.follow(tile)
         for label, text in {**fields, "Your own password": PASSWORD}.items():

@@ -384,7 +384,7 @@ async fn the_console_sums_up_each_app_and_pages_through_all_its_rows() {
     let forged = browser
         .open(site.at(), "/console/report?app=payroll&from=x&offset=9999")
         .await;
-    assert!((400..500).contains(&forged.status()), "{forged:?}");
+    assert!(forged.status().is_client_error(), "{forged:?}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

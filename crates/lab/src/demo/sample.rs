@@ -1,6 +1,6 @@
 //! The fictional company with which a new `quorid demo` starts.
 //!
-//! Its names differ from those in the manual's examples, so that these work in the demo.
+//! Its names differ from those in the commands that the demo and its manual page suggest.
 
 use std::{fs, path::Path};
 

@@ -37,20 +37,15 @@ fn custom() -> PageSection {
         tiles: vec![
             tile(
                 "OpenID Connect",
-                "Web, mobile or desktop",
+                "Web or mobile app",
                 Icon::Apps,
                 app("oidc"),
             ),
             tile("SAML", "From its metadata", Icon::Key, app("saml")),
-            tile(
-                "API",
-                "Accepts access tokens",
-                Icon::Plug,
-                Url::NewApi.into(),
-            ),
+            tile("API", "Accepts tokens", Icon::Plug, Url::NewApi.into()),
             tile(
                 "Machine-to-machine",
-                "Calls APIs without a user",
+                "Calls APIs",
                 Icon::Terminal,
                 Url::NewMachine.into(),
             ),
@@ -64,7 +59,7 @@ fn presets() -> PageSection {
         let caption = if preset.web_server.is_empty() {
             "OpenID Connect"
         } else {
-            "Adds a login to any site"
+            "Protects any site"
         };
         (preset.name, preset.program(), caption)
     });

@@ -57,8 +57,8 @@ fn section(preset: &SsoAppPreset, values: &SnippetValues<'_>) -> PageSection {
         mut notes,
         place,
     } = Snippet::new(preset, values);
-    if settings.contains(HIDDEN_SECRET) {
-        notes.insert(0, format!("Replace {HIDDEN_SECRET} by a client secret."));
+    if values.secret.is_none() && settings.contains(HIDDEN_SECRET) {
+        notes.insert(0, format!("Replace {HIDDEN_SECRET} with a client secret."));
     }
     // Backticks mark code for a terminal.
     let plain = |text: &str| text.replace('`', "\"");
