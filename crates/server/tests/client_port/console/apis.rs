@@ -176,7 +176,7 @@ async fn an_api_or_a_machine_with_a_mistake_is_not_created() {
     let address = ("a-api_address", "https://new.example.org");
     let taken = ("a-api_address", "https://billing.example.org");
     for (form, fields, expected, text) in [
-        ("api", vec![], "422", "needs an address"),
+        ("api", vec![], "422", "Enter the URL"),
         ("api", vec![("a-api_address", "new")], "422", "are marked"),
         ("api", vec![taken], "409", "already"),
         (

@@ -149,7 +149,7 @@ async fn an_app_with_a_mistake_is_not_created() {
     let without_address = GITEA.replace("a-redirect_uri", "b");
     let wrong_address = GITEA.replace("https", "javascript");
     for (form, expected, text) in [
-        (without_address.as_str(), "422", "at least one address"),
+        (without_address.as_str(), "422", "at least one redirect URI"),
         (&wrong_address, "422", "a complete address"),
         (
             &format!("{GITEA}&groups=writers%0Areaders"),
@@ -323,7 +323,7 @@ async fn a_saml_preset_of_the_catalog_makes_an_app_in_three_steps() {
             .get_with(header(&created, "location"), &[&cookie])
             .await;
         assert!(
-            page.contains("Step 3 of 3") && page.contains(&preset.steps[..12]),
+            page.contains("Step 3 of 3") && page.contains(&preset.steps[..11]),
             "{page}"
         );
     }
