@@ -289,19 +289,18 @@ def team_of(team, names):
     return [f"{team}.{name}" for name in names.split()]
 
 
-def select(browser, team, names, action):
+def select(browser, team, names):
     browser.open(f"/accounts?group={team}")
     for name in team_of(team, names):
         browser.tick(f"Select {name}")
-    browser.choose("Action", action)
 
 
 def check_export(browser, directory, team):
     """an export has the selected accounts, no formula, and the values that an import expects"""
-    select(browser, team, "ben eva ivo", "Export as CSV")
+    select(browser, team, "ben eva ivo")
     browser.check_page("selection")
     with browser.page.expect_download() as download:
-        browser.activate(browser.page.get_by_role("button", name="Apply"))
+        browser.activate(browser.page.get_by_role("button", name="Export as CSV"))
     text = download.value.path().read_text(encoding="utf-8-sig")
     rows = [(it["login_name"], it["real_name"]) for it in csv.DictReader(io.StringIO(text))]
     same(rows, list(zip(team_of(team, "ben eva ivo"), [HOSTILE, "Éva", f"'{FORMULA}"], strict=True)), "the export")
@@ -316,22 +315,24 @@ def check_selection(browser, directory, team):
         ("nothing", "enter the name of an existing group", []),
         (f"{team}-writers", "2 users added to the group.", team_of(team, "ben mia")),
     ]:
-        select(browser, team, "ben mia", "Add to a group")
+        select(browser, team, "ben mia")
         browser.enter("Group to add them to", group)
-        browser.press("Apply")
+        browser.press("Add to a group")
         browser.shows(answer)
         same(directory.members(f"{team}-writers"), members, "the members")
 
-    select(browser, team, "ben mia", "Disable")
-    browser.press("Apply")
+    select(browser, team, "ben mia")
+    browser.press("Disable")
+    browser.shows("2 users will be disabled")
+    same(directory.names(team, "--where", "disabled=true"), [f"{team}.ivo"], "the accounts before the confirmation")
+    browser.press("Disable")
     same(directory.names(team, "--where", "disabled=true"), team_of(team, "ben ivo mia"), "the disabled accounts")
     browser.follow("Back to the list")
     if browser.has_scripts:
         browser.tick("Select all")
     else:
         browser.choose("Apply to", "all that match, on all pages")
-    browser.choose("Action", "Enable")
-    browser.press("Apply")
+    browser.press("Enable")
     if not browser.has_scripts:
         browser.press("Enable")
     browser.shows("5 users enabled.")
@@ -345,8 +346,7 @@ def check_deletion(browser, directory, team):
     directory.run("group", "add", group, "ana")
     browser.open(f"/accounts?group={group}")
     browser.choose("Apply to", "all that match, on all pages")
-    browser.choose("Action", "Delete")
-    browser.press("Apply")
+    browser.press("Delete")
     browser.shows(f"{PAGE + 2} users will be deleted")
     browser.shows("Your own account")
     browser.check_page("confirmation")
@@ -357,12 +357,10 @@ def check_deletion(browser, directory, team):
     same(directory.members(group), ["ana", f"{team}.left-later"], "the remaining members")
     same(directory.names(f"{team}.left"), [f"{team}.left-later"], "the remaining accounts")
 
-    # Disabling selected accounts has no preview, so the result reports the visitor's own account.
     browser.open(f"/accounts?group={group}")
     browser.tick("Select ana")
-    browser.choose("Action", "Disable")
-    browser.press("Apply")
-    browser.shows("This is your own account")
+    browser.press("Disable")
+    browser.shows("only your own account is selected")
     browser.check_page("failures")
     same(directory.values("ana", "disabled"), [], "the visitor's attribute `disabled`")
 

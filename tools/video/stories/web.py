@@ -71,10 +71,9 @@ def select_accounts(screen: Screen) -> None:
     screen.event("select")
     for number in range(2):
         screen.click(rows.nth(number).get_by_role("checkbox"))
-    action = screen.page.get_by_label("Action", exact=True)
-    screen.point(action)
-    action.select_option(label="Disable")
-    screen.point(screen.button("Apply"))
+    screen.click(screen.button("Disable"))
+    screen.shows("2 users will be disabled")
+    screen.point(screen.button("Disable"))
 
 
 def apply_and_undo(screen: Screen, cluster: Cluster, file: Path) -> None:
@@ -86,7 +85,7 @@ def apply_and_undo(screen: Screen, cluster: Cluster, file: Path) -> None:
         screen.note(f"kill -9 of {old}, the leader")
         screen.event("kill")
         screen.event("click")
-        screen.button("Apply").click()
+        screen.button("Disable").click()
         screen.shows("2 users disabled")
         figures = {"old": old, "disabled": disabled(), "logged_in": screen.button("Log out").is_visible()}
         screen.look(3000)

@@ -42,7 +42,6 @@ desk-selected = die ausgewählten Benutzer
 desk-all-matching = alle Treffer, auf allen Seiten
 desk-apply-to = Anwenden auf
 desk-target-group = Zielgruppe
-desk-apply = Anwenden
 desk-export = Als CSV exportieren
 
 ## The page of an account

@@ -40,7 +40,6 @@ desk-selected = the selected users
 desk-all-matching = all that match, on all pages
 desk-apply-to = Apply to
 desk-target-group = Group to add them to
-desk-apply = Apply
 desk-export = Export as CSV
 
 ## The page of an account

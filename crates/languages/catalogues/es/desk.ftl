@@ -42,7 +42,6 @@ desk-selected = los usuarios seleccionados
 desk-all-matching = todas las que coinciden, en todas las páginas
 desk-apply-to = Aplicar a
 desk-target-group = Grupo al que añadirlas
-desk-apply = Aplicar
 desk-export = Exportar como CSV
 
 ## The page of an account

@@ -42,7 +42,6 @@ desk-selected = les utilisateurs sélectionnés
 desk-all-matching = tous les résultats, sur toutes les pages
 desk-apply-to = Appliquer à
 desk-target-group = Groupe auquel les ajouter
-desk-apply = Appliquer
 desk-export = Exporter en CSV
 
 ## The page of an account

@@ -42,7 +42,6 @@ desk-selected = os usuários selecionados
 desk-all-matching = todas as correspondentes, em todas as páginas
 desk-apply-to = Aplicar a
 desk-target-group = Grupo ao qual adicioná-las
-desk-apply = Aplicar
 desk-export = Exportar como CSV
 
 ## The page of an account

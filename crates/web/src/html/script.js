@@ -115,7 +115,7 @@ function enhanceSelection() {
   if (!boxes.length || document.querySelector("th input")) return;
   const all = Object.assign(document.createElement("input"), { type: "checkbox" });
   const { form } = boxes[0];
-  const { scope, do: action, "to-group": group } = form.elements;
+  const { scope, "to-group": group } = form.elements;
   const update = () => {
     const count = boxes.filter((box) => box.checked).length;
     all.checked = count === boxes.length;
@@ -123,8 +123,8 @@ function enhanceSelection() {
     if (!scope) return;
     scope.options[0].text = count === 1 ? say("script-selected-one") : say("script-selected", count || "");
     scope.setCustomValidity(count || scope.value === "all" ? "" : say("script-select-one"));
-    group.required = action.value === "add";
   };
+  if (group) form.addEventListener("click", ({ target }) => (group.required = target.value === "add"));
   all.addEventListener("change", () => boxes.forEach((box) => (box.checked = all.checked)));
   for (const part of [boxes[0].closest("table"), form]) part.addEventListener("change", update);
   // A browser restores the boxes of a page in its history without a change event.

@@ -77,7 +77,7 @@ async fn new_and_selected_accounts_are_invited() {
     let list = browser.open(at, "/console/accounts").await;
     let selected = [("do", "invite"), ("scope", "selected"), ("id", &id("ben"))];
     assert_has(
-        &browser.press(at, &list, "Apply", &selected).await,
+        &browser.press(at, &list, "Send invitation", &selected).await,
         "1 invited.",
     );
     let account = browser
@@ -86,7 +86,7 @@ async fn new_and_selected_accounts_are_invited() {
     let page = browser.press(at, &account, "Send invitation", &[]).await;
     assert_has(&page, " to cleo@example.org");
     let all = [("do", "invite"), ("scope", "all")];
-    let page = browser.press(at, &list, "Apply", &all).await;
+    let page = browser.press(at, &list, "Send invitation", &all).await;
     let page = browser.press(at, &page, "Send invitations", &[]).await;
     assert_has(
         &page,

@@ -29,6 +29,8 @@ pub(crate) struct PageForm {
     pub(crate) username: Option<String>,
     pub(crate) fields: Vec<HtmlFormField>,
     pub(crate) submit: &'static str,
+    /// Buttons that replace `submit`: the value that each sends as the form's action, and its label.
+    pub(crate) actions: Vec<(&'static str, &'static str)>,
     /// Label of a second button, which previews or tests the form and changes nothing.
     pub(crate) dry_run: Option<&'static str>,
     /// Whether the form has a destructive action, such as deleting an account. Its button is red then.

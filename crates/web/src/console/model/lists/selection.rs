@@ -37,19 +37,22 @@ use crate::{
 const ACCOUNTS_MAX: usize = 1_000;
 /// Number of accounts that are changed concurrently.
 const IN_FLIGHT: usize = 16;
+/// Field that asks for a confirmation before selected accounts are disabled. Posts written for 0.4 lack it.
+const PREVIEW: &str = "preview";
 
 /// An action on the selected accounts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, EnumIter, EnumString, IntoStaticStr)]
 #[strum(serialize_all = "lowercase")]
 enum SelectionAction {
-    Export,
+    /// First, because Enter in the group field presses the first button.
     #[strum(serialize = "add")]
     AddToGroup,
-    Disable,
-    Enable,
-    Delete,
+    Export,
     /// Has no limit on the number of accounts.
     Invite,
+    Enable,
+    Disable,
+    Delete,
 }
 
 impl SelectionAction {
@@ -75,7 +78,7 @@ pub(super) fn form(visit: &Visit, query: &ListQuery) -> PageForm {
     PageForm {
         id: Some("selection"),
         to: query.kind.selection_url().into(),
-        hidden: vec![("list", query.encode(&[]))],
+        hidden: vec![("list", query.encode(&[])), (PREVIEW, "yes".to_owned())],
         fields: vec![
             HtmlFormField {
                 input: FormInputType::choice([
@@ -85,20 +88,17 @@ pub(super) fn form(visit: &Visit, query: &ListQuery) -> PageForm {
                 ..HtmlFormField::new("scope", visit.language.text("desk-apply-to"), "")
             },
             HtmlFormField {
-                input: FormInputType::choice(actions),
-                ..HtmlFormField::new(ACTION, visit.language.text("sessions-action"), "")
-            },
-            HtmlFormField {
                 suggestions: Some(SuggestionKind::Groups),
                 ..HtmlFormField::new("to-group", visit.language.text("desk-target-group"), "")
             },
         ],
-        submit: visit.language.text("desk-apply"),
+        actions: actions.collect(),
         ..PageForm::default()
     }
 }
 
-/// Executes the action of the form. A deletion, and a change of accounts that the visitor has not seen, are shown first.
+/// Executes the action of the form. Destructive actions, and changes to accounts that the visitor has not seen, are
+/// confirmed first.
 pub(crate) async fn act(visit: &Visit, kind: ListKind) -> Result<Reply, ServiceError> {
     let form = &visit.form;
     let query = ListQuery::parse(&FormValues::parse(form.get("list").as_bytes()), kind);
@@ -148,7 +148,9 @@ pub(crate) async fn act(visit: &Visit, kind: ListKind) -> Result<Reply, ServiceE
         ));
     }
     drop(reading);
-    if (is_all || action == SelectionAction::Delete) && form.find("confirmed").is_none() {
+    let is_destructive = action == SelectionAction::Delete
+        || (action == SelectionAction::Disable && form.find(PREVIEW).is_some());
+    if (is_all || is_destructive) && form.find("confirmed").is_none() {
         let (own, accounts): (Vec<_>, Vec<_>) = accounts
             .into_iter()
             .partition(|account| is_skipped(visit, action, account));
@@ -297,7 +299,7 @@ fn confirmation(
             ("confirmed", "yes".to_owned()),
         ],
         submit: Language::ENGLISH.text(label),
-        is_danger: action == SelectionAction::Delete,
+        is_danger: matches!(action, SelectionAction::Disable | SelectionAction::Delete),
         ..PageForm::default()
     })
 }
