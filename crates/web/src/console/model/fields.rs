@@ -43,8 +43,12 @@ pub(crate) fn label(row: &SchemaAttribute) -> String {
     if let Some(field) = row.field().filter(|field| field.name == row.name) {
         return field.label.to_owned();
     }
-    let name = row.name.replace('_', " ");
-    let name = sentence(&name);
+    label_from_name(&row.name)
+}
+
+/// Turns an identifier such as `last_day` into words.
+pub(crate) fn label_from_name(name: &str) -> String {
+    let name = sentence(&name.replace('_', " "));
     let name = name.trim_end_matches('.');
     name.replace("Api ", "API ")
         .replace(" api", " API")

@@ -8,6 +8,7 @@ use quorid_formats::{
 
 use super::Action;
 use crate::{
+    console::model::fields,
     html::{
         forms::{ACTION, FormValues},
         page::{FormInputType, HtmlFormField, PageForm, non_empty, shortened},
@@ -106,12 +107,12 @@ pub(super) fn missing_choice(columns: &[ImportColumn]) -> Option<String> {
             names.join(", ")
         ))
     } else if !fills("login_name") {
-        Some("Choose login_name for the column with the usernames.".to_owned())
+        Some("Choose Username for one column.".to_owned())
     } else if !["real_name", "given_name", "family_name"]
         .into_iter()
         .any(fills)
     {
-        Some("Choose real_name for a column, or given_name and family_name for two.".to_owned())
+        Some("Choose Full name for one column, or Given name and Family name for two.".to_owned())
     } else {
         None
     }
@@ -124,7 +125,10 @@ pub(super) fn form(schema: &Schema, columns: &[ImportColumn]) -> PageForm {
             .as_ref()
             .map(|fields| match fields.as_str() {
                 "" => "automatic: not imported".to_owned(),
-                fields => format!("automatic: {fields}"),
+                names => {
+                    let labels: Vec<_> = names.split(", ").map(|it| label(schema, it)).collect();
+                    format!("automatic: {}", labels.join(", "))
+                }
             });
         let first = match &automatic {
             Some(label) => (AUTOMATIC, label.as_str()),
@@ -139,7 +143,8 @@ pub(super) fn form(schema: &Schema, columns: &[ImportColumn]) -> PageForm {
         {
             names.push(&column.chosen);
         }
-        let names = names.into_iter().map(|name| (name, name));
+        let labels: Vec<_> = names.iter().map(|name| label(schema, name)).collect();
+        let names = names.into_iter().zip(labels.iter().map(String::as_str));
         HtmlFormField {
             input: FormInputType::choice([first, (IGNORED, "ignore")].into_iter().chain(names)),
             help: non_empty(help(column)),
@@ -160,10 +165,19 @@ pub(super) fn form(schema: &Schema, columns: &[ImportColumn]) -> PageForm {
     }
 }
 
+/// Label of the field with a name. Active Directory's own names stay as admins know them.
+fn label(schema: &Schema, name: &str) -> String {
+    match schema.by_name(name) {
+        Ok(row) => fields::label(row),
+        Err(_) if name.contains(char::is_uppercase) => name.to_owned(),
+        Err(_) => fields::label_from_name(name),
+    }
+}
+
 fn help(column: &ImportColumn) -> String {
     let example = (!column.example.is_empty()).then(|| format!("For example: {}", column.example));
     let warning = (column.automatic.is_none() && may_limit_logins(&column.name)).then(|| {
-        "It may say who must not log in: then choose active, disabled or expires.".to_owned()
+        "It may say who must not log in: then choose Active, Disabled or Expires.".to_owned()
     });
     let parts: Vec<_> = warning.into_iter().chain(example).collect();
     parts.join(" ")
