@@ -2,7 +2,7 @@
 
 mod attention;
 
-use quorid_directory::{Role, SECOND_FACTORS, SearchFilter};
+use quorid_directory::{Role, SECOND_FACTORS};
 use quorid_languages::Language;
 use quorid_service::ServiceError;
 
@@ -62,7 +62,7 @@ async fn figures(visit: &Visit, language: Language) -> Result<PageSection, Servi
         to,
     };
     let reading = visit.reading().await?;
-    let users = reading.count_users(&[]).await?;
+    let users = reading.count_users(None).await?;
     let groups = visit.service().cluster().status()?.groups;
     let mut figures = vec![
         figure("frame-users", &users, Url::Accounts.into()),
@@ -72,10 +72,7 @@ async fn figures(visit: &Visit, language: Language) -> Result<PageSection, Servi
         let apps = reading.clients(APPS_MAX).await?.len();
         figures.push(figure("frame-applications", &apps, Url::AllApps.into()));
     }
-    let has_mfa = SearchFilter::Present {
-        attribute: SECOND_FACTORS,
-    };
-    let percent = reading.count_users(&[has_mfa]).await? * 100 / users.max(1);
+    let percent = reading.count_users(Some(SECOND_FACTORS)).await? * 100 / users.max(1);
     let by_mfa = Url::Accounts.with_query("sort=mfa");
     figures.push(figure("desk-mfa-coverage", &format!("{percent}%"), by_mfa));
     Ok(PageSection {

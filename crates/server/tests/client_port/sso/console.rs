@@ -1,9 +1,13 @@
 //! Tests of the console's pages for the help desk and operators, in a directory with single sign-on.
 
+use quorid_api::proto::{DeleteAccountRequest, ResetFactorsRequest, factors_client::FactorsClient};
+
 use super::{
     browser::{SsoTestBrowser, between},
+    factors::TestTotpApp,
     testbed::SsoTestbed,
 };
+use crate::support::accounts;
 
 /// Logs in a new person who has this role, and returns her start page.
 async fn staff(testbed: &SsoTestbed, name: &str, role: &str) -> (SsoTestBrowser, String) {
@@ -200,6 +204,47 @@ async fn an_offboarding_needs_attention_until_its_tasks_are_done() {
     }
     assert!(!page.contains("may still have"), "{page}");
     assert!(!open(&mut mona, "/console").await.contains(task));
+}
+
+#[tokio::test]
+async fn mfa_coverage_follows_enrolments_resets_and_deletions() {
+    let testbed = SsoTestbed::start().await;
+    let (mut hedy, _) = staff(&testbed, "hedy", "help_desk").await;
+    testbed.create_person("carl").await;
+    testbed.create_person("dora").await;
+    let mut coverage = async || {
+        let page = open(&mut hedy, "/console").await;
+        let figure =
+            |name| between(&page, &format!("{name}</small> <strong>"), "<").expect("a figure");
+        let users: usize = figure("Users").parse().expect("a number");
+        (users, figure("Users with MFA"))
+    };
+    let (users, none) = coverage().await;
+    assert_eq!(none, "0%");
+    let share = |part: usize, users: usize| (users, format!("{}%", part * 100 / users));
+
+    for name in ["carl", "dora"] {
+        let mut browser = testbed.browser();
+        browser.log_in("/console", name).await.page();
+        TestTotpApp::add(&testbed, &mut browser, "/console/factors/totp").await;
+    }
+    assert_eq!(coverage().await, share(2, users));
+
+    let reset = ResetFactorsRequest {
+        account: "accounts/login:carl".to_owned(),
+        ..ResetFactorsRequest::default()
+    };
+    let mut factors = FactorsClient::new(testbed.operator.clone());
+    factors.reset_factors(reset).await.expect("reset");
+    assert_eq!(coverage().await, share(1, users));
+
+    let delete = DeleteAccountRequest {
+        name: "accounts/login:dora".to_owned(),
+        ..DeleteAccountRequest::default()
+    };
+    let mut people = accounts(&testbed.operator);
+    people.delete_account(delete).await.expect("deleted");
+    assert_eq!(coverage().await, share(0, users - 1));
 }
 
 #[tokio::test]

@@ -7,7 +7,9 @@
 use std::collections::VecDeque;
 
 use parking_lot::Mutex;
-use quorid_directory::{ObjectChangeKind, ObjectId, ObjectKind, Revision, SearchFilter};
+use quorid_directory::{
+    AttributeNumber, ChangeRecord, ObjectChangeKind, ObjectId, ObjectKind, Revision, SearchFilter,
+};
 use quorid_state::ReadView;
 use quorid_storage::Fault;
 
@@ -23,10 +25,18 @@ const CHANGES_BYTES_MAX: u64 = 1024 * 1024;
 #[derive(Debug, Default)]
 pub(crate) struct RecentListPositions(Mutex<VecDeque<ListPosition>>);
 
-/// Position in the list of all objects of some kinds, in the order of their ids.
+/// A list whose length follows from the history of changes.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+struct List {
+    kinds: &'static [ObjectKind],
+    /// Attribute that each object of the list has.
+    having: Option<AttributeNumber>,
+}
+
+/// Position in a list, in the order of its ids.
 #[derive(Debug, Clone, Copy)]
 struct ListPosition {
-    kinds: &'static [ObjectKind],
+    list: List,
     /// Id after which the list continues.
     after: ObjectId,
     /// Revision at which the two numbers were counted.
@@ -38,24 +48,44 @@ struct ListPosition {
 }
 
 impl Reader {
-    /// Counts the users who meet these conditions. The first call reads all matches; later calls only read recent changes.
-    pub async fn count_users(&self, conditions: &[SearchFilter]) -> Result<usize, ServiceError> {
-        let users = [SearchFilter::Kinds(ObjectKind::PERSONS)];
-        let filter = SearchFilter::And([&users, conditions].concat());
-        let search = self.search(filter, None).await?;
-        let (_, total) = self.page_by_index(search, 0, 0).await?;
-        Ok(total)
+    /// Counts all users, or those who have an attribute. The first call reads all users; later calls only read recent changes.
+    pub async fn count_users(
+        &self,
+        having: Option<AttributeNumber>,
+    ) -> Result<usize, ServiceError> {
+        let kinds = ObjectKind::PERSONS;
+        let mut conditions = vec![SearchFilter::Kinds(kinds)];
+        conditions.extend(having.map(|attribute| SearchFilter::Present { attribute }));
+        let search = self.search(SearchFilter::And(conditions), None).await?;
+        // Remembered counts are shared between clients.
+        let list = having
+            .is_none_or(|attribute| self.shows_of_persons(attribute))
+            .then_some(List { kinds, having });
+        Ok(self.page_of(list, search, 0, 0).await?.1)
     }
 
     /// Returns the ids of up to `limit` results of a new search after the first `skip`, and the number of all results.
     pub async fn page_by_index(
         &self,
+        search: RunningDirectorySearch,
+        skip: usize,
+        limit: usize,
+    ) -> Result<(Vec<ObjectId>, usize), ServiceError> {
+        let list = only_kinds(&search.filter).map(|kinds| List {
+            kinds,
+            having: None,
+        });
+        self.page_of(list, search, skip, limit).await
+    }
+
+    async fn page_of(
+        &self,
+        list: Option<List>,
         mut search: RunningDirectorySearch,
         skip: usize,
         limit: usize,
     ) -> Result<(Vec<ObjectId>, usize), ServiceError> {
-        let kinds = only_kinds(&search.filter);
-        let known = match kinds.and_then(|it| self.positions.nearest(it, skip, self.revision)) {
+        let known = match list.and_then(|it| self.positions.nearest(it, skip, self.revision)) {
             Some(known) => known.advance_to(&self.view)?.filter(|it| it.passed <= skip),
             None => None,
         };
@@ -71,10 +101,10 @@ impl Reader {
             }
         }
         let total = known.map_or(passed, |it| it.total);
-        if let Some(kinds) = kinds {
+        if let Some(list) = list {
             // Apps ask for the first page or the total again and again, to test their connection.
             let start = ListPosition {
-                kinds,
+                list,
                 after: ObjectId::from_bytes([0; 16]),
                 revision: self.revision,
                 passed: 0,
@@ -106,24 +136,38 @@ fn only_kinds(filter: &SearchFilter) -> Option<&'static [ObjectKind]> {
 
 impl RecentListPositions {
     /// Returns the last position in a list that has passed at most `skip` objects, and is not newer than `revision`.
-    fn nearest(
-        &self,
-        kinds: &[ObjectKind],
-        skip: usize,
-        revision: Revision,
-    ) -> Option<ListPosition> {
+    fn nearest(&self, list: List, skip: usize, revision: Revision) -> Option<ListPosition> {
         let all = self.0.lock();
         let usable = all
             .iter()
-            .filter(|it| it.kinds == kinds && it.passed <= skip && it.revision <= revision);
+            .filter(|it| it.list == list && it.passed <= skip && it.revision <= revision);
         usable.max_by_key(|it| (it.passed, it.revision)).copied()
     }
 
     fn remember(&self, position: ListPosition) {
         let mut all = self.0.lock();
-        all.retain(|older| older.kinds != position.kinds || older.after != position.after);
+        all.retain(|older| older.list != position.list || older.after != position.after);
         all.push_front(position);
         all.truncate(POSITIONS_MAX);
+    }
+}
+
+impl List {
+    /// Returns 1 if an object joins the list with this change, and -1 if it leaves. `None` if the history cannot tell.
+    fn growth(self, record: &ChangeRecord) -> Option<isize> {
+        let Some(attribute) = self.having else {
+            return Some(match record.done {
+                ObjectChangeKind::Created | ObjectChangeKind::Restored => 1,
+                ObjectChangeKind::Deleted => -1,
+                ObjectChangeKind::Changed | ObjectChangeKind::Purged => 0,
+            });
+        };
+        // A purge erases the values in earlier records.
+        (record.done != ObjectChangeKind::Purged).then(|| {
+            record.attributes.get(&attribute).map_or(0, |values| {
+                isize::from(values.before.is_empty()) - isize::from(values.after.is_empty())
+            })
+        })
     }
 }
 
@@ -134,13 +178,15 @@ impl ListPosition {
         if view.changes_floor()? > self.revision {
             return Ok(None);
         }
-        let mut bytes = 0;
+        let (mut bytes, mut is_known) = (0, true);
         view.changes(self.revision, |_, record| {
-            if let Some(record) = record.object().filter(|it| self.kinds.contains(&it.kind)) {
-                let added = match record.done {
-                    ObjectChangeKind::Created | ObjectChangeKind::Restored => 1,
-                    ObjectChangeKind::Deleted => -1,
-                    ObjectChangeKind::Changed | ObjectChangeKind::Purged => 0,
+            if let Some(record) = record
+                .object()
+                .filter(|it| self.list.kinds.contains(&it.kind))
+            {
+                let Some(added) = self.list.growth(record) else {
+                    is_known = false;
+                    return Ok(false);
                 };
                 self.total = self.total.saturating_add_signed(added);
                 if record.id <= self.after {
@@ -151,6 +197,6 @@ impl ListPosition {
             Ok(bytes <= CHANGES_BYTES_MAX)
         })?;
         self.revision = view.revision()?;
-        Ok((bytes <= CHANGES_BYTES_MAX).then_some(self))
+        Ok((is_known && bytes <= CHANGES_BYTES_MAX).then_some(self))
     }
 }

@@ -99,7 +99,7 @@ async fn total(
         return Ok(None);
     }
     Ok(match kind {
-        ListKind::Users => Some(reading.count_users(&[]).await? as u64),
+        ListKind::Users => Some(reading.count_users(None).await? as u64),
         ListKind::ServiceAccounts => None,
         ListKind::Groups => Some(visit.service().cluster().status()?.groups),
     })

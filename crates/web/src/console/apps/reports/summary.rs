@@ -34,7 +34,7 @@ pub(super) async fn section(visit: &Visit) -> Result<PageSection, ServiceError> 
             }
             OpenTo::Everybody => (
                 "All users".to_owned(),
-                reading.count_users(&[]).await?.to_string(),
+                reading.count_users(None).await?.to_string(),
             ),
             OpenTo::Groups(groups) if groups.is_empty() => ("Nobody".to_owned(), "0".to_owned()),
             OpenTo::Groups(groups) => (
