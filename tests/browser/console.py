@@ -439,7 +439,7 @@ def check_operators(chromium, cluster, scripts):
             ana.page.get_by_role("link", name=f"Continue at {old}").click()
         for password, answer in [("wrong", "password is wrong"), (PASSWORD, "Another server leads now")]:
             ana.page.get_by_label("Your own password").fill(password)
-            ana.press("Let it lead")
+            ana.press("Make leader")
             ana.shows(answer)
         ana.shows(f"{new} leads")
     ana.open("/elections")
@@ -865,13 +865,13 @@ def check_server_removal(chromium, cluster):
     lost = cluster.names[-1]
     ana = Browser(chromium, cluster.followers[0]).log_in(path=f"/servers/{lost}")
     ana.shows("It does not answer")
-    ana.follow("Remove it")
+    ana.follow("Remove server")
     ana.shows("may fail drops from 1 to none")
     elsewhere = ana.page.get_by_role("link", name="Continue at")
     if elsewhere.count():
         elsewhere.click()
     ana.page.get_by_label("Your own password").fill(PASSWORD)
-    ana.press("Remove it")
+    ana.press("Remove server")
     ana.shows("The server was removed from the cluster.")
     expect(not ana.page.get_by_role("link", name=lost, exact=True).count(), f"{lost} is still there")
     report("an operator is told what it costs to remove a server, and removes it")

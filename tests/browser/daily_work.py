@@ -387,7 +387,7 @@ def check_new_account(browser, directory, team):
     browser.check_page("new-account")
     browser.press("Create")
     browser.open_tab("Groups")
-    browser.shows("Roles: operator (from group admins)")
+    browser.shows("Roles: Admin (from group admins)")
     same(sorted(directory.account(name)["groups"]), ["admins", f"{team}-writers"], "the groups")
 
 

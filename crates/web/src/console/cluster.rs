@@ -267,12 +267,12 @@ pub(super) async fn server(visit: &Visit, name: &str) -> Result<Reply, ServiceEr
     let mut page = Page::new(name).link("All servers", Url::Cluster);
     if visit.has(Role::Operator) {
         if it.member.voter && all.cluster.leader != Some(it.member.id) {
-            page = page.link("Let it lead", Url::LeadServer(name));
+            page = page.link("Make leader", Url::LeadServer(name));
         }
         let replace = Url::Invite.with_query(format!("replace={name}"));
         page = page
-            .link("Replace it", replace)
-            .link("Remove it", Url::RemoveServer(name));
+            .link("Replace server", replace)
+            .link("Remove server", Url::RemoveServer(name));
     }
     let addresses = PageSection::new("Addresses")
         .fact("For clients", &server.client_address)

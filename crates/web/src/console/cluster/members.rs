@@ -98,7 +98,7 @@ fn question(
             (
                 format!("Let {name} lead?"),
                 Url::LeadServer(name),
-                "Let it lead",
+                "Make leader",
                 lead.to_owned(),
             )
         }
@@ -111,7 +111,7 @@ fn question(
             (
                 format!("Remove {name}?"),
                 Url::RemoveServer(name),
-                "Remove it",
+                "Remove server",
                 lead,
             )
         }

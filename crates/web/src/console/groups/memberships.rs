@@ -2,8 +2,9 @@
 
 use http::StatusCode;
 use quorid_directory::{
-    DirectoryObject, GroupMemberEdits, GroupMembership, GroupName, LoginName, ObjectId, ObjectKind,
-    ObjectSelector, Origin, REAL_NAME, ROLE, Role, TimedMembers, parse_reason,
+    AttributeValue, DirectoryObject, GroupMemberEdits, GroupMembership, GroupName, LoginName,
+    ObjectId, ObjectKind, ObjectSelector, Origin, REAL_NAME, ROLE, Role, TimedMembers,
+    parse_reason,
 };
 use quorid_languages::Language;
 use quorid_service::{AllowedObjectActions, ChangeRequest, Reader, ServiceError};
@@ -12,6 +13,7 @@ use crate::{
     console::{
         Reply,
         model::{
+            fields::role_label,
             labels,
             lists::{PAGE, scan::by_text},
             subject::{FormOutcome, avatar, find_group, path, path_of, selector},
@@ -41,11 +43,7 @@ pub(crate) fn groups(
 ) -> Result<PageSection, ServiceError> {
     let to = Url::GroupsOf(object.id).to_string();
     let manages = object.kind.is_account() && visit.has(Role::UserManager);
-    let mut roles: Vec<_> = object
-        .values(ROLE)
-        .iter()
-        .map(ToString::to_string)
-        .collect();
+    let mut roles: Vec<_> = object.values(ROLE).iter().map(role_name).collect();
     let (mut rows, mut groups) = (Vec::new(), reading.memberships(&object.id)?);
     groups.sort_by_cached_key(|it| it.name.to_lowercase());
     for group in groups {
@@ -53,7 +51,7 @@ pub(crate) fn groups(
         let granted: Vec<_> = stored
             .iter()
             .flat_map(|it| it.values(ROLE))
-            .map(ToString::to_string)
+            .map(role_name)
             .collect();
         roles.extend(granted.iter().map(|role| {
             visit
@@ -128,6 +126,12 @@ pub(crate) fn groups(
     } else {
         section
     })
+}
+
+fn role_name(value: &AttributeValue) -> String {
+    let name = value.to_string();
+    let role = Role::ALL.into_iter().find(|role| role.as_str() == name);
+    role.map_or(name, |role| role_label(role).to_owned())
 }
 
 /// Describes a direct membership: its origins, or `word` if it is only manual, and its expiry.
