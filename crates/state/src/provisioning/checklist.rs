@@ -44,13 +44,16 @@ pub(crate) fn set(
     }
 }
 
+/// Users who have left, each after the time at which they did.
+type Departures = Vec<(Time, ObjectId)>;
+
 impl ReadView {
     /// Reads up to `limit` checklists after the user `after`. Returns the users among them who have left, and the last user if more may follow.
     pub fn departures(
         &self,
         after: Option<ObjectId>,
         limit: usize,
-    ) -> Result<(Vec<(Time, ObjectId)>, Option<ObjectId>), Fault> {
+    ) -> Result<(Departures, Option<ObjectId>), Fault> {
         let after = after.as_ref().map(|id| id.as_bytes().as_slice());
         let rows = first_rows(self.rows(), &TABLE, after, limit, |key, value| {
             Ok((decode(value)?.departure, object_id(key)?))
