@@ -53,7 +53,7 @@ def fill(cluster, password_file):
 
 
 def log_in(chromium, cluster, name):
-    page = chromium.new_page(ignore_https_errors=True, color_scheme="light", viewport={"width": 1280, "height": 860})
+    page = chromium.new_page(ignore_https_errors=True, color_scheme="light", viewport={"width": 1280, "height": 760})
     page.set_default_timeout(60_000)
     page.goto(f"{cluster.issuer}/console")
     page.get_by_label("Username").fill(name)

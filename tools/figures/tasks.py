@@ -16,7 +16,7 @@ from testkit.chromium import launch_chromium
 
 PASSWORD = "four words of a person"
 WIDTH, HEIGHT_MAX = 1100, 700
-BYTES_MAX = 60_000
+BYTES_MAX = 80_000
 
 
 def main() -> None:

@@ -387,3 +387,20 @@ fn every_log_event_is_in_the_table_of_the_documentation() {
     let logged: BTreeSet<_> = logged.filter_map(|rest| rest.split('"').next()).collect();
     assert_eq!(logged, documented);
 }
+
+#[test]
+fn every_url_in_the_templates_gets_the_prefix() {
+    let templates: String = files(crates().join("web/templates"))
+        .iter()
+        .map(|path| fs::read_to_string(path).expect("a template"))
+        .collect();
+    for attribute in [" href=\"", " action=\"", " src=\"", " srcset=\"", "; url="] {
+        assert!(templates.contains(attribute), "{attribute}");
+        for value in templates.split(attribute).skip(1) {
+            assert!(
+                value.starts_with("{{ self.url(") || value.starts_with('#'),
+                "{value:.40}"
+            );
+        }
+    }
+}

@@ -2,6 +2,7 @@
 //!
 //! `quorid-outbound` sends the requests. Only this module decrypts the receivers' secrets for it.
 
+mod offboardings;
 mod preview;
 mod receipt;
 mod sending;
@@ -15,6 +16,7 @@ use quorid_directory::{
 use quorid_storage::Fault;
 use zeroize::Zeroizing;
 
+pub(crate) use self::offboardings::KnownDepartures;
 pub use self::{
     preview::{Intention, Preview},
     receipt::{Answer, Confirmation, Receipt, TickedOff},

@@ -325,7 +325,7 @@ async fn the_preview_names_a_guessed_encoding_and_offers_others() {
     send("do=columns").await;
     let columns = page().await;
     assert!(
-        columns.contains(">department<") && !columns.contains("saml_key"),
+        columns.contains(">Department<") && !columns.contains("saml_key"),
         "{columns}"
     );
     send("do=map").await;

@@ -15,7 +15,6 @@ use quorid_directory::{
     },
 };
 use quorid_node::IfNotLeader;
-use quorid_runtime::turns::{SEARCHES, turn};
 use quorid_state::ReadView;
 use quorid_storage::Fault;
 use tokio::time::{Instant, sleep};
@@ -29,10 +28,6 @@ const WAIT_MAX: Duration = Duration::from_secs(2);
 const PAUSE: Duration = Duration::from_millis(1);
 /// Maximum number of apps that are searched for those that are open to everybody.
 const APPS_MAX: usize = 1_000;
-/// Number of the latest departures that are searched for open tasks.
-const DEPARTURES_MAX: usize = 20;
-/// Number of checklists that one step reads.
-const CHECKLISTS_AT_ONCE: usize = 1_000;
 const NO_ANSWER: &str = "it has not answered yet";
 const HIDDEN: &str = "it has reported an existing account for this user, but does not show it; \
                       deactivate the account there, and mark the app as done";
@@ -170,49 +165,6 @@ impl Deliveries<'_> {
         Ok(receipt)
     }
 
-    /// Returns the receipts with open tasks among the last users who have left, the latest first. It asks no app.
-    pub async fn open_offboardings(
-        self,
-        caller: &Caller,
-    ) -> Result<Vec<(ObjectId, Receipt)>, ServiceError> {
-        let permissions = self.service.permissions();
-        permissions
-            .authorize(caller, Action::ReadHistory(None), "reading receipts")
-            .await?;
-        let mut latest = Vec::new();
-        let mut after = None;
-        loop {
-            let (left, next) = self
-                .service
-                .node
-                .read()?
-                .departures(after, CHECKLISTS_AT_ONCE)?;
-            latest.extend(left);
-            latest.sort_unstable_by(|one, other| other.cmp(one));
-            latest.truncate(DEPARTURES_MAX);
-            after = next;
-            if after.is_none() {
-                break;
-            }
-            turn(&SEARCHES, caller.source()).await;
-        }
-        let mut open = Vec::new();
-        for (_, id) in latest {
-            let named = ObjectSelector::AccountId(id);
-            let (account, receipt, checklist) = match self.read_receipt(&named) {
-                // The user was purged.
-                Err(ServiceError::Rejected { .. }) => continue,
-                read => read?,
-            };
-            let mut receipt = receipt.value;
-            receipt.by_hand = self.by_hand(caller, &account, checklist).await?;
-            if receipt.open_tasks() > 0 {
-                open.push((id, receipt));
-            }
-        }
-        Ok(open)
-    }
-
     /// States that a person who has left is out of an app, or takes that back.
     pub async fn tick_off(
         self,
@@ -274,7 +226,7 @@ impl Deliveries<'_> {
         Ok(())
     }
 
-    fn read_receipt(
+    pub(super) fn read_receipt(
         self,
         account: &ObjectSelector,
     ) -> Result<(DirectoryObject, AtRevision<Receipt>, Checklist), ServiceError> {
@@ -317,7 +269,7 @@ impl Deliveries<'_> {
     }
 
     /// The apps that no receiver speaks for: those on the person's list, and those that were open to everybody when she left.
-    async fn by_hand(
+    pub(super) async fn by_hand(
         self,
         caller: &Caller,
         person: &DirectoryObject,

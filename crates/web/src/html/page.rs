@@ -474,27 +474,7 @@ impl WebConsolePageTemplate<'_> {
 
 #[cfg(test)]
 mod tests {
-    use std::fs;
-
     use super::*;
-
-    #[test]
-    fn every_url_in_the_templates_gets_the_prefix() {
-        let folder = fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/templates"));
-        let files = folder.expect("a folder").flatten();
-        let templates: String = files
-            .flat_map(|file| fs::read_to_string(file.path()))
-            .collect();
-        for attribute in [" href=\"", " action=\"", " src=\"", " srcset=\"", "; url="] {
-            assert!(templates.contains(attribute), "{attribute}");
-            for value in templates.split(attribute).skip(1) {
-                assert!(
-                    value.starts_with("{{ self.url(") || value.starts_with('#'),
-                    "{value:.40}"
-                );
-            }
-        }
-    }
 
     #[test]
     fn values_of_the_directory_are_escaped() {

@@ -204,6 +204,12 @@ async fn an_offboarding_needs_attention_until_its_tasks_are_done() {
     }
     assert!(!page.contains("may still have"), "{page}");
     assert!(!open(&mut mona, "/console").await.contains(task));
+
+    // A user who returns and leaves again has new tasks.
+    for (disabled, is_open) in [("false", false), ("true", true), ("false", false)] {
+        testbed.set("ana", "disabled", disabled).await;
+        assert_eq!(open(&mut mona, "/console").await.contains(task), is_open);
+    }
 }
 
 #[tokio::test]

@@ -289,6 +289,6 @@ mod tests {
         }
         assert!(table.successes.by_account.is_empty() && table.failures.by_account.is_empty());
         let failed: Vec<_> = table.hours().iter().map(|hour| hour.failed).collect();
-        assert_eq!(failed, [1; 24]);
+        assert_eq!(failed, [1; HOURS as usize]);
     }
 }

@@ -68,10 +68,10 @@ async fn tasks(visit: &Visit, language: Language) -> Result<Vec<Step>, ServiceEr
     if visit.has(Role::UserManager) {
         let open = service
             .deliveries()
-            .open_offboardings(&visit.caller)
+            .open_offboardings(&visit.caller, OFFBOARDINGS_MAX)
             .await?;
         let reading = visit.reading().await?;
-        for (id, receipt) in open.iter().take(OFFBOARDINGS_MAX) {
+        for (id, receipt) in &open {
             let to = match reading.name_of(ObjectKind::Person, id)? {
                 Some(_) => account::apps_url(*id),
                 None => Url::Receipt(*id).into(),

@@ -133,10 +133,7 @@ async fn registration_hands_out_only_a_public_app_that_allows_it_and_has_all_red
     }
     let login = apis.cli.authorization(&[("redirect_uri", own)]);
     let (_, page) = apis.browser().log_in(&login, "ana").await.page();
-    assert!(
-        page.contains("A program on this device (127.0.0.1)"),
-        "{page}"
-    );
+    assert!(page.contains("An app on this device (127.0.0.1)"), "{page}");
     apis.set("cli", "disabled", "true").await;
     assert_eq!(register(&apis, &with(&[own])).await.0, 400);
 }

@@ -138,7 +138,7 @@ async fn hints_and_logout_notices_have_the_chosen_subject_and_nobody_logs_in_wit
         .log_in(&apis.gitea.authorization(&[]), "ben")
         .await
         .page();
-    assert!(status == 403 && page.contains("no mail address"), "{page}");
+    assert!(status == 403 && page.contains("no email address"), "{page}");
     apis.set("ana", "disabled", "true").await;
     assert_eq!(
         apis.verify(&receive(&listener, "200 OK").await).await.1["sub"],
