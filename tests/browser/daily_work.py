@@ -316,7 +316,7 @@ def check_selection(browser, directory, team):
         (f"{team}-writers", "2 users added to the group.", team_of(team, "ben mia")),
     ]:
         select(browser, team, "ben mia")
-        browser.enter("Group to add them to", group)
+        browser.enter("Target group", group)
         browser.press("Add to a group")
         browser.shows(answer)
         same(directory.members(f"{team}-writers"), members, "the members")

@@ -428,7 +428,7 @@ def try_passkey_in_demo(chromium, link, app):
     VirtualAuthenticator(page, LAPTOP)
     for role, name in [
         ("button", "Set password and log in"),
-        ("link", "Add yours"),
+        ("link", "Set up MFA"),
         ("link", "Add a passkey"),
         ("button", "Add the passkey"),
         ("link", "I have saved them"),

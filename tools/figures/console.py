@@ -35,7 +35,12 @@ def main():
         for name in VISITORS:
             log_in(chromium, cluster, name).close()
         cluster.run("disable", "victor.novak")
-        log_in(chromium, cluster, ADMIN).screenshot(path=picture)
+        page = log_in(chromium, cluster, ADMIN)
+        names = [line.partition(",")[0] for line in (SAMPLE / "users.csv").read_text().splitlines()[1:25]]
+        seeds = "".join(f"{name},{'QUORID23' * 4}\n" for name in names)
+        cluster.run("import", "-", "--update", typed=f"login_name,totp_seed\n{seeds}")
+        page.reload()
+        page.screenshot(path=picture)
     if picture.stat().st_size > BYTES_MAX:
         sys.exit(f"error: {picture} has {picture.stat().st_size} bytes, and {BYTES_MAX} at most are wanted")
 

@@ -43,7 +43,8 @@ pub struct SsoAppPreset {
 const PROXY_CALLBACK: &[&str] = &["{url}/.quorid/callback"];
 
 const AT_ONCE: &str = "is refused at the next request; a WebSocket that is open stays open";
-const WITH_ID_TOKEN: &str = "stays in until the ID token expires, for up to {id_token_lifetime}";
+const WITH_ID_TOKEN: &str =
+    "stays logged in until the ID token expires, for up to {id_token_lifetime}";
 const UNTIL_BLOCKED: &str = "cannot log in again, but keeps sessions, tokens and keys of the program until you disable them there too";
 const BY_NOTICE: &str = "is logged out by a logout notice within seconds, but keeps app passwords and API keys until you disable them there too";
 
@@ -200,7 +201,7 @@ name_attribute_path = name
 groups_attribute_path = groups
 use_pkce = true
 use_refresh_token = true",
-        disabled: "stays in until the access token expires, for up to 10m",
+        disabled: "stays logged in until the access token expires, for up to 10m",
         ..DEFAULTS
     },
     SsoAppPreset {
@@ -257,7 +258,7 @@ MINIO_IDENTITY_OPENID_SCOPES=openid,profile,email,groups
 MINIO_IDENTITY_OPENID_CLAIM_NAME=groups
 MINIO_IDENTITY_OPENID_DISPLAY_NAME=Quorid
 MINIO_STS_DURATION=8h",
-        disabled: "stays in for up to 8h after the ID token ({id_token_lifetime}) expires, and keeps access keys until you delete them in MinIO",
+        disabled: "stays logged in for up to 8h after the ID token ({id_token_lifetime}) expires, and keeps access keys until you delete them in MinIO",
         ..DEFAULTS
     },
     SsoAppPreset {
@@ -303,7 +304,7 @@ oauth2-proxy --provider=oidc --oidc-issuer-url={issuer} \\
   --redirect-url={url}/oauth2/callback --scope=\"openid profile email groups\" \\
   --code-challenge-method=S256 --email-domain=\"*\" --cookie-refresh=30s --cookie-csrf-per-request=true \\
   --cookie-secret=\"$(openssl rand -base64 32 | tr -- '+/' '-_')\"",
-        disabled: "stays in until the ID token ({id_token_lifetime}) or the access token (10m) expires, whichever is first",
+        disabled: "stays logged in until the ID token ({id_token_lifetime}) or the access token (10m) expires, whichever is first",
         ..DEFAULTS
     },
     SsoAppPreset {
@@ -346,7 +347,7 @@ vault write auth/oidc/role/default user_claim=sub groups_claim=groups \\
   oidc_scopes=profile,email,groups token_policies=default token_max_ttl=8h \\
   allowed_redirect_uris={url}/ui/vault/auth/oidc/oidc/callback \\
   allowed_redirect_uris=http://localhost:8250/oidc/callback",
-        disabled: "stays in until the token of Vault expires, for up to 8h",
+        disabled: "stays logged in until the token of Vault expires, for up to 8h",
         ..DEFAULTS
     },
 ];

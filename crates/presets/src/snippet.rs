@@ -78,7 +78,7 @@ impl Snippet {
 }
 
 fn notes(preset: &SsoAppPreset, app: &SnippetValues<'_>) -> Vec<String> {
-    let mut notes = vec![format!("A disabled person {}.", preset.disabled)];
+    let mut notes = vec![format!("A disabled user {}.", preset.disabled)];
     if !preset.logout_notice.is_empty() && !app.takes_logout_notices {
         notes.push(format!(
             "The app gets no logout notices yet: quorid app add {} --logout-notice '{}'",

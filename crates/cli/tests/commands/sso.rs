@@ -350,7 +350,7 @@ async fn the_settings_of_an_app_are_shown_again_without_its_secret() {
     let shown = directory.succeed(&["app", "show", "files"]);
     for part in [
         "https://cloud.example.org/index.php/apps/user_oidc/backchannel-logout/quorid",
-        "A disabled person is logged out",
+        "A disabled user is logged out",
         "--mapping-uid=preferred_username`, keep that",
     ] {
         assert!(shown.contains(part), "{part} in {shown}");

@@ -39,7 +39,7 @@ desk-without-password = not activated
 desk-selected = the selected users
 desk-all-matching = all that match, on all pages
 desk-apply-to = Apply to
-desk-target-group = Group to add them to
+desk-target-group = Target group
 desk-export = Export as CSV
 
 ## The page of an account

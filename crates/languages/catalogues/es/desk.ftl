@@ -41,7 +41,7 @@ desk-without-password = sin activar
 desk-selected = los usuarios seleccionados
 desk-all-matching = todas las que coinciden, en todas las páginas
 desk-apply-to = Aplicar a
-desk-target-group = Grupo al que añadirlas
+desk-target-group = Grupo de destino
 desk-export = Exportar como CSV
 
 ## The page of an account

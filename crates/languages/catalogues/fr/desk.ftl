@@ -41,7 +41,7 @@ desk-without-password = non activé
 desk-selected = les utilisateurs sélectionnés
 desk-all-matching = tous les résultats, sur toutes les pages
 desk-apply-to = Appliquer à
-desk-target-group = Groupe auquel les ajouter
+desk-target-group = Groupe cible
 desk-export = Exporter en CSV
 
 ## The page of an account

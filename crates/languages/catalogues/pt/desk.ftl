@@ -41,7 +41,7 @@ desk-without-password = não ativado
 desk-selected = os usuários selecionados
 desk-all-matching = todas as correspondentes, em todas as páginas
 desk-apply-to = Aplicar a
-desk-target-group = Grupo ao qual adicioná-las
+desk-target-group = Grupo de destino
 desk-export = Exportar como CSV
 
 ## The page of an account

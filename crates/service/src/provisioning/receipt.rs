@@ -306,13 +306,13 @@ impl Deliveries<'_> {
             }
             let advice = match (line.has_login, app.text(LOGOUT_NOTICE_ADDRESS).is_empty()) {
                 (true, true) => {
-                    "the person has logged in there; deactivate the account there, and end its sessions and tokens"
+                    "the user has logged in there; deactivate the account in the app, and end its sessions and tokens"
                 }
                 (true, false) => {
-                    "the person has logged in there, and the app is told of the logout; deactivate the account there"
+                    "the user has logged in there, and the app receives a back-channel logout; deactivate the account in the app"
                 }
                 (false, _) => {
-                    "the person could open it, but no login is known; deactivate the account there, if there is one"
+                    "the user had access, but no login is recorded; deactivate the account in the app, if one exists"
                 }
             };
             lines.push(confirmation(

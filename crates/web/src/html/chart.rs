@@ -35,7 +35,7 @@ impl BarChart {
         let now = values.last().copied().unwrap_or(0.0);
         let ago = values.iter().rev().position(|it| *it >= most).unwrap_or(0);
         let when = match ago {
-            _ if most <= 0.0 => " during the whole hour".to_owned(),
+            _ if most <= 0.0 => "; none in the last hour".to_owned(),
             0 => ", the maximum of the last hour".to_owned(),
             1 => format!("; maximum {}, a minute ago", rounded(most)),
             ago => format!("; maximum {}, {ago} minutes ago", rounded(most)),
@@ -126,7 +126,7 @@ pub(crate) fn of_last_hour(minutes: &[OneMinuteServerStatistics]) -> Vec<BarChar
             "ms",
             &values(|it| it.look_up_ms.unwrap_or(0.0)),
         ),
-        BarChart::new("Elections", "in the current minute", &elections),
+        BarChart::new("Elections", "this minute", &elections),
     ]
 }
 
@@ -147,8 +147,8 @@ mod tests {
     #[test]
     fn chart_text_has_current_value_and_maximum() {
         for (values, said) in [
-            (&[][..], "0 per second during the whole hour"),
-            (&[0.0, 0.0], "0 per second during the whole hour"),
+            (&[][..], "0 per second; none in the last hour"),
+            (&[0.0, 0.0], "0 per second; none in the last hour"),
             (&[1.0, 2.5], "2.5 per second, the maximum of the last hour"),
             (&[12.34, 0.123], "0.12 per second; maximum 12, a minute ago"),
             (

@@ -160,10 +160,10 @@ fn action(visit: &Visit, check: &Check) -> Option<PageLink> {
         Topic::Users => PageLink::new("Import users", Url::Import),
         Topic::Apps => PageLink::new("Add an app", Url::NewApp),
         Topic::AdminMfa if has_second_factor(&visit.visitor.account) => {
-            PageLink::new("Require them", Url::Requirements.with_query("scope=roles"))
+            PageLink::new("Require MFA", Url::Requirements.with_query("scope=roles"))
         }
-        Topic::AdminMfa => PageLink::new("Add yours", Url::Factors),
-        Topic::AdminRecovery => PageLink::new("Check yours", Url::Factors),
+        Topic::AdminMfa => PageLink::new("Set up MFA", Url::Factors),
+        Topic::AdminRecovery => PageLink::new("Set up recovery", Url::Factors),
         Topic::Quorum
         | Topic::PublicUrl
         | Topic::Failover
