@@ -25,6 +25,10 @@ from accounts import account, to_csv  # noqa: E402
 PASSWORD = "four words of ana"
 # What a page may take: 99 of 100 requests, ms, and its bytes.
 P99_MS, BYTES = 50, 100_000
+OTHER_PAGES = """
+    access account accounts/new appearance apps apps/all apps/new backups deleted deliveries dormant factors import logins
+    mail providers public-name requests roles rules service-accounts sessions sources
+"""
 
 
 def main():
@@ -72,6 +76,7 @@ def fill(program, said, accounts):
     run("group", "create", "all")
     for start in range(0, accounts, 1_000):
         run("group", "add", "all", *names[start : start + 1_000])
+    run("app", "add", "wiki", "--redirect-uri", "https://wiki.example.org/callback", "--group", "all")
 
 
 class Console:
@@ -101,6 +106,8 @@ class Console:
         path, name = re.findall(r'href="/console(/accounts/[0-9a-f-]{36})"><bdi>([^<]+)', listed)[-1]
         _, groups, _ = self.ask("GET", "/groups?q=all")
         group = re.findall(r'href="/console(/groups/[0-9a-f-]{36})"', groups)[0]
+        _, apps, _ = self.ask("GET", "/apps/all")
+        app = re.findall(r'href="/console(/apps/[0-9a-f-]{36})"', apps)[0]
         return [
             ("list of accounts", "/accounts"),
             ("search by a whole login name", f"/accounts?{urlencode({'q': name})}"),
@@ -128,6 +135,14 @@ class Console:
             ("invitations", "/invitations"),
             ("whom a login rule for all accounts affects", "/rules?scope=group&name=all"),
             ("cluster", "/cluster"),
+            ("an app for all users", app),
+            ("access report of that app", "/report?app=wiki"),
+            ("access report, all rows", "/report?offset=0"),
+            ("effects of deleting that app", f"{app}/delete"),
+            ("effects of deleting the group with all users", f"{group}/delete"),
+            *((f"/{page} of a user", f"{path}/{page}") for page in ("edit", "history", "receipt", "delete")),
+            *((f"/{page} of that group", f"{group}/{page}") for page in ("edit", "history", "rule")),
+            *((f"/{page}", f"/{page}") for page in OTHER_PAGES.split()),
         ]
 
 
