@@ -385,13 +385,13 @@ def check_imports(chromium, cluster, scripts):
     fact = ana.page.locator("dl div")
     ana.page.get_by_label("File").set_input_files(file)
     ana.press("Show preview")
-    ana.shows("Columns not recognised: Postbox.")
+    ana.shows("Columns not recognized: Postbox.")
     ana.page.get_by_label("Postbox").select_option("mail")
     ana.press("Show preview")
     ana.shows("Nothing was changed yet")
     for text in ["Would be created30", "Would be rejected3"]:
         expect(fact.filter(has_text=text).count() == 1, f"{text}: {fact.all_inner_texts()}")
-    for why in [f"“{new[0]}” would belong to the account of line 2", "32", "already belongs to"]:
+    for why in [f"“{new[0]}” would belong to the account on line 2", "32", "already belongs to"]:
         ana.shows(why)
     found = ana.context.new_page()
     found.goto(f"{ana.server}/console/accounts?q={new[0]}")
@@ -437,7 +437,7 @@ def check_operators(chromium, cluster, scripts):
         ana.open(f"/servers/{new}/lead")
         if ana.page.get_by_role("link", name=f"Continue at {old}").count():
             ana.page.get_by_role("link", name=f"Continue at {old}").click()
-        for password, answer in [("wrong", "password is wrong"), (PASSWORD, "Another server leads now")]:
+        for password, answer in [("wrong", "password is wrong"), (PASSWORD, "Another server is now the leader")]:
             ana.page.get_by_label("Your own password").fill(password)
             ana.press("Make leader")
             ana.shows(answer)
@@ -659,7 +659,7 @@ def check_apis(chromium, cluster, issuer, pictures):
 
     ana = Browser(chromium, issuer, java_script_enabled=False).log_in(path="/apps/all")
     api = {"Client ID": "billing", "URL": "https://billing.example.org", "Scopes": "read=writers\nwrite"}
-    machine = {"Client ID": "reports", "APIs that it calls": "billing", "Groups": "writers"}
+    machine = {"Client ID": "reports", "Allowed APIs": "billing", "Groups": "writers"}
     paths = ["/console/apps/all", "/console/apps/new-api", "/console/apps/new-machine"]
     for tile, kind, fields in [("API Accepts tokens", "API", api), ("Machine-to-machine Calls APIs", "app", machine)]:
         ana.follow("Add application")
@@ -833,7 +833,7 @@ def check_security(chromium, cluster):
         got = victim.post(f"{account.removeprefix('/console')}/password", form, **own)
         expect(got == status, f"the help desk sets the password of {name}: {got}")
     victim.open("/changes")
-    victim.shows("user managers and operators only")
+    victim.shows("user managers and admins only")
     report("the help desk has no hold of privileged accounts")
 
 

@@ -398,7 +398,7 @@ def check_account_form(browser, directory, team):
     browser.check_page("account")
     browser.follow("Edit")
     sections = browser.page.locator("legend").all_text_contents()
-    same(sections, ["Name", "Contact", "Organisation", "Access", "Unix", "Other"], "the sections")
+    same(sections, ["Name", "Contact", "Organization", "Access", "Unix", "Other"], "the sections")
     browser.enter("Time zone", "Europe/Lisbon")
     browser.suggests("Time zone", "Europe/Lisbon")
     browser.enter("Manager", "onerror")
@@ -492,7 +492,7 @@ def check_import(browser, directory, team):
     text = f"Konto;Vorname;Nachname;E-Mail;{HOSTILE}\n{name};Ruth;Lima;{name}@example.org;{HOSTILE}\n"
     browser.upload("File", "people.csv", text.encode())
     browser.press("Show preview")
-    browser.shows(f"Columns not recognised: Konto, Vorname, Nachname, {HOSTILE}.")
+    browser.shows(f"Columns not recognized: Konto, Vorname, Nachname, {HOSTILE}.")
     browser.shows(f"For example: {HOSTILE}")
     browser.check_page("import-columns")
     browser.choose("Vorname", "Given name")
@@ -594,7 +594,7 @@ def check_appearance(browser, directory, team):
         browser.follow(at_leader.inner_text())
     browser.enter("Site name", name)
     # The dialogue of a colour picker is outside of the page, and gets no simulated keys.
-    browser.field("Colour of buttons and links").fill(color)
+    browser.field("Color of buttons and links").fill(color)
     browser.upload("New logo", "logo.svg", console.LOGO.encode())
     browser.press("Save")
     stored = directory.read("sso", "show")[0]

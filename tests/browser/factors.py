@@ -304,7 +304,7 @@ def check_authenticator_app(site, scripts):
     browser.enter_code(codes[0])
     browser.page.locator("dl div").filter(has_text="Unused9").wait_for()
 
-    browser.press("Make new recovery codes")
+    browser.press("Generate new recovery codes")
     renewed = browser.recovery_codes()
     browser.press("Log out")
     browser.log_in(name)

@@ -222,7 +222,7 @@ def set_up(reader, installed):
     """The admin's steps after `quorid init`, which printed `installed`."""
     create_admin(reader, installed)
     added = reader.follow("4. Add the first app")
-    start_wiki(reader, pasted(added, "In the configuration of the site", "the client secret is"))
+    start_wiki(reader, pasted(added, "In the site's configuration", "the client secret is"))
     reader.files += 1
     reader.write("s1", "people.csv", spreadsheet(reader))
     reader.follow("5. Import people")

@@ -190,7 +190,7 @@ class Month:
         operator.open("/public-name")
         operator.fill("New URL", f"https://{NEW_NAME}")
         operator.press("Preview changes")
-        operator.shows("locks out 2 persons: ana, olga")
+        operator.shows("locks out 2 users: ana, olga")
         self.check_page(operator, "public-name-consequences")
         operator.press("Change the domain")
         operator.shows("cannot reach the new URL")
@@ -201,7 +201,7 @@ class Month:
         operator.open("/public-name")
         self.check_page(operator, "public-name-locked-out")
         operator.press("Invite them again")
-        operator.shows("Invitations on their way: 1")
+        operator.shows("Invitations being sent: 1")
         operator.shows("quorid factor reset olga --link")
 
         thief = self.reader.browsers["thief"]

@@ -137,7 +137,7 @@ def set_up(cluster: Cluster, relay: Relay, folder: Path) -> Path:
         (relay.url, "another", None, "SignatureDoesNotMatch"),
         (relay.url.replace("/backups/", "/others/"), SECRET, None, "AccessDenied"),
         (f"http://127.0.0.1:{free_port()}/backups", SECRET, None, "cannot connect"),
-        (relay.url, SECRET, b"PUT ", "has not answered"),
+        (relay.url, SECRET, b"PUT ", "did not respond"),
     ]:
         relay.trap = trap
         refusal = configure(url, secret)

@@ -58,11 +58,11 @@ def test(sender: Sender) -> None:
     faults = Faults(sender.token)
     bad: dict[str, tuple[Fault, str]] = {
         "hangs": (faults.hang, "15 s"),
-        "denies": (lambda it: it.answer(401), "refuses the secret"),
+        "denies": (lambda it: it.answer(401), "rejected the secret"),
         "limits": (faults.limit, "429"),
         "crashes": (faults.crash, "500 Internal Server Error: no database"),
         "redirects": (faults.redirect, "redirects are not followed"),
-        "babbles": (lambda it: it.answer(200, b'{"id": '), "no JSON"),
+        "babbles": (lambda it: it.answer(200, b'{"id": '), "not a JSON object"),
         "floods": (faults.flood, "has more than"),
     }
     sender.add_people("testers", "fay", "gil", "hal")

@@ -184,7 +184,7 @@ def a_deactivation_that_hangs(case: Case) -> None:
     case.run("disable", case.people[1], "--wait")
     errors = [failure["error"] for failure in case.sender.status(case.app)["failures"]]
     expect(
-        "the next one does not wait for its time-out", errors, ["it had not answered when a more urgent change came"]
+        "the next one does not wait for its time-out", errors, ["the request was interrupted by a more urgent change"]
     )
     may_end.set()
 
@@ -264,7 +264,7 @@ def a_target_that_needs_options(case: Case) -> None:
     case.sender.add_scim(case.app, app.url)
     wait_for(lambda: app.groups and app.state().active == case.people, "the users and their group")
     follow_advice(case, "its usernames are email addresses")
-    follow_advice(case, "it has no PATCH for groups")
+    follow_advice(case, "it does not support PATCH for groups")
     wait_for(lambda: app.state().members(case.app) == case.people, "the members")
 
 
@@ -282,6 +282,6 @@ def a_target_that_shows_no_user(case: Case) -> None:
     case.connect(app, "--no-groups")
     code, _ = case.sender.attempt("disable", case.people[0], "--wait", "--timeout", "1s")
     expect("its 404 confirms nothing", (code, app.state().active), (7, case.people))
-    follow_advice(case, "it shows none of the users that it was sent")
+    follow_advice(case, "it returns none of the users that were provisioned to it")
     case.run("delivery", "receipt", case.people[0], "--wait")
     expect("with the options, a PUT deactivates the user", app.state().active, case.people[1:])

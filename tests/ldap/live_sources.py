@@ -113,7 +113,7 @@ def set_up(site: Site) -> None:
     site.configure("add", "corp", source.url, password="wrong", code=1, says="password is wrong")
     site.configure("add", "corp", source.url, DEAD_REPLICA, code=1, says=DEAD_REPLICA)
     site.configure("add", "corp", source.url, "--map", "employeeID=nope", code=1, says="`nope`")
-    site.configure("add", "corp", source.url, "--paused", says="with users below")
+    site.configure("add", "corp", source.url, "--paused", says="with users under")
     site.sync("--dry-run", code=7, says="create ana")
     expect("a preview changes nothing", "ana" in site.users(), False)
     site.sync(code=7, says="sync once with --adopt")
@@ -247,7 +247,7 @@ def outages(site: Site) -> None:
 
     site.source.process.popen.send_signal(signal.SIGSTOP)
     site.expect_output("check-password", "alima", "--password-stdin", typed=SECOND, code=5, says="cannot be reached")
-    site.sync(code=1, says="does not answer")
+    site.sync(code=1, says="did not respond")
     expect("a local admin logs in during an outage", site.can_log_in("root-admin"), True)
     site.source.process.popen.send_signal(signal.SIGCONT)
 

@@ -151,8 +151,8 @@ def active_directory(migration: Migration, samba: Samba) -> None:
 def incomplete_results(migration: Migration, slapd: Slapd) -> None:
     migration.cluster.run("create", "local", "Only in Quorid")
     before = migration.users()
-    migration.run("--delete", bind=False, code=2, says="does not show all of its entries")
-    migration.run("--delete", "--people", "(uid=nobody)", code=2, says="shows no users")
+    migration.run("--delete", bind=False, code=2, says="does not return all of its entries")
+    migration.run("--delete", "--people", "(uid=nobody)", code=2, says="returned no users")
 
     referral = ["objectClass: referral", "objectClass: extensibleObject", f"ref: ldap://127.0.0.1:1/ou=emea,{BASE}"]
     slapd.change(f"ou=emea,{BASE}", "add", *referral)
@@ -161,7 +161,7 @@ def incomplete_results(migration: Migration, slapd: Slapd) -> None:
     migration.run("--delete", "--base", f"ou=emea,{BASE}", code=2, says="referrals are not followed")
 
     slapd.process.popen.send_signal(signal.SIGSTOP)
-    migration.run("--delete", "--ignore-referrals", code=5, says="does not answer within")
+    migration.run("--delete", "--ignore-referrals", code=5, says="did not respond within")
     slapd.process.popen.send_signal(signal.SIGCONT)
     expect("a size limit, an empty result, a referral and a stalled server delete nobody", migration.users(), before)
 

@@ -89,7 +89,7 @@ def subject(site: Site, shop: PythonSaml, ana: Browser) -> None:
     shop.begin(ana, name_id_value_req=eve)
     expect_page("an ordinary one gets the login page", ana, 200, 'name="password"')
     ana.submit(name="ana", password=PASSWORD)
-    expect_page("where the wrong person stays out", ana, 403, "is not the one")
+    expect_page("where the wrong person stays out", ana, 403, "does not match the user")
 
 
 def consumer_index(site: Site, erp: Pysaml2, ana: Browser) -> None:

@@ -130,15 +130,15 @@ impl Role {
     }
 }
 
-/// Formats all roles that include the rights of this role, such as `user managers and operators`.
+/// Formats all roles that include the rights of this role, such as `user managers and admins`.
 impl fmt::Display for Role {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
-            Self::Reader => "those who have a role",
-            Self::Auditor => "auditors, user managers and operators",
-            Self::HelpDesk => "the help desk, user managers and operators",
-            Self::UserManager => "user managers and operators",
-            Self::Operator => "operators",
+            Self::Reader => "accounts with a role",
+            Self::Auditor => "auditors, user managers and admins",
+            Self::HelpDesk => "the help desk, user managers and admins",
+            Self::UserManager => "user managers and admins",
+            Self::Operator => "admins",
         })
     }
 }

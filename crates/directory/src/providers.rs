@@ -146,36 +146,41 @@ impl Permission {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum Refusal {
     /// The provider is disabled or deleted, or has another issuer or secret by now.
-    #[error("the provider is disabled, or was changed during the login")]
+    #[error("the identity provider is disabled, or was changed during the login")]
     ProviderOff,
     /// No account has the link.
-    #[error("no account is linked to this account at the provider")]
+    #[error("no account is linked to this account at the identity provider")]
     NotLinked,
     /// The account is disabled, expired or not valid yet.
     #[error("the linked account is disabled, has expired or is not valid yet")]
     AccountOff,
     /// The account has a link to another account at the same provider.
-    #[error("the account is linked to another account at this provider; remove that link first")]
+    #[error(
+        "the account is linked to another account at this identity provider; remove that link first"
+    )]
     LinkedOtherwise,
     /// The settings of the provider or the group do not allow the step.
-    #[error("the provider may not do this")]
+    #[error("the identity provider is not allowed to do this")]
     NotAllowed,
     /// The account or the group has a role, or leads to one.
     #[error(
-        "an account with a role is linked only by its owner, and no provider adds to a group with a role"
+        "an account with a role can be linked only by its owner, and identity providers cannot add members to a \
+         group with a role"
     )]
     Privileged,
     /// The person would lock themselves out.
-    #[error("this link is the last way to log in; set a password or add a passkey first")]
+    #[error("this link is the account's last login method; set a password or add a passkey first")]
     LastWayIn,
     /// The account would get in without the provider that has created it.
     #[error(
-        "this account logs in only by the provider that created it, unless an operator allows local logins for that provider"
+        "this account can log in only via the identity provider that created it, unless an admin allows local logins \
+         for that provider"
     )]
     Bound,
     /// SSH keys would belong to a login name that a stranger has chosen.
     #[error(
-        "SSH keys need a confirmed login name; ask a user manager to set confirmed_login_name to this name, or remove the keys"
+        "SSH keys require a confirmed username; ask a user manager to set confirmed_login_name to this name, or \
+         remove the keys"
     )]
     UnconfirmedName,
 }

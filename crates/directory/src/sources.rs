@@ -149,7 +149,7 @@ impl SourceSettings {
         if text.bytes().all(is_plain) && (1..=64).contains(&text.len()) {
             Ok(text.to_ascii_lowercase())
         } else {
-            Err("a source name has up to 64 letters, digits, hyphens and underscores")
+            Err("a source name can have up to 64 letters, digits, hyphens and underscores")
         }
     }
 

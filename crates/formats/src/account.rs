@@ -111,7 +111,7 @@ impl ParsedAccount {
     /// password hash. Converts the POSIX number `auto` to `assign_posix_number`.
     pub fn whole(mut self) -> Result<Self, String> {
         if self.password.is_some() && self.password_hash.is_some() {
-            return Err("password and password_hash are both given; give one of them".to_owned());
+            return Err("password and password_hash are both given; specify only one".to_owned());
         }
         let before = self.attributes.len();
         self.attributes
@@ -226,7 +226,7 @@ impl ParsedAccount {
             }
             AccountField::TotpSeed => {
                 let seed = TotpSeed::parse(single(values)?.trim())
-                    .ok_or("totp_seed must have 10 to 64 bytes in base32")?;
+                    .ok_or("totp_seed must be 10 to 64 bytes, encoded in base32")?;
                 self.credentials = Some(Credentials::of_seed(seed.expose().to_vec()));
             }
             AccountField::PasswordHash => {
@@ -314,7 +314,7 @@ impl ParsedAccount {
         let name = &self.login_name;
         if name.len() > 1 && name.starts_with('\'') && name.ends_with('\'') {
             return Some(
-                "the single quotes are a part of the login name; only double quotes enclose values",
+                "the single quotes are part of the username; only double quotes enclose values",
             );
         }
         // Generated passwords have this form too, so the line is not refused.
@@ -323,7 +323,8 @@ impl ParsedAccount {
         };
         if self.password.as_ref().is_some_and(is_digest) {
             return Some(
-                "the password looks like a hexadecimal hash, but is taken as clear text; password_hash needs a scheme",
+                "the password looks like a hexadecimal hash, but is treated as plain text; password_hash needs a \
+                 scheme",
             );
         }
         let time = |name| AttributeSyntax::Time.parse(self.value(name)?).ok();
@@ -337,7 +338,7 @@ impl ParsedAccount {
             );
         }
         let is_padded = self.password.as_ref().is_some_and(|it| it.trim() != it);
-        is_padded.then_some("the password begins or ends with a space, which is a part of it")
+        is_padded.then_some("the password begins or ends with a space, which is kept as part of it")
     }
 
     /// Whether the import creates a service account for this line if the account does not exist.

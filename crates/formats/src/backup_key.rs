@@ -22,7 +22,7 @@ pub enum BackupPublicKey {
 /// Error for a text that is not a valid public key of age.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "`{0}` is not an age recipient; the line that begins with `# public key:` in a file of age-keygen has one"
+    "`{0}` is not an age recipient; use the value of the `# public key:` line in the age-keygen file"
 )]
 pub struct InvalidBackupPublicKey(String);
 

@@ -150,7 +150,7 @@ pub struct ImportColumnMapping {
 pub fn mapping(text: &str) -> Result<ImportColumnMapping, String> {
     let (column, name) = text
         .rsplit_once('=')
-        .ok_or("no `=` in it; write column=field, such as E-mail=mail")?;
+        .ok_or("missing `=`; write column=field, such as E-mail=mail")?;
     let (column, name) = (column.trim(), name.trim());
     if column.is_empty() {
         return Err("no column before the `=`; write column=field, such as E-mail=mail".to_owned());
@@ -177,7 +177,7 @@ impl ImportColumnMapping {
         let field = named(&name.replace('-', "_")).or_else(|| named(&name));
         let field = field.ok_or_else(|| {
             let (name, names) = (name.escape_debug(), names(schema));
-            format!("a column cannot be read as `{name}`; there are {names}")
+            format!("a column cannot be read as `{name}`; valid fields: {names}")
         })?;
         let loose = loosely(&column);
         let meaning = usual_field(&column).unwrap_or(&loose);
@@ -288,7 +288,7 @@ impl<'s> ImportColumnRules<'s> {
     pub fn warnings(&self) -> impl Iterator<Item = String> {
         let columns = self.ignored.iter().filter(|it| may_limit_logins(it));
         columns.map(|it| {
-            format!("`{it}` is ignored; if it says who must not log in, these people can log in")
+            format!("`{it}` is ignored; if it marks users who must not log in, those users can still log in")
         })
     }
 
@@ -442,8 +442,8 @@ impl<'s> ImportColumnRules<'s> {
         match &self.conventions.username {
             Some(template) => match template.attributes().find(|name| !has(name)) {
                 Some(name) => Err(format!(
-                    "the file has no usernames, and no column for {name} to derive them from; \
-                     name it with --map COLUMN={name}, or give another --username"
+                    "the file has no usernames, and no column for {name} to derive them from; map one with --map \
+                     COLUMN={name}, or use a different --username"
                 )),
                 None => Ok(()),
             },
@@ -612,7 +612,7 @@ impl<'s> ImportLineParser for ImportColumnRules<'s> {
                 continue;
             };
             if !self.skips(cell) && cells[..index].iter().any(|before| same(before, cell)) {
-                return Err(format!("the column `{cell}` is there twice"));
+                return Err(format!("the column `{cell}` appears twice"));
             }
             for field in read_as {
                 let mut before = fields.iter();
@@ -663,9 +663,9 @@ pub(super) fn defaults_to_email(has: impl Fn(&str) -> bool, has_skipped: bool) -
 }
 
 const AUTH0: &str =
-    "this looks like a CSV export of Auth0, whose JSON exports are read as they are; ";
-const HEADER: &str = "the first line must name the columns, as in login_name,real_name,password; \
-                      --map reads columns of other names";
+    "this looks like an Auth0 CSV export; Auth0 JSON exports can be imported as is; ";
+const HEADER: &str = "the first line must name the columns, as in login_name,real_name,password; use --map for \
+    columns with other names";
 
 /// Maximum number of ignored columns whose names are kept for the report.
 const OTHERS_LISTED_MAX: usize = 100;
@@ -675,28 +675,28 @@ pub(super) fn unknown_names(what: &str, unknown: &[&str]) -> String {
     let names = not_recognised(what, unknown);
     let Some(name) = unknown.iter().find(|it| may_limit_logins(it)) else {
         return format!(
-            "{names}; map them (--map '{}=FIELD', with a field of `quorid schema list`) or ignore them (--ignore, \
+            "{names}; map them (--map '{}=FIELD', with a field from `quorid schema list`) or ignore them (--ignore, \
              --ignore-others)",
             unknown[0]
         );
     };
     if may_be_end_date(name) {
         return format!(
-            "{names}; `{name}` may say who must not log in: add --map '{name}=last_day' if it is \
-             the last day of work, or --ignore '{name}' if it is not"
+            "{names}; `{name}` may mark users who must not log in: add --map '{name}=last_day' if it is the last day \
+             of work, or --ignore '{name}' if it is not"
         );
     }
     format!(
-        "{names}; `{name}` may say who must not log in: add --map '{name}=disabled' if true keeps a person out, --map \
-         '{name}=active' if true lets them in or it has words such as Suspended, or --map '{name}=expires' if it has \
-         dates; if it means something else, see `quorid import --help`"
+        "{names}; `{name}` may mark users who must not log in: add --map '{name}=disabled' if true blocks a user, \
+         --map '{name}=active' if true lets them in or it contains words such as Suspended, or --map \
+         '{name}=expires' if it contains dates; if it means something else, see `quorid import --help`"
     )
 }
 
 /// Begins an error message about unknown names, for example ``columns not recognised: `one`, `two` ``.
 pub(super) fn not_recognised(what: &str, names: &[&str]) -> String {
     let plural = if names.len() == 1 { "" } else { "s" };
-    format!("{what}{plural} not recognised: `{}`", names.join("`, `"))
+    format!("{what}{plural} not recognized: `{}`", names.join("`, `"))
 }
 
 fn missing_column(name: &str) -> String {
@@ -705,7 +705,7 @@ fn missing_column(name: &str) -> String {
 
 fn two_columns(one: &str, other: &str, field: AccountField<'_>) -> String {
     let name = field.name();
-    format!("both columns `{one}` and `{other}` are read as {name}, which has one value")
+    format!("both columns `{one}` and `{other}` are read as {name}, which takes only one value")
 }
 
 /// Whether two column names of import files are equal, ignoring case and surrounding white space.
@@ -811,7 +811,7 @@ mod tests {
             (
                 &["E-mail=e-mail"],
                 "E-mail",
-                "`e-mail`; there are login_name, real_name",
+                "`e-mail`; valid fields: login_name, real_name",
             ),
             (&["x=group_name"], "x", "`group_name`"),
             (
@@ -822,7 +822,7 @@ mod tests {
             (
                 &["username=login_name"],
                 "username,nick name,real_name,city",
-                "columns not recognised: `nick name`, `city`;",
+                "columns not recognized: `nick name`, `city`;",
             ),
         ] {
             let error = header(maps, text).expect_err(text);

@@ -44,7 +44,7 @@ impl FromStr for Encoding {
             .map(Self)
             .ok_or_else(|| {
                 let usual = Self::USUAL.map(|(name, _)| name).join(", ");
-                format!("use an encoding such as {usual}; UTF-16 is recognised by itself")
+                format!("use an encoding such as {usual}; UTF-16 is detected automatically")
             })
     }
 }

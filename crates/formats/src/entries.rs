@@ -374,7 +374,7 @@ impl<'s> LdifImportConverter<'s> {
         }
         if said.has_class(&PEOPLE) {
             let why = format!(
-                "`{}` has no uid, which would be its login name; to use another attribute, add for example --map \
+                "`{}` has no uid to use as its username; to use another attribute, add for example --map \
                  mail=login_name",
                 said.dn
             );
@@ -407,7 +407,7 @@ impl<'s> LdifImportConverter<'s> {
     fn group(&mut self, position: FilePosition, said: &ParsedLdifEntry<'_>) {
         let names = said.named_by("cn");
         let Some(name) = names.first().map(|name| (*name).to_owned()) else {
-            let why = format!("the group `{}` has no cn, which would be its name", said.dn);
+            let why = format!("the group `{}` has no cn to use as its name", said.dn);
             return self.account(position, Err(InvalidImportLine::invalid("", why)));
         };
         let named = ObjectNamedByDn::Group(name.clone());

@@ -66,7 +66,7 @@ impl Kind {
             {
                 account.password_hash = None;
                 account.left_out.push(format!(
-                    "the password was left out, so invite this person: {why}"
+                    "the password was left out, so invite this user: {why}"
                 ));
             }
             ParsedImportLine {

@@ -154,7 +154,7 @@ impl<'s> ImportLineParser for GroupFileColumns<'s> {
                 _ if self.0.ignores(cell) => {}
                 None if self.0.ignores_unless_status(cell) => {}
                 Some(field) if fields.iter().any(|(before, _)| *before == field) => {
-                    return Err(format!("the column `{cell}` is there twice"));
+                    return Err(format!("the column `{cell}` appears twice"));
                 }
                 Some(field) => fields.push((field, index)),
                 None => unknown.push(cell.as_str()),
@@ -166,7 +166,7 @@ impl<'s> ImportLineParser for GroupFileColumns<'s> {
                 .collect();
             let unknown = not_recognised("column", &unknown);
             return Err(format!(
-                "{unknown}; there are {}; --ignore leaves one out, and --ignore-others all",
+                "{unknown}; valid columns: {}; use --ignore to skip one, or --ignore-others to skip all",
                 known.join(", ")
             ));
         }

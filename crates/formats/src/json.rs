@@ -76,7 +76,7 @@ pub(super) fn line(
     let mut has_name_key = false;
     for (key, value) in &members.0 {
         if !keys.insert(key) {
-            return Err(bad(format!("the key `{key}` is there twice")));
+            return Err(bad(format!("the key `{key}` appears twice")));
         }
         let fields = match columns.fields_in(key, origin) {
             Some(fields) => fields,
@@ -197,7 +197,7 @@ fn texts(key: &str, value: &Value) -> Result<Vec<String>, String> {
         Value::Bool(flag) => Ok(vec![flag.to_string()]),
         Value::Number(number) if !number.is_f64() => Ok(vec![number.to_string()]),
         Value::Number(_) | Value::Array(_) | Value::Object(_) => {
-            Err(format!("`{key}` must be a text, or an array of texts"))
+            Err(format!("`{key}` must be a string or an array of strings"))
         }
     }
 }

@@ -66,7 +66,7 @@ pub fn read(input: impl BufRead, sink: &mut UserSink<'_>) -> Result<Vec<Realm>, 
             "line {}: the file ends too early: is it cut off?",
             error.line()
         )),
-        Err(error) => Err(without_hashes(&format!("no export of Keycloak: {error}"))),
+        Err(error) => Err(without_hashes(&format!("not a Keycloak export: {error}"))),
     }
 }
 
@@ -155,7 +155,7 @@ impl<'de> Visitor<'de> for Users<'_, '_, '_> {
             users.next_element_seed(PositionedUser(self.0.position))?
         {
             if (self.0.sink)(self.0.realms.len(), position, user).is_break() {
-                return Err(A::Error::custom("the reading was stopped"));
+                return Err(A::Error::custom("reading was stopped"));
             }
         }
         Ok(())

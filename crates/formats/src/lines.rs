@@ -20,10 +20,11 @@ use super::{
     text::{CARRIAGE_RETURNS, TextDecodingReader},
 };
 
-const NOT_UTF8: &str = "the line is not valid UTF-8; name the encoding of the file, as in --encoding windows-1250, or save it as UTF-8";
+const NOT_UTF8: &str = "the line is not valid UTF-8; specify the file's encoding, as in --encoding windows-1250, or \
+    save it as UTF-8";
 const UNTERMINATED: &str =
     "the file ends without a line break; check that its last entry is complete";
-const EMPTY: &str = "it is empty: has the export failed?";
+const EMPTY: &str = "it is empty: did the export fail?";
 /// Number of bytes that are skipped of a line that is too long, before the reader gives up on the whole file.
 pub(super) const SKIPPED_BYTES_MAX: usize = 4 << 20;
 
@@ -291,7 +292,7 @@ impl<R: BufRead, C: ImportLineParser> ImportFileReader<R, C> {
         }
         if foreign::is_realm(ahead) {
             return Err(format!(
-                "{}it has too much before its users for an import",
+                "{}too much data precedes its users for an import",
                 foreign::KEYCLOAK
             ));
         }
@@ -456,7 +457,7 @@ fn read_header<R: BufRead, C: ImportLineParser>(
     let mut records = unknown.into_iter().skip(at.unwrap_or(0));
     let header = records
         .next()
-        .ok_or("the file ends before a line names its columns")?;
+        .ok_or("the file ends before its header line")?;
     Ok((header, records.next()))
 }
 
@@ -549,14 +550,14 @@ fn csv_line<C: ImportLineParser>(
         .any(|it| !it.trim_ascii().is_empty())
     {
         return Err(bad(format!(
-            "{} fields instead of {}; a field with a separator in it needs quotes",
+            "{} fields instead of {}; a field that contains a separator needs quotes",
             fields.len(),
             header.count
         )));
     }
     if fields.len() < header.count && header.fields.iter().any(|(it, _)| C::limits_logins(*it)) {
         return Err(bad(format!(
-            "{} fields instead of {}; add the separators of empty fields, because a column says who may log in",
+            "{} fields instead of {}; add separators for the empty fields, because one column controls who can log in",
             fields.len(),
             header.count
         )));
@@ -566,7 +567,7 @@ fn csv_line<C: ImportLineParser>(
     let has_value = |index: &&usize| !fields[**index].trim_ascii().is_empty();
     if let Some(index) = header.unnamed.iter().find(has_value) {
         return Err(bad(format!(
-            "field {} has a value, and its column has no name; name the column, or skip it with --ignore ''",
+            "field {} has a value, but its column has no name; name the column, or skip it with --ignore ''",
             index + 1
         )));
     }
@@ -642,7 +643,11 @@ fn next_element<R: BufRead, C: ImportLineParser>(
         JsonArrayReadError::CutOff { line } => {
             ImportReadError::truncated(line, "the file ends before its array does: is it cut off?")
         }
-        JsonArrayReadError::MoreFollows { line } => ImportReadError::truncated(line, "another array or object begins here; only the first was read, so import the rest from a file of its own"),
+        JsonArrayReadError::MoreFollows { line } => ImportReadError::truncated(
+            line,
+            "another array or object begins \
+            here; only the first was read, so import the rest from a separate file",
+        ),
         JsonArrayReadError::Io { line, error } => ImportReadError::io(line, &error),
     })?;
     Ok(element.map(|element| {

@@ -179,7 +179,7 @@ pub fn read_text(input: impl Read) -> io::Result<String> {
         .read_to_end(&mut bytes)?;
     if bytes.len() > WHOLE_TEXT_BYTES_MAX {
         let why = format!(
-            "it has more than {} MiB: is it the right file?",
+            "it is larger than {} MiB: is it the right file?",
             WHOLE_TEXT_BYTES_MAX >> 20
         );
         return Err(io::Error::new(io::ErrorKind::InvalidData, why));

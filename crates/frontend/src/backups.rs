@@ -10,7 +10,8 @@ use strum::IntoStaticStr;
 use crate::Frontend;
 
 /// The consequence of a backup without the cluster secret.
-pub const LACKS_SECRET: &str = "it is not encrypted, so it lacks the cluster secret: after a restore, no app opens and no authenticator app works";
+pub const LACKS_SECRET: &str = "it is not encrypted, so it does not include the cluster secret: after a restore, \
+    neither app logins nor authenticator apps work";
 
 /// Age of the latest recoverable time from which it is a problem. The alert has the same limit.
 const ARCHIVE_LAG_MAX_MS: u64 = 5 * 60_000;
@@ -135,10 +136,10 @@ fn gap(places: &[BackupPlace], now: Time) -> Option<&'static str> {
         Some("there is no recent backup")
     } else if complete.is_empty() {
         Some(
-            "the backups are not encrypted, so they lack the keys of single sign-on and of authenticator apps",
+            "the backups are not encrypted, so they do not include the keys for single sign-on and authenticator apps",
         )
     } else if servers.len() == 1 && !complete.iter().any(|place| place.is_remote) {
-        Some("the complete backups are on one server's machine, and would be lost with it")
+        Some("the complete backups are stored on one server's host, and would be lost with it")
     } else {
         None
     }

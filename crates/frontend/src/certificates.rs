@@ -358,7 +358,7 @@ impl Frontend {
         } else {
             return Err(invalid(
                 "acme.eab_key",
-                "external account binding needs its key",
+                "external account binding requires a key",
             ));
         };
         Ok(AcmeSettings {
@@ -410,7 +410,7 @@ pub fn check_acme(
         address.map_err(|why| {
             invalid(
                 "acme.email",
-                format!("the contact address is invalid: {why}"),
+                format!("the contact email address is invalid: {why}"),
             )
         })?;
     }

@@ -147,7 +147,7 @@ impl Frontend {
             has_own_email: report
                 .is_some_and(|report| !report.site.servers_with_own_mail.is_empty()),
             addresses: Vec::new(),
-            probe: Err("it does not answer".to_owned()),
+            probe: Err("it is not responding".to_owned()),
         };
         let endpoint = member.member.server.client_address.parse::<Endpoint>();
         let (Some(url), Some(_), Ok(endpoint)) = (url, report, endpoint) else {

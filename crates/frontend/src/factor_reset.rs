@@ -90,7 +90,7 @@ impl Frontend {
         let mail = self.mail().ok_or("no mail server is configured")?;
         let owner = &reset.owner;
         if owner.address.is_empty() {
-            return Err("the account has no mail address".to_owned());
+            return Err("the user has no email address".to_owned());
         }
         let language = mail.language(&owner.locale);
         let brand = mail.brand(&self.service);

@@ -200,7 +200,7 @@ impl Metrics {
             IntCounterVec::new(
                 Opts::new(
                     "quorid_requests_total",
-                    "gRPC requests answered, by method and code",
+                    "gRPC requests handled, by method and code",
                 ),
                 &["method", "code"],
             ),
@@ -208,7 +208,7 @@ impl Metrics {
         let latency = register(
             described,
             HistogramVec::new(
-                HistogramOpts::new("quorid_request_seconds", "Time to answer a gRPC request")
+                HistogramOpts::new("quorid_request_seconds", "Time to handle a gRPC request")
                     .buckets(LATENCIES.to_vec()),
                 &["method"],
             ),
@@ -228,7 +228,7 @@ impl Metrics {
             IntCounterVec::new(
                 Opts::new(
                     "quorid_provider_logins_total",
-                    "Logins and links by other providers, by result",
+                    "Logins and account links via identity providers, by result",
                 ),
                 &["result"],
             ),
@@ -238,7 +238,7 @@ impl Metrics {
             IntCounterVec::new(
                 Opts::new(
                     "quorid_forwarded_total",
-                    "Times that this server asked the leader for a client of its own, by outcome",
+                    "Client requests that this server forwarded to the leader, by outcome",
                 ),
                 &["outcome"],
             ),
@@ -253,11 +253,11 @@ impl Metrics {
             connections: gauge("quorid_connections", "Open client connections"),
             connections_refused: counter(
                 "quorid_connections_refused_total",
-                "Client connections refused: no TLS, a bad certificate, too many",
+                "Client connections rejected: no TLS, a bad certificate, too many",
             ),
             overload_refusals: counter(
                 "quorid_overload_refusals_total",
-                "Requests refused because they would have waited long",
+                "Requests rejected because they would have waited too long",
             ),
             backup_time: gauge(
                 "quorid_backup_timestamp_seconds",
@@ -273,11 +273,12 @@ impl Metrics {
             ),
             complete_backup_time: gauge(
                 "quorid_backup_complete_timestamp_seconds",
-                "Time of this server's last scheduled backup that has the keys, Unix time; 0 if it has none",
+                "Time of this server's last scheduled backup that includes the keys, Unix time; 0 if it has none",
             ),
             remote_backup_time: gauge(
                 "quorid_backup_remote_timestamp_seconds",
-                "The same for a backup in a bucket or on a network share",
+                "Time of this server's last scheduled backup that includes the keys and is in a bucket or on a \
+                 network share, Unix time; 0 if it has none",
             ),
             recoverable_time: register(
                 described,
@@ -292,29 +293,29 @@ impl Metrics {
             audit: Arc::new(AuditMetrics::new(
                 gauge(
                     "quorid_audit_is_stuck",
-                    "1 if the audit log cannot be written now",
+                    "1 if the audit log is currently not writable",
                 ),
                 counter(
                     "quorid_audit_lines_lost_total",
-                    "Lines that are not in the audit log, as it could not be written for too long",
+                    "Audit log lines dropped because the log was not writable for too long",
                 ),
             )),
             traces_lost: counter(
                 "quorid_traces_lost_total",
-                "Traces of requests that the collector did not get",
+                "Request traces that did not reach the collector",
             ),
-            elections: counter("quorid_elections_total", "New terms seen since the start"),
+            elections: counter("quorid_elections_total", "New terms seen since startup"),
             leader_changes: counter(
                 "quorid_leader_changes_total",
-                "Changes of leader seen since the start",
+                "Leader changes seen since startup",
             ),
             leader_probes: counter(
                 "quorid_leader_probes_total",
-                "Times that a connection from the leader ended, and its port was probed",
+                "Times that a connection from the leader closed and its port was probed",
             ),
             leader_deaths: counter(
                 "quorid_leader_deaths_total",
-                "Times that the port refused: the leader's process was gone",
+                "Probes whose connection was refused: the leader's process was gone",
             ),
             forwarded,
             slow_searches: counter(
@@ -323,11 +324,11 @@ impl Metrics {
             ),
             search_index_bytes: gauge(
                 "quorid_search_index_bytes",
-                "Memory of the search index; 0 until a search needs it, or if it has outgrown its limit",
+                "Memory used by the search index; 0 until a search needs it, or if it has outgrown its limit",
             ),
             rows_read: counter(
                 "quorid_state_rows_read_total",
-                "Rows of the state that requests and commands have read",
+                "State rows read by requests and commands",
             ),
             comparisons: counter(
                 "quorid_state_comparisons_total",
@@ -335,7 +336,7 @@ impl Metrics {
             ),
             damaged_log_files: counter(
                 "quorid_log_damaged_files_total",
-                "Files of the log that were found damaged on the disk",
+                "Log files found corrupt on disk",
             ),
             differs: gauge(
                 "quorid_state_differs",
@@ -343,11 +344,11 @@ impl Metrics {
             ),
             clock_ahead_ms: gauge(
                 "quorid_clock_ahead_milliseconds",
-                "How far this server's clock is ahead of the other voters', the median",
+                "Median of how far this server's clock is ahead of the other voters' clocks",
             ),
             clock_is_wrong: gauge(
                 "quorid_clock_is_wrong",
-                "1 if a majority of the servers contradicts this one's clock",
+                "1 if a majority of the servers disagrees with this server's clock",
             ),
             round_trip_ms: gauge(
                 "quorid_round_trip_milliseconds",
@@ -359,32 +360,33 @@ impl Metrics {
             ),
             disk_free_bytes: gauge(
                 "quorid_disk_free_bytes",
-                "Bytes that the server may still write on the disk of its data directory",
+                "Bytes available to the server on the disk of its data directory",
             ),
             disk_reserve_bytes: gauge(
                 "quorid_disk_reserve_bytes",
-                "Free bytes below which the server has no room, by the setting disk_reserve_bytes",
+                "Free bytes below which the server is low on disk space (the disk_reserve_bytes setting)",
             ),
             disk_is_low: gauge(
                 "quorid_disk_is_low",
-                "1 if the server has no room, until it has a quarter more than the reserve",
+                "1 if the server is low on disk space, until free space exceeds the reserve by a quarter",
             ),
             creates_refused: gauge(
                 "quorid_creates_refused",
-                "1 if no majority of the servers has room, so that new accounts, groups and members are refused",
+                "1 if no majority of the servers has enough disk space, so new accounts, groups and members are \
+                 rejected",
             ),
             certificate_expires: gauge(
                 "quorid_certificate_expires_timestamp_seconds",
-                "When this server's certificate or the authority's ends, whichever is earlier, Unix time",
+                "When this server's certificate or the CA certificate expires, whichever is earlier, Unix time",
             ),
             public_certificate_expires: gauge(
                 "quorid_public_certificate_expires_timestamp_seconds",
-                "When the publicly trusted certificate ends, Unix time; 0 if the server has none",
+                "When the publicly trusted certificate expires, Unix time; 0 if the server has none",
             ),
             term: gauge("quorid_term", "Current term"),
             is_leader: gauge(
                 "quorid_is_leader",
-                "1 on the leader while a majority answers it, 0 elsewhere",
+                "1 on the leader while a majority responds to it, 0 elsewhere",
             ),
             last_log: gauge("quorid_log_last_index", "Last entry of the log"),
             committed: gauge(
@@ -406,7 +408,7 @@ impl Metrics {
             lag: gauge("quorid_apply_lag", "Entries committed, but not applied yet"),
             lag_ms: gauge(
                 "quorid_apply_lag_milliseconds",
-                "Time for which the oldest committed entry has been waiting to be applied",
+                "How long the oldest committed entry has been waiting to be applied",
             ),
             write_delay_ms: gauge(
                 "quorid_write_delay_milliseconds",
@@ -423,15 +425,15 @@ impl Metrics {
                 "Deleted accounts and groups that can be restored",
             ),
             disk_bytes: gauge("quorid_disk_bytes", "Bytes of log and state on disk"),
-            changes: gauge("quorid_changes", "Changes that are kept"),
+            changes: gauge("quorid_changes", "Changes retained in the history"),
             changes_bytes: gauge(
                 "quorid_changes_bytes",
-                "Room that the kept changes take, as the setting history_bytes counts it",
+                "Size of the retained changes, as counted by the history_bytes setting",
             ),
             invitations: register(
                 described,
                 IntGaugeVec::new(
-                    Opts::new("quorid_invitations", "Invitations of accounts, by state"),
+                    Opts::new("quorid_invitations", "Account invitations, by state"),
                     &["state"],
                 ),
             ),
@@ -439,11 +441,11 @@ impl Metrics {
             sources: sources::Sources::new(|gauge| register(described, gauge)),
             staged_changes: gauge(
                 "quorid_staged_changes",
-                "Large changes of members that are not finished",
+                "Large membership changes in progress",
             ),
             watchers: gauge(
                 "quorid_changes_watchers",
-                "Clients that follow the changes at this server, and browsers that follow a page",
+                "Clients watching changes on this server, and browsers watching a page",
             ),
             passwords: gauge(
                 "quorid_passwords_in_flight",
@@ -451,11 +453,11 @@ impl Metrics {
             ),
             logins_failed: counter(
                 "quorid_logins_failed_total",
-                "Logins with a wrong password, or of somebody who cannot log in",
+                "Logins with a wrong password, or to an account that cannot log in",
             ),
             logins_held_up: counter(
                 "quorid_logins_held_up_total",
-                "Logins whose password was not checked, after too many wrong ones",
+                "Logins whose password was not checked because of too many failed attempts",
             ),
             level: gauge("quorid_feature_level", "Feature level of the directory"),
             supported_level: gauge(

@@ -142,7 +142,7 @@ impl Frontend {
             let said = match place.map(|place| answers.swap_remove(place).1) {
                 _ if member.id == cluster.this => Ok(self.own_report()?),
                 Some(said) => said.and_then(read),
-                None => Err("it became a member just now".to_owned()),
+                None => Err("it has only just joined the cluster".to_owned()),
             };
             let member = member.clone();
             Ok(ClusterMemberStatusReport {
@@ -162,7 +162,7 @@ impl Frontend {
 }
 
 fn read(said: ServerStatusForPeers) -> Result<ServerStatusReport, String> {
-    let unreadable = |error| format!("its answer cannot be read: {error}");
+    let unreadable = |error| format!("its response cannot be read: {error}");
     let status = ServerStatus::decode(said.status.as_slice()).map_err(unreadable)?;
     let mut site = SiteReport::decode(said.site.as_slice()).map_err(unreadable)?;
     // Versions before 0.4 do not say whether a backup has the secret, so theirs do not count as complete.

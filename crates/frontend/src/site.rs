@@ -101,7 +101,8 @@ impl Frontend {
             };
             let kept = stored.filter(|stored| login(stored) == login(&mail));
             let found = self.secret(&request.mail_secret, kept.map(|kept| kept.secret))?;
-            let why = "the password for the mail server is missing; the stored one stays only with its server and user";
+            let why = "the password for the mail server is missing; the stored one is kept only if the server and \
+                user stay the same";
             (secret, mail.secret) = found.ok_or_else(|| invalid("mail.secret", why))?;
         }
         let failed = |why: String| {
@@ -202,7 +203,7 @@ async fn in_time<E: ToString>(test: impl Future<Output = Result<(), E>>) -> Resu
     match timeout(TEST_TIMEOUT, test).await {
         Ok(tested) => tested.map_err(|why| why.to_string()),
         Err(_) => Err(format!(
-            "it has not answered within {} s",
+            "it did not respond within {} s",
             TEST_TIMEOUT.as_secs()
         )),
     }
@@ -239,7 +240,7 @@ fn schedule(wanted: &BackupSettings) -> Result<BackupSchedule, SsoUpdateError> {
         if value > max {
             return Err(invalid(
                 setting,
-                format!("{setting}: {value} is above {max}"),
+                format!("{setting}: {value} exceeds {max}"),
             ));
         }
     }

@@ -64,8 +64,9 @@ impl Frontend {
             .as_ref()
             .is_some_and(|stored| stored.is_some() != wanted.ldap.is_some())
         {
-            let why =
-                format!("`{name}` is a source of another kind; remove it, or choose another name");
+            let why = format!(
+                "`{name}` is a different kind of source; remove it, or choose another name"
+            );
             return Err(invalid("name", why));
         }
         let mut test_results = Vec::new();
@@ -214,7 +215,7 @@ impl Frontend {
                         == (&source.bind_dn, &source.ca, source.without_tls)
             });
             let found = self.secret(&request.bind_password, kept.map(|kept| kept.secret))?;
-            let why = "the bind password is missing; a new URL, CA or bind DN needs it again";
+            let why = "the bind password is missing; enter it again when you change the URL, CA or bind DN";
             (secret, source.secret) = found.ok_or_else(|| invalid("bind_password", why))?;
         }
         Ok((source, secret))

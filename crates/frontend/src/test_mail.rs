@@ -47,7 +47,7 @@ impl Frontend {
         match timeout(SENT_WITHIN, mail.send(to, &brand, &email)).await {
             Ok(sent) => sent.map_err(|why| why.to_string()),
             Err(_) => Err(format!(
-                "the mail server has not answered within {} s; port 465 needs the setting mail.tls = \"implicit\"",
+                "the mail server did not respond within {} s; port 465 needs the setting mail.tls = \"implicit\"",
                 SENT_WITHIN.as_secs()
             )),
         }

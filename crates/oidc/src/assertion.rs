@@ -75,7 +75,9 @@ impl ClientAssertion {
             Some((SignedAssertion::new(&jwt, jwt.claims()?), key))
         });
         signed.ok_or_else(|| {
-            refused("No key of this client has signed the client_assertion by RS256 or ES256.")
+            refused(
+                "The client_assertion is not signed with RS256 or ES256 by any key of this client.",
+            )
         })
     }
 
@@ -107,7 +109,7 @@ impl SignedAssertion {
         };
         if !self.typ.as_deref().is_none_or(is_type) {
             return Err(refused(
-                "The typ of the client_assertion is that of another kind of token.",
+                "The typ of the client_assertion indicates a different kind of token.",
             ));
         }
         if claims.get("iss") != claims.get("sub") {
@@ -127,7 +129,7 @@ impl SignedAssertion {
         let is_addressed = !audiences.is_empty() && audiences.iter().all(is_own);
         if audiences != [issuer.as_str()] && !(allows_endpoint && is_addressed) {
             let advice = if is_addressed {
-                ". An operator allows an endpoint by --endpoint-audience."
+                ". An admin can allow an endpoint URL with --endpoint-audience."
             } else {
                 ""
             };
@@ -145,7 +147,7 @@ impl SignedAssertion {
             .any(|name| claims.get(*name).is_some_and(is_future))
         {
             return Err(refused(
-                "The client_assertion is not valid yet. Check the clock of the client.",
+                "The client_assertion is not valid yet. Check the client's clock.",
             ));
         }
         let expiry_s = claims

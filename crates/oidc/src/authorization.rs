@@ -236,7 +236,7 @@ pub enum NonRedirectableError {
         client_id: String,
     },
     /// The reference to a pushed request is not from this cluster, or is that of another app.
-    #[error("the request_uri is not one that this app has got (invalid_request_uri)")]
+    #[error("the request_uri was not issued to this app (invalid_request_uri)")]
     UnknownRequestUri,
     /// The request has no redirect URI, which is only allowed if the app has registered exactly
     /// one.
@@ -418,13 +418,13 @@ impl OauthAuthorizationRequest {
                     text,
                 ));
             }
-            None => return Err(invalid("The request lacks the parameter response_type.")),
+            None => return Err(invalid("The response_type parameter is missing.")),
         }
         let scopes = OauthScopeSet::parse(parameters.get("scope")?.unwrap_or_default());
         let code_challenge = self.code_challenge(app)?;
         if target.is_page && code_challenge.is_none() {
             return Err(invalid(
-                "A redirect URI below a registered one needs a code_challenge (PKCE).",
+                "A redirect URI that is a subpath of a registered one requires a code_challenge (PKCE).",
             ));
         }
         let (acr_values, is_acr_essential) = match self.claimed_acr() {

@@ -59,7 +59,7 @@ impl OauthClientCredentials {
         if let Some(assertion) = form.secret("client_assertion")? {
             if authorization_header.is_some() || form.has("client_secret") {
                 return Err(invalid_client(
-                    "The request has a client secret and a client_assertion. Send one of them.",
+                    "The request has both a client secret and a client_assertion. Send only one.",
                 ));
             }
             return Self::from_assertion(assertion, form);
@@ -102,12 +102,14 @@ impl OauthClientCredentials {
             (Some(id), Some(_)) => id,
             (None, Some(_)) => {
                 return Err(invalid_client(
-                    "Both iss and sub of the client_assertion must be the client id. A workload sends its client_id too.",
+                    "Both iss and sub of the client_assertion must be the client id. A workload must also send its \
+                     client_id.",
                 ));
             }
             (Some(id), None) if id != subject => {
                 return Err(invalid_client(
-                    "The client_id is not the sub of the client_assertion. The token of a workload needs an iss that is a URL.",
+                    "The client_id does not match the sub of the client_assertion. The iss of a workload token must \
+                     be a URL.",
                 ));
             }
             (_, None) => subject,
@@ -121,7 +123,7 @@ impl OauthClientCredentials {
     }
 
     fn from_header(header: &str) -> Result<Self, OauthError> {
-        let invalid = || invalid_client("The header Authorization has no valid Basic credentials.");
+        let invalid = || invalid_client("The Authorization header has no valid Basic credentials.");
         if header.len() > HEADER_BYTES_MAX {
             return Err(invalid());
         }
@@ -161,7 +163,7 @@ impl OauthClientCredentials {
         match (&self.secret, app.is_public) {
             (_, true) => Ok(None),
             (Some(secret), false) => Ok(Some(secret)),
-            (None, false) => Err(invalid_client("The request lacks the client secret.")),
+            (None, false) => Err(invalid_client("The client secret is missing.")),
         }
     }
 }

@@ -184,10 +184,14 @@ impl AuthorizationCode {
         }
         match redirect_uri {
             None if self.has_redirect_uri => {
-                return refuse("The redirect_uri is missing. It must be the one of the login.");
+                return refuse(
+                    "The redirect_uri is missing. It must match the one in the authorization request.",
+                );
             }
             Some(sent) if sent != self.redirect_uri => {
-                return refuse("The redirect_uri is not the one of the login.");
+                return refuse(
+                    "The redirect_uri does not match the one in the authorization request.",
+                );
             }
             None | Some(_) => {}
         }
@@ -205,9 +209,9 @@ impl AuthorizationCode {
             (Some(_), None) => refuse("The code_verifier is missing."),
             // A PKCE verifier without a challenge is refused, because an attacker may have removed
             // the challenge from the authorization request (RFC 9700, section 4.8.2).
-            (None, Some(_)) => {
-                refuse("There is a code_verifier, but the login had no code_challenge.")
-            }
+            (None, Some(_)) => refuse(
+                "A code_verifier was sent, but the authorization request had no code_challenge.",
+            ),
         }
     }
 }

@@ -55,7 +55,7 @@ impl ProofKey {
             _ => return Err(refused("is sent more than once")),
         };
         let jwt = Jwt::split(&text).filter(|jwt| jwt.typ() == Some("dpop+jwt"));
-        let jwt = jwt.ok_or_else(|| refused("must be a JWT of the type dpop+jwt"))?;
+        let jwt = jwt.ok_or_else(|| refused("must be a JWT of type dpop+jwt"))?;
         let claims = Value::from(jwt.claims().unwrap_or_default());
         require(
             claims["jti"].as_str().is_some_and(|id| !id.is_empty()),
@@ -70,7 +70,7 @@ impl ProofKey {
             .is_some_and(|url| is_endpoint(url, issuer, target.path))
         {
             return Err(refused(&format!(
-                "is for another address (htu) than {}",
+                "is for a URL (htu) other than {}",
                 issuer.url(target.path)
             )));
         }
@@ -79,7 +79,7 @@ impl ProofKey {
             .map(|time_s| now_ms as f64 / 1_000.0 - time_s);
         if !age_s.is_some_and(|age_s| age_s.abs() <= AGE_MAX_S) {
             return Err(refused(&format!(
-                "must be made (iat) within {AGE_MAX_S} seconds of now; check the client's clock"
+                "must be issued (iat) within {AGE_MAX_S} seconds of now; check the client's clock"
             )));
         }
         if let Some(token) = target.access_token {
@@ -91,7 +91,7 @@ impl ProofKey {
             .filter(|key| !key.contains_key("d"))
             .and_then(Key::parse);
         let key = key.ok_or_else(|| {
-            refused("needs a public key of RSA, P-256, P-384 or Ed25519 as its jwk")
+            refused("needs an RSA, P-256, P-384 or Ed25519 public key as its jwk")
         })?;
         let is_signed =
             jwt.passes(|message, signature| key.verifies(jwt.algorithm(), message, signature));

@@ -110,7 +110,7 @@ impl OauthError {
     /// Error for a request without an access token.
     pub fn missing_token() -> Self {
         let description =
-            "The request has no access token. Send it in the header Authorization: Bearer.";
+            "The request has no access token. Send it in the Authorization: Bearer header.";
         Self {
             lacks_token: true,
             ..Self::new(OauthErrorCode::InvalidToken, description)

@@ -42,27 +42,25 @@ pub struct OidcIssuerUrl {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidOidcIssuerUrl {
     /// The issuer URL does not begin with `https://`.
-    #[error("the address must begin with https://, such as https://id.example.org")]
+    #[error("the URL must begin with https://, such as https://id.example.org")]
     Scheme,
     /// The issuer URL is not in canonical form. The field has the canonical spelling.
     #[error("write the issuer as {0}")]
     Spelling(String),
     /// The issuer URL has a path, query or fragment.
-    #[error(
-        "the address must end after the host or port: it has no path, query or fragment; try {0}"
-    )]
+    #[error("the URL must end after the host or port, with no path, query or fragment; try {0}")]
     Path(String),
     /// The issuer URL contains a user name or password.
-    #[error("the address must not contain a user name or password")]
+    #[error("the URL must not contain a username or password")]
     UserInfo,
     /// The host name in the issuer URL is invalid.
     #[error(
-        "the address needs a host name of letters a to z, digits, hyphens and dots, such as id.example.org; \
-         international names are written in their form with xn--"
+        "the URL needs a host name of letters a to z, digits, hyphens and dots, such as id.example.org; write \
+         international names in Punycode (xn--)"
     )]
     Host,
     /// The port in the issuer URL is invalid.
-    #[error("the port of the address must be a number from 1 to 65535")]
+    #[error("the port in the URL must be a number from 1 to 65535")]
     Port,
 }
 

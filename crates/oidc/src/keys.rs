@@ -125,7 +125,7 @@ pub struct JwtSigningKey {
 
 /// Error for a private key that cannot be read or does not belong to the algorithm.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error("the signing key is damaged or does not belong to the algorithm {}", .0.as_str())]
+#[error("the signing key is corrupt or does not match the algorithm {}", .0.as_str())]
 pub struct InvalidJwtSigningKey(JwtSigningAlgorithm);
 
 impl JwtSigningKey {

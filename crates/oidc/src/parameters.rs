@@ -106,7 +106,7 @@ impl OauthRequestParameters {
     /// Value of a parameter that the request must have.
     pub(crate) fn required_secret(&self, name: &str) -> Result<SecretFromOauthClient, OauthError> {
         let missing = || {
-            let text = format!("The request lacks the parameter {name}.");
+            let text = format!("The {name} parameter is missing.");
             OauthError::new(OauthErrorCode::InvalidRequest, &text)
         };
         self.secret(name)?.ok_or_else(missing)

@@ -51,15 +51,17 @@ const RESERVED: &AsciiSet = &NON_ALPHANUMERIC
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Error {
     /// No known key verifies the token. The provider may have a new one.
-    #[error("no key of the provider has signed the token; check its issuer, or its stored keys")]
+    #[error(
+        "the token is not signed by any key of the identity provider; check its issuer, or its stored keys"
+    )]
     UnknownKey,
     /// The token endpoint does not accept the code, perhaps because another server has redeemed it.
     #[error(
-        "the provider has refused the code{0}; check the redirect URI that it has for this site"
+        "the identity provider rejected the code{0}; check the redirect URI registered there for this site"
     )]
     CodeRefused(String),
     /// The person has declined the login, or the provider does not let them use this site.
-    #[error("the provider answered access_denied{0}")]
+    #[error("the identity provider returned access_denied{0}")]
     Denied(String),
     /// The person lacks a claim of `provider_admits`.
     #[error("{0}")]
@@ -148,7 +150,7 @@ fn invalid<T>(why: impl Into<String>) -> Result<T, Error> {
 
 /// Reads a JSON object. `what` names it in the error.
 fn object(json: &[u8], what: &str) -> Result<Claims, Error> {
-    serde_json::from_slice(json).or_else(|_| invalid(format!("{what} is no JSON object")))
+    serde_json::from_slice(json).or_else(|_| invalid(format!("{what} is not a JSON object")))
 }
 
 fn text<'a>(claims: &'a Claims, name: &str) -> &'a str {

@@ -149,9 +149,9 @@ pub fn first_difference(registered: &str, sent: &str) -> String {
         None => "no port".to_owned(),
     };
     if registered == sent {
-        "Both addresses are the same.".to_owned()
+        "Both URIs are the same.".to_owned()
     } else if registered.eq_ignore_ascii_case(sent) {
-        "Only upper and lower case differ.".to_owned()
+        "The URIs differ only in case.".to_owned()
     } else if !ours.scheme.eq_ignore_ascii_case(theirs.scheme) {
         format!(
             "The app sent {}://, but {}:// is registered.",
@@ -169,9 +169,9 @@ pub fn first_difference(registered: &str, sent: &str) -> String {
             port(ours.port)
         )
     } else if theirs.path.strip_suffix('/') == Some(ours.path) {
-        "The app sent a slash at the end, which the registered address does not have.".to_owned()
+        "The app sent a trailing slash, which the registered URI does not have.".to_owned()
     } else if ours.path.strip_suffix('/') == Some(theirs.path) {
-        "The registered address has a slash at the end, which the app did not send.".to_owned()
+        "The registered URI has a trailing slash, which the app did not send.".to_owned()
     } else if ours.path != theirs.path {
         let [ours, theirs] = [ours, theirs].map(|parts| match parts.path {
             "" => "no path",
@@ -179,8 +179,8 @@ pub fn first_difference(registered: &str, sent: &str) -> String {
         });
         format!("The app sent {theirs}, but {ours} is registered.")
     } else if ours.query != theirs.query {
-        "The parts after the question mark differ.".to_owned()
+        "The query strings differ.".to_owned()
     } else {
-        "Only upper and lower case differ in the scheme or host.".to_owned()
+        "The URIs differ only in the case of the scheme or host.".to_owned()
     }
 }

@@ -27,7 +27,7 @@ impl RegistrationRequest {
             .filter(|_| is_object)
             .ok_or_else(|| {
                 let text =
-                    "The request must be a JSON object, with a list of texts as redirect_uris.";
+                    "The request must be a JSON object, with an array of strings as redirect_uris.";
                 OauthError::new(OauthErrorCode::InvalidClientMetadata, text)
             })?;
         if !(1..=REDIRECT_URIS_MAX).contains(&request.redirect_uris.len()) {
@@ -52,7 +52,7 @@ impl RegistrationRequest {
         };
         apps.find(fits).ok_or_else(|| {
             let text = format!(
-                "An operator must allow registration with these redirect URIs first (quorid app add --registration): {}",
+                "An admin must allow registration with these redirect URIs first (quorid app add --registration): {}",
                 self.redirect_uris.join(" ")
             );
             OauthError::new(OauthErrorCode::InvalidRedirectUri, &text)

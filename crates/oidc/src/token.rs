@@ -160,7 +160,7 @@ impl OauthTokenRequest {
                 return Err(OauthError::new(OauthErrorCode::UnsupportedGrantType, &text));
             }
             None => {
-                let text = "The request lacks the parameter grant_type.";
+                let text = "The grant_type parameter is missing.";
                 return Err(OauthError::new(OauthErrorCode::InvalidRequest, text));
             }
         };

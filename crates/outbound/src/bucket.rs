@@ -59,7 +59,7 @@ pub enum Error {
     #[error(transparent)]
     Http(#[from] http_client::Error),
     /// The server has refused a request.
-    #[error("it answered {status}{why}")]
+    #[error("it returned {status}{why}")]
     Refused {
         /// Status of the answer.
         status: StatusCode,
@@ -69,10 +69,10 @@ pub enum Error {
         why: String,
     },
     /// An answer is not that of S3.
-    #[error("its answer is not that of an S3 server")]
+    #[error("its response is not a valid S3 response")]
     Foreign,
     /// An object was not read back as it was written.
-    #[error("it does not return what it was sent")]
+    #[error("it does not return the data that was uploaded")]
     Differs,
     /// The role with this name gave no credentials.
     #[error("cannot get credentials for the {0} role: {1}")]

@@ -72,13 +72,13 @@ pub enum MailError {
     #[error(transparent)]
     Pem(#[from] PemError),
     /// The recipient's mail address is invalid.
-    #[error("the mail address of the account is not valid: {0}")]
+    #[error("the account's email address is not valid: {0}")]
     Address(#[from] AddressError),
     /// The mail message could not be created.
-    #[error("cannot write the message: {0}")]
+    #[error("cannot compose the message: {0}")]
     Message(#[from] lettre::error::Error),
     /// The HTML part could not be rendered.
-    #[error("cannot write the message: {0}")]
+    #[error("cannot compose the message: {0}")]
     Layout(#[from] askama::Error),
     /// The trusted authorities or the name of the mail server are unusable.
     #[error("cannot set up TLS: {0}")]
@@ -91,7 +91,7 @@ pub enum MailError {
     Lacks(&'static str),
     /// The recipient's address needs an extension that the mail server lacks.
     #[error(
-        "the mail address has characters outside of ASCII, and the mail server does not offer SMTPUTF8"
+        "the email address has non-ASCII characters, and the mail server does not offer SMTPUTF8"
     )]
     InternationalAddress,
     /// The mail server refused the message or is unreachable.
@@ -105,7 +105,7 @@ pub enum MailError {
         text: String,
     },
     /// The mail server has stopped answering.
-    #[error("the mail server has not answered within {} s ({})", .1.as_secs(), .0)]
+    #[error("the mail server did not respond within {} s ({})", .1.as_secs(), .0)]
     Timeout(Step, Duration),
 }
 

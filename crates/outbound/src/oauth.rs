@@ -191,7 +191,7 @@ impl Token {
         }
         if text.is_empty() || !text.bytes().all(|byte| byte.is_ascii_graphic()) {
             return Err(Error {
-                text: "its answer has no valid access_token; check its address".to_owned(),
+                text: "its response has no valid access_token; check its URL".to_owned(),
                 kind: ErrorKind::Invalid,
             });
         }
@@ -222,7 +222,7 @@ fn refusal(status: StatusCode, body: &Value) -> Error {
         200 | 400 | 401 | 403 if !ERRORS_AFTER_LOGIN.contains(&code) => ErrorKind::Unauthenticated,
         _ => ErrorKind::Invalid,
     };
-    let mut text = format!("it answered {status}");
+    let mut text = format!("it returned {status}");
     // Zoom calls the description `reason`.
     for key in ["error", "error_description", "reason"] {
         if let Some(detail) = body[key].as_str() {

@@ -115,7 +115,7 @@ pub enum PasswordHashingError {
     #[error(transparent)]
     Weak(#[from] WeakPasswordReason),
     /// The settings for password hashing or a stored password hash are invalid.
-    #[error("this server has a fault: {0}; its log says more")]
+    #[error("internal error on this server: {0}; see its log for details")]
     Fault(#[from] Fault),
 }
 
@@ -320,8 +320,8 @@ impl HashPool {
         if needed >= has {
             warn!(
                 event = "password_hash_too_large",
-                "an imported password hash needs {needed} KiB of memory, and this server has {has} KiB; give the server \
-                 more memory, or the account a new password"
+                "an imported password hash needs {needed} KiB of memory, and this server has {has} KiB; give the \
+                 server more memory, or set a new password for the account"
             );
         }
         needed < has

@@ -52,15 +52,15 @@ const HASH_BYTES_MIN: usize = 16;
 pub enum UnsupportedHash {
     /// The format of the password hash is not supported.
     #[error(
-        "this format of password hashes is not supported; supported are $argon2id$, \
-         $argon2i$, $argon2d$, $2a$, $2b$ and $2y$ (bcrypt), $5$ and $6$ (sha-crypt), $y$ (yescrypt), $apr1$, \
-         $pbkdf2-sha1$, $pbkdf2-sha256$, $pbkdf2-sha512$, {{PBKDF2-SHA256}}, {{PBKDF2-SHA512}}, $scrypt$, {{SSHA}}, \
-         {{SSHA256}}, {{SSHA512}}, {{SHA512}}, and those of Django, Drupal and WordPress"
+        "this password hash format is not supported; supported formats: $argon2id$, $argon2i$, $argon2d$, $2a$, $2b$ \
+         and $2y$ (bcrypt), $5$ and $6$ (sha-crypt), $y$ (yescrypt), $apr1$, $pbkdf2-sha1$, $pbkdf2-sha256$, \
+         $pbkdf2-sha512$, {{PBKDF2-SHA256}}, {{PBKDF2-SHA512}}, $scrypt$, {{SSHA}}, {{SSHA256}}, {{SSHA512}}, \
+         {{SHA512}}, and those of Django, Drupal and WordPress"
     )]
     Unknown,
     /// The prefix names a supported password hash format, but the rest of the hash is invalid.
     #[error(
-        "it begins like a hash of {scheme} but the rest is malformed; it must look like {example}"
+        "it has the prefix of {scheme}, but the rest is malformed; it must look like {example}"
     )]
     Malformed {
         /// Name of the password hash scheme, such as `bcrypt`.
@@ -70,7 +70,7 @@ pub enum UnsupportedHash {
     },
     /// Verifying a password against this hash would take too much time or memory.
     #[error(
-        "its {what} is {value}, and {scheme} is accepted up to {most}: a password must be set instead"
+        "its {what} is {value}, but {scheme} is supported only up to {most}: a password must be set instead"
     )]
     TooCostly {
         /// Name of the password hash scheme, such as `bcrypt`.
@@ -83,7 +83,7 @@ pub enum UnsupportedHash {
         most: u64,
     },
     /// The password hash is longer than any hash of a supported scheme.
-    #[error("it has {bytes} bytes; it may have {} at most", StoredHash::BYTES_MAX)]
+    #[error("it has {bytes} bytes; the maximum is {}", StoredHash::BYTES_MAX)]
     TooLong {
         /// Length of the refused password hash, in bytes.
         bytes: usize,

@@ -25,13 +25,13 @@ const ENTRY_COLUMNS: &Columns = &[
     ("real_name", Some("Name")),
     ("kind", Some("Kind")),
     ("resource", Some("Access to")),
-    ("refusal", Some("Refused")),
+    ("refusal", Some("Denied")),
     ("groups", Some("Through")),
     ("roles", Some("Roles")),
     ("scopes", Some("Scopes")),
     ("clients", Some("Clients")),
     ("end_time", Some("Until")),
-    ("second_factor", Some("Second factor")),
+    ("second_factor", Some("MFA")),
     ("last_opened_day", Some("Last opened")),
     ("account_kind", None),
     ("account_id", None),
@@ -48,8 +48,8 @@ const CHANGE_COLUMNS: &Columns = &[
     ("kind", Some("Kind")),
     ("resource", Some("Access to")),
     ("groups", Some("Through")),
-    ("gained", Some("New rights")),
-    ("lost", Some("Former rights")),
+    ("gained", Some("Permissions gained")),
+    ("lost", Some("Permissions lost")),
     ("author", Some("By")),
     ("reason", Some("Reason")),
     ("revision", Some("Revision")),
@@ -190,7 +190,7 @@ pub fn gaps(page: &AccessPage) -> Vec<String> {
     let count = page.purged.len();
     let purged = (count > 0).then(|| {
         format!(
-            "the report lacks {} of that time, because of a later purge",
+            "the report is missing {} from that time, because of a later purge",
             accounts(count as u64)
         )
     });
@@ -309,7 +309,7 @@ fn sentences(effects: AccessEffects) -> Vec<String> {
         ] {
             let thing = match (change.change == direction, rights.join(" and ").as_str()) {
                 (false, "") => continue,
-                (false, rights) => format!("{rights} at {name}"),
+                (false, rights) => format!("{rights} in {name}"),
                 (true, "") => name.clone(),
                 (true, rights) => format!("{name} ({rights})"),
             };
@@ -327,7 +327,7 @@ fn sentences(effects: AccessEffects) -> Vec<String> {
             shown.map(|(account, things)| format!("{account} would {verb} {}", things.join(", "))),
         );
         sentences
-            .extend(has_more.then(|| format!("{} in all would {verb} access", accounts(count))));
+            .extend(has_more.then(|| format!("{} in total would {verb} access", accounts(count))));
     }
     sentences.extend(
         effects

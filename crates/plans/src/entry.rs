@@ -36,7 +36,7 @@ impl<T> From<T> for Entry<T> {
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(
     untagged,
-    expecting = "expected a text in quotes, a whole number, true, false, or a list of texts"
+    expecting = "expected a quoted string, a whole number, true, false, or a list of strings"
 )]
 #[allow(
     missing_docs,

@@ -18,7 +18,11 @@ pub trait Files: Sync {
 
     /// Fetches a document by its URL. Servers never do.
     fn fetch<'a>(&'a self, _url: &'a str) -> BoxFuture<'a, Result<Vec<u8>>> {
-        Box::pin(async { Err(Error::invalid("only the command line fetches documents")) })
+        Box::pin(async {
+            Err(Error::invalid(
+                "documents can only be fetched from the command line",
+            ))
+        })
     }
 }
 

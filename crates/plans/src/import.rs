@@ -255,7 +255,7 @@ async fn process(
     let outcome = task.await.unwrap_or_else(|error| {
         LineOutcome::Stopped(Error::new(
             ErrorKind::Fault,
-            format!("a task ended: {error}"),
+            format!("a task failed: {error}"),
         ))
     });
     (position, outcome)

@@ -29,9 +29,9 @@ impl ConnectedApp {
     #[must_use]
     pub fn consequence(&self) -> &'static str {
         if self.told {
-            "is told that the session has ended"
+            "is notified that the session has ended"
         } else {
-            "is not told, and may keep its own session"
+            "is not notified, and may keep its own session"
         }
     }
 

@@ -14,7 +14,7 @@ pub async fn find(name: &str, client: &Client) -> Result<Provider> {
     found.ok_or_else(|| {
         Error::new(
             ErrorKind::NoProvider,
-            format!("there is no provider `{name}`"),
+            format!("there is no identity provider `{name}`"),
         )
         .hint("quorid provider list")
     })

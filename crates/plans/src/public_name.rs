@@ -110,10 +110,10 @@ impl Stranded {
     /// The consequences of a new name, as clauses.
     #[must_use]
     pub fn warnings(&self) -> Vec<String> {
-        let mut warnings = vec!["all apps must be given the new address".to_owned()];
+        let mut warnings = vec!["all apps must be updated with the new URL".to_owned()];
         if !self.locked_out.is_empty() {
             warnings.push(format!(
-                "passkeys do not work at another host, which locks out {}: {}",
+                "passkeys do not work on a different domain, which locks out {}: {}",
                 persons(self.locked_out.len()),
                 self.names()
             ));
@@ -203,7 +203,7 @@ fn first_of<'a>(names: impl ExactSizeIterator<Item = &'a str>) -> String {
 }
 
 fn persons(count: usize) -> String {
-    format!("{count} {}", if count == 1 { "person" } else { "persons" })
+    format!("{count} {}", if count == 1 { "user" } else { "users" })
 }
 
 impl Person {
@@ -212,10 +212,17 @@ impl Person {
     /// The password goes first, so that it never suffices alone.
     pub async fn invite_again(&self, client: &Client) -> Result<Result<(), String>> {
         if !self.has_address {
-            return Ok(Err("the account has no mail address".to_owned()));
+            return Ok(Err("the account has no email address".to_owned()));
         }
         if client.sso().await?.open_access {
-            return Err(Error::invalid("with open access, anybody could take an account that has no password and no passkey").hint("quorid factor reset NAME --link, and hand the link over at once"));
+            return Err(Error::invalid(
+                "with open access, anyone could take over an account that has no password and \
+                no passkey",
+            )
+            .hint(
+                "quorid \
+                factor reset NAME --link, and hand over the link immediately",
+            ));
         }
         let account = [AccountName::meant_by(&self.id)];
         // Fails without a mail server, before anything is removed.

@@ -48,7 +48,8 @@ impl ReceiverSpec {
         let header = normal_header(header).map_err(|why| Error::invalid(why.to_string()))?;
         let options = self.scim.attributes()?;
         if client.sso().await?.issuer.is_empty() {
-            let why = "secrets of receivers are encrypted with the keys of single sign-on, which is not set up";
+            let why = "SCIM target and webhook secrets are encrypted with the keys of single sign-on, which is not \
+                set up";
             return Err(Error::invalid(why).hint("quorid sso init --help"));
         }
         self.prepare_app(client).await?;
@@ -101,7 +102,7 @@ impl ReceiverSpec {
         };
         match client.receivers(Some(&AccountName::meant_by(app))).await {
             Ok(receivers) if receivers.iter().any(is_complete) => Err(Error::invalid(format!(
-                "{app} has a {protocol} receiver already"
+                "{app} already has a {protocol} endpoint"
             ))
             .hint(format!("quorid delivery secret {app}"))
             .hint(format!(
@@ -129,7 +130,8 @@ impl ReceiverSpec {
         let mut warnings = Vec::new();
         if is_exposed(self.address.trim()) {
             warnings.push(
-                "the address has no TLS, so others on the network can read what is sent".to_owned(),
+                "the URL does not use TLS, so others on the network can read what is sent"
+                    .to_owned(),
             );
         }
         let app = AccountName::meant_by(&self.app);
@@ -139,7 +141,7 @@ impl ReceiverSpec {
                 .await?;
             if !findings.error.is_empty() {
                 warnings.push(format!(
-                    "the receiver is added, but a test has failed: {}",
+                    "the endpoint was added, but its test failed: {}",
                     findings.error
                 ));
             }
@@ -155,7 +157,7 @@ pub fn describe_findings(findings: &TestReceiverResponse) -> Vec<String> {
     let lacks = findings
         .lacks
         .iter()
-        .map(|feature| format!("it lacks {}: {}", feature.name, feature.fallback));
+        .map(|feature| format!("it is missing {}: {}", feature.name, feature.fallback));
     let advice = findings.advice.iter().cloned();
     lacks
         .chain(advice)
@@ -173,7 +175,8 @@ fn existing_users(findings: &TestReceiverResponse) -> Option<String> {
     let named = names[..names.len().min(NAMED_MAX)].join(", ");
     let rest = if names.len() > NAMED_MAX { ", ..." } else { "" };
     (!names.is_empty()).then(|| {
-        format!("persons who have an account there that is not from here: {count} ({named}{rest}); only scim_adopts takes these accounts over")
+        format!("users with an account there that Quorid did not create: {count} ({named}{rest}); only scim_adopts \
+            takes these accounts over")
     })
 }
 

@@ -127,33 +127,31 @@ impl Impact {
             .filter(|person| !person.has_second_factor);
         let without_factor: Vec<_> = without_factor.collect();
         let (consequence, persons) = match (self.requirement, self.is_of_app) {
-            (LoginRequirement::SecondFactor, false) => (
-                "must add a second factor at the next login in a browser",
-                &without_factor,
-            ),
-            (LoginRequirement::SecondFactor, true) => (
-                "must add a second factor before opening the app",
-                &without_factor,
-            ),
+            (LoginRequirement::SecondFactor, false) => {
+                ("must set up MFA at the next browser login", &without_factor)
+            }
+            (LoginRequirement::SecondFactor, true) => {
+                ("must set up MFA before opening the app", &without_factor)
+            }
             (LoginRequirement::FreshLogin, false) => (
-                "must log in again to open an app, unless the last login is fresh",
+                "must log in again to open an app, unless the last login was recent",
                 &all,
             ),
             (LoginRequirement::FreshLogin, true) => (
-                "must log in again to open the app, unless the last login is fresh",
+                "must log in again to open the app, unless the last login was recent",
                 &all,
             ),
         };
         let mut warnings = Vec::from_iter(warning(consequence, persons));
         if self.need_tokens() {
             let tokens =
-                "must use a token for LDAP, SCIM and the API, where the password alone is refused";
+                "must use a token for LDAP, SCIM and the API, where a password alone is rejected";
             warnings.extend(warning(tokens, &all));
         }
         if !self.tokens.is_empty() {
             warnings.push(format!(
-                "older tokens of these persons stay valid ({}), and a password alone may have created them; \
-                 `quorid token list NAME` shows them, and `quorid token revoke ID` ends one",
+                "existing tokens of these users stay valid ({}), and may have been created with a password alone; \
+                 list them with `quorid token list NAME`, and revoke one with `quorid token revoke ID`",
                 self.tokens.len()
             ));
         }
@@ -169,10 +167,10 @@ fn warning(consequence: &str, persons: &[&AffectedPerson]) -> Option<String> {
     let names = names.join(", ");
     Some(match (persons.len(), more) {
         (0, _) => return None,
-        (1, _) => format!("1 person {consequence}: {names}"),
-        (count, 0) => format!("{count} persons {consequence}: {names}"),
+        (1, _) => format!("1 user {consequence}: {names}"),
+        (count, 0) => format!("{count} users {consequence}: {names}"),
         (count, more) => format!(
-            "{count} persons {consequence}: {names} and {more} more; `quorid factor require --dry-run` lists all"
+            "{count} users {consequence}: {names} and {more} more; `quorid factor require --dry-run` lists all"
         ),
     })
 }
@@ -201,7 +199,7 @@ impl Warnings {
         }
         let names = match Names::read(client, Read::Linearizable).await {
             Ok(names) => names,
-            Err(error) => return Self(vec![format!("cannot list the affected persons: {error}")]),
+            Err(error) => return Self(vec![format!("cannot list the affected users: {error}")]),
         };
         let is_set = |requirement: LoginRequirement| {
             let name = names.of(requirement.attribute());
@@ -245,7 +243,7 @@ impl Warnings {
             match Impact::read(client, requirement, scope).await {
                 Ok(affected) => warnings.extend(affected.warnings()),
                 // The change reports its own error, such as a missing group, and then no warning is printed.
-                Err(error) => warnings.push(format!("cannot list the affected persons: {error}")),
+                Err(error) => warnings.push(format!("cannot list the affected users: {error}")),
             }
         }
         if is_set(LoginRequirement::SecondFactor)
@@ -259,7 +257,7 @@ impl Warnings {
 
 /// Message for a directory in which requirements for logins cannot be met.
 pub const WITHOUT_SSO: &str =
-    "single sign-on is not set up, so nobody can add a second factor or open an app";
+    "single sign-on is not set up, so no one can set up MFA or open an app";
 
 /// Returns the direct members that a group has after a change of its members.
 async fn members_after(
@@ -391,7 +389,7 @@ mod tests {
         let persons: Vec<_> = persons.iter().collect();
         assert_eq!(warning("must", &[]), None);
         let text = warning("must", &persons).expect("a warning");
-        assert!(text.starts_with("23 persons must: p1, p2, "), "{text}");
+        assert!(text.starts_with("23 users must: p1, p2, "), "{text}");
         assert!(text.contains("p20 and 3 more; "), "{text}");
     }
 }

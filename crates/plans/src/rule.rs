@@ -93,10 +93,10 @@ impl Plan {
             return Ok(());
         }
         Err(Error::input(format!(
-            "nothing was changed: {count} of {members} persons would leave the group"
+            "nothing was changed: {count} of {members} users would leave the group"
         ))
         .hint(format!(
-            "read the list of --dry-run, then add --approve {count}"
+            "review the list from --dry-run, then add --approve {count}"
         )))
     }
 
@@ -121,7 +121,7 @@ impl Plan {
             .await
             .map_err(|error| {
                 Error::from(error).after(
-                    "the rule is stored, and the servers apply it; but a change of members failed",
+                    "the rule is saved and the servers apply it, but updating the members failed",
                 )
             })
     }

@@ -142,8 +142,8 @@ pub fn definition(row: AttributeDefinition) -> Result<Definition, String> {
         unique: row.unique,
         indexed: row.indexed,
         changed_by: WriteAccess::parse(&row.changed_by)
-            .ok_or("changed_by is owner, manager or operator")?,
-        read_by: ReadAccess::parse(&row.read_by).ok_or("read_by is everyone or staff")?,
+            .ok_or("changed_by must be owner, manager or operator")?,
+        read_by: ReadAccess::parse(&row.read_by).ok_or("read_by must be everyone or staff")?,
     };
     Definition::new(properties).map_err(|why| why.to_string())
 }

@@ -29,7 +29,7 @@ pub fn parse(name: &str, text: &str, known: &[Setting]) -> Result<u64> {
     };
     value.ok_or_else(|| {
         Error::invalid(format!(
-            "`{text}` is not a valid value of {name}: give {example}"
+            "`{text}` is not a valid value for {name}: use {example}"
         ))
     })
 }
@@ -37,7 +37,9 @@ pub fn parse(name: &str, text: &str, known: &[Setting]) -> Result<u64> {
 fn unknown(name: &str, known: &[Setting]) -> Error {
     let known: Vec<_> = known.iter().map(|setting| setting.name.as_str()).collect();
     let known = known.join(", ");
-    Error::invalid(format!("there is no setting `{name}`; there are {known}"))
+    Error::invalid(format!(
+        "there is no setting `{name}`; valid settings: {known}"
+    ))
 }
 
 fn milliseconds(text: &str) -> Option<u64> {

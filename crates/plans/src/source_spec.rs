@@ -119,7 +119,7 @@ impl SourceSpec {
             return Ok(self.ca.clone());
         };
         if self.ca.is_some() {
-            return Err(Error::invalid("give either ca or ca_file"));
+            return Err(Error::invalid("specify either ca or ca_file"));
         }
         let name = files.describe("the CA file", path);
         let text = files.read(path);
@@ -127,7 +127,7 @@ impl SourceSpec {
         // An empty text would select the system's CAs, and a key would end up in exports.
         if !text.contains("BEGIN CERTIFICATE") || text.contains("PRIVATE KEY") {
             return Err(Error::input(format!(
-                "{name} must have PEM certificates, and no private key"
+                "{name} must contain PEM certificates, and no private key"
             )));
         }
         Ok(Some(text))
@@ -183,7 +183,7 @@ fn parse_interval(text: &str) -> Result<u32> {
         .filter(|minutes| seconds.is_multiple_of(60) && allowed.contains(minutes))
         .ok_or_else(|| {
             Error::invalid(format!(
-                "invalid interval `{text}`: give whole minutes up to a year, such as 15m, 6h or 7d"
+                "invalid interval `{text}`: use whole minutes up to a year, such as 15m, 6h or 7d"
             ))
         })
 }

@@ -42,11 +42,13 @@ pub struct SsoAppPreset {
 
 const PROXY_CALLBACK: &[&str] = &["{url}/.quorid/callback"];
 
-const AT_ONCE: &str = "is refused at the next request; a WebSocket that is open stays open";
+const AT_ONCE: &str = "is denied at the next request; open WebSockets stay open";
 const WITH_ID_TOKEN: &str =
     "stays logged in until the ID token expires, for up to {id_token_lifetime}";
-const UNTIL_BLOCKED: &str = "cannot log in again, but keeps sessions, tokens and keys of the program until you disable them there too";
-const BY_NOTICE: &str = "is logged out by a logout notice within seconds, but keeps app passwords and API keys until you disable them there too";
+const UNTIL_BLOCKED: &str = "cannot log in again, but keeps their sessions, tokens and keys in the app until you \
+    disable them there too";
+const BY_NOTICE: &str = "is logged out within seconds via back-channel logout, but keeps app passwords and API keys \
+    until you disable them there too";
 
 /// Values of the fields that a preset leaves out.
 const DEFAULTS: SsoAppPreset = SsoAppPreset {
@@ -72,7 +74,7 @@ pub const PRESETS: &[SsoAppPreset] = &[
         web_server: "Apache",
         redirect_uris: &["{url}/login"],
         logout_uris: &["{url}/"],
-        place: "In the configuration of the site",
+        place: "In the site's configuration",
         settings: "\
 OIDCProviderMetadataURL {issuer}/.well-known/openid-configuration
 OIDCClientID {client_id}
@@ -89,17 +91,17 @@ OIDCCryptoPassphrase \"exec:/usr/bin/openssl rand -hex 32\"
     Require valid-user
 </Location>",
         logout_notice: "{url}/login?logout=backchannel",
-        disabled: "is logged out by a logout notice within seconds, or else after up to 8h",
+        disabled: "is logged out within seconds via back-channel logout, or otherwise within 8h",
         by_name: "`OIDCRemoteUserClaim preferred_username`",
-        note: "The site's own `Require` lines hold too. For sessions that outlast a reload, and for several Apache \
-            servers, use one fixed OIDCCryptoPassphrase.",
+        note: "The site's own `Require` lines still apply. To keep sessions across a reload or share them between \
+            Apache servers, set a fixed OIDCCryptoPassphrase.",
         ..DEFAULTS
     },
     SsoAppPreset {
         name: "argocd",
         title: "Argo CD",
         redirect_uris: &["{url}/auth/callback"],
-        place: "A command for the secret, and lines for the ConfigMap argocd-cm",
+        place: "Run the command to store the secret, then add the remaining lines to the argocd-cm ConfigMap",
         settings: "\
 kubectl -n argocd patch secret argocd-secret -p '{\"stringData\":{\"oidc.quorid.clientSecret\":\"{client_secret}\"}}'
 
@@ -115,10 +117,10 @@ oidc.config: |
     },
     SsoAppPreset {
         name: "argocd-cli",
-        title: "Argo CD on the command line",
+        title: "Argo CD CLI",
         redirect_uris: &["http://localhost:8085/auth/callback"],
         is_public: true,
-        place: "In the ConfigMap argocd-cm, below oidc.config",
+        place: "In the argocd-cm ConfigMap, under oidc.config",
         settings: "  cliClientID: {client_id}",
         disabled: WITH_ID_TOKEN,
         ..DEFAULTS
@@ -127,7 +129,7 @@ oidc.config: |
         name: "caddy",
         web_server: "Caddy",
         redirect_uris: PROXY_CALLBACK,
-        place: "In the Caddyfile, which needs no client secret",
+        place: "In the Caddyfile (no client secret needed)",
         settings: include_str!("catalog/Caddyfile"),
         disabled: AT_ONCE,
         note: "Put your own `handle` blocks below these lines.",
@@ -137,7 +139,7 @@ oidc.config: |
         name: "gitea",
         title: "Gitea",
         redirect_uris: &["{url}/user/oauth2/quorid/callback"],
-        place: "On Gitea's machine, as its user",
+        place: "On the Gitea host, as the user that runs Gitea",
         settings: "\
 gitea admin auth add-oauth --name quorid --provider openidConnect \\
   --key {client_id} --secret {client_secret} \\
@@ -150,7 +152,7 @@ gitea admin auth add-oauth --name quorid --provider openidConnect \\
         name: "gitlab",
         title: "GitLab",
         redirect_uris: &["{url}/users/auth/openid_connect/callback"],
-        place: "In /etc/gitlab/gitlab.rb, before `gitlab-ctl reconfigure`",
+        place: "In /etc/gitlab/gitlab.rb, then run `gitlab-ctl reconfigure`",
         settings: "\
 gitlab_rails['omniauth_allow_single_sign_on'] = ['openid_connect']
 gitlab_rails['omniauth_block_auto_created_users'] = false
@@ -220,8 +222,8 @@ Client secret:  {client_secret}
 Scope:          openid email profile",
         logout_notice: "{url}/api/oauth/backchannel-logout",
         disabled: BY_NOTICE,
-        note: "Versions of Immich without back-channel logout keep the session too. Log in as its administrator first: \
-            Immich links an existing account to the first person with its mail address.",
+        note: "In Immich versions without back-channel logout, the session stays active too. Log in as the Immich \
+            admin first: Immich links an existing account to the first user who logs in with its email address.",
         ..DEFAULTS
     },
     SsoAppPreset {
@@ -229,7 +231,7 @@ Scope:          openid email profile",
         title: "Kubernetes",
         redirect_uris: &["http://localhost:8000", "http://localhost:18000"],
         is_public: true,
-        place: "For the API server, and then on each user's machine",
+        place: "On the API server, then on each user's computer",
         settings: "\
 kube-apiserver --oidc-issuer-url={issuer} --oidc-client-id={client_id} \\
   --oidc-username-claim=sub --oidc-groups-claim=groups --oidc-groups-prefix=quorid:
@@ -240,7 +242,8 @@ kubectl config set-credentials quorid --exec-api-version=client.authentication.k
   --exec-arg=--oidc-extra-scope=profile --exec-arg=--oidc-extra-scope=groups",
         disabled: WITH_ID_TOKEN,
         by_name: "`--oidc-username-claim=preferred_username`",
-        note: "Role bindings name the group engineers as quorid:engineers. Add that name to existing bindings first.",
+        note: "In role bindings, the group engineers appears as quorid:engineers. Add that name to existing bindings \
+            first.",
         ..DEFAULTS
     },
     SsoAppPreset {
@@ -248,7 +251,7 @@ kubectl config set-credentials quorid --exec-api-version=client.authentication.k
         title: "MinIO",
         redirect_uris: &["{url}/oauth_callback"],
         id_token_lifetime: "8h",
-        place: "In MinIO's environment; people get the policies that are named like their groups",
+        place: "In MinIO's environment; users get the policies with the same names as their groups",
         settings: "\
 MINIO_BROWSER_REDIRECT_URL={url}
 MINIO_IDENTITY_OPENID_CONFIG_URL={issuer}/.well-known/openid-configuration
@@ -269,7 +272,7 @@ MINIO_STS_DURATION=8h",
             "{url}/index.php/apps/user_oidc/code",
         ],
         logout_uris: &["{url}/"],
-        place: "On Nextcloud's machine, as its user, in Nextcloud's directory",
+        place: "On the Nextcloud host, in the Nextcloud directory, as the user that runs Nextcloud",
         settings: "\
 php occ app:install user_oidc
 php occ user_oidc:provider quorid --clientid={client_id} --clientsecret={client_secret} \\
@@ -278,17 +281,18 @@ php occ user_oidc:provider quorid --clientid={client_id} --clientsecret={client_
         logout_notice: "{url}/index.php/apps/user_oidc/backchannel-logout/quorid",
         disabled: BY_NOTICE,
         by_name: "`--unique-uid=0 --mapping-uid=preferred_username`",
-        note: "Keep a local administrator: each login replaces the groups of the person in Nextcloud.",
+        note: "Keep a local admin: each login replaces the user's groups in Nextcloud.",
         ..DEFAULTS
     },
     SsoAppPreset {
         name: "nginx",
         web_server: "nginx",
         redirect_uris: PROXY_CALLBACK,
-        place: "In the server block of nginx, which needs no client secret",
+        place: "In the nginx server block (no client secret needed)",
         settings: include_str!("catalog/nginx.conf"),
         disabled: AT_ONCE,
-        note: "On nginx's machine, proxy_ssl_trusted_certificate must have the authority of the certificate of {issuer}.",
+        note: "On the nginx host, proxy_ssl_trusted_certificate must include the CA that issued the certificate for \
+            {issuer}.",
         ..DEFAULTS
     },
     SsoAppPreset {
@@ -297,7 +301,7 @@ php occ user_oidc:provider quorid --clientid={client_id} --clientsecret={client_
         redirect_uris: &["{url}/oauth2/callback"],
         // After a refresh that failed, oauth2-proxy keeps a session as long as its ID token is valid.
         id_token_lifetime: "1m",
-        place: "Flags of oauth2-proxy, besides --upstream and the address that it listens at",
+        place: "Flags for oauth2-proxy, in addition to --upstream and its listen address",
         settings: "\
 oauth2-proxy --provider=oidc --oidc-issuer-url={issuer} \\
   --client-id={client_id} --client-secret={client_secret} \\
@@ -311,7 +315,7 @@ oauth2-proxy --provider=oidc --oidc-issuer-url={issuer} \\
         name: "proxmox",
         title: "Proxmox VE",
         redirect_uris: &["{url}"],
-        place: "On a Proxmox node, as root; people log in at the addresses above only",
+        place: "On a Proxmox node, as root; users can log in only at the URLs above",
         settings: "\
 pveum realm add quorid --type openid --issuer-url {issuer} \\
   --client-id {client_id} --client-key {client_secret} \\
@@ -324,11 +328,11 @@ pveum realm add quorid --type openid --issuer-url {issuer} \\
         name: "traefik",
         web_server: "Traefik",
         redirect_uris: PROXY_CALLBACK,
-        place: "In Traefik's dynamic configuration, as a middleware of the router; it needs no client secret",
+        place: "In Traefik's dynamic configuration, as a router middleware (no client secret needed)",
         settings: include_str!("catalog/traefik.yaml"),
         disabled: AT_ONCE,
-        note: "The router needs `middlewares: [quorid-{client_id}]`. If {issuer} is behind a Traefik, \
-            its entry point needs the address of this one in forwardedHeaders.trustedIPs.",
+        note: "The router needs `middlewares: [quorid-{client_id}]`. If {issuer} is behind another Traefik, add this \
+            one's IP address to forwardedHeaders.trustedIPs on that entry point.",
         ..DEFAULTS
     },
     SsoAppPreset {
@@ -338,7 +342,7 @@ pveum realm add quorid --type openid --issuer-url {issuer} \\
             "{url}/ui/vault/auth/oidc/oidc/callback",
             "http://localhost:8250/oidc/callback",
         ],
-        place: "With a token that may configure Vault",
+        place: "With a token that has permission to configure Vault",
         settings: "\
 vault auth enable oidc
 vault write auth/oidc/config oidc_discovery_url={issuer} \\
@@ -347,7 +351,7 @@ vault write auth/oidc/role/default user_claim=sub groups_claim=groups \\
   oidc_scopes=profile,email,groups token_policies=default token_max_ttl=8h \\
   allowed_redirect_uris={url}/ui/vault/auth/oidc/oidc/callback \\
   allowed_redirect_uris=http://localhost:8250/oidc/callback",
-        disabled: "stays logged in until the token of Vault expires, for up to 8h",
+        disabled: "stays logged in until the Vault token expires, for up to 8h",
         ..DEFAULTS
     },
 ];

@@ -24,30 +24,32 @@ pub const SAML_PRESETS: &[SamlPreset] = &[
     SamlPreset {
         name: "aws",
         title: "AWS",
-        tenant: "the number of the AWS account, which has 12 digits",
+        tenant: "the 12-digit AWS account ID",
         entity_id: "urn:amazon:webservices",
         consumer: "https://signin.aws.amazon.com/saml",
         attributes: &[
             "https://aws.amazon.com/SAML/Attributes/Role=arn:aws:iam::{tenant}:role/{roles},arn:aws:iam::{tenant}:saml-provider/quorid",
             "https://aws.amazon.com/SAML/Attributes/RoleSessionName={preferred_username}",
         ],
-        steps: "In IAM, add a SAML identity provider with the name quorid from the metadata, and roles that trust it. \
-                --role ROLE=GROUP gives such a role to the members of a group. \
-                For IAM Identity Center, use its --metadata and --subject mail instead of this preset.",
+        steps: "In IAM, create a SAML identity provider named quorid from the metadata, and roles that trust it. To \
+            give a group's members one of these roles, grant it to the group as an app role (CLI: --role \
+            ROLE=GROUP). For IAM Identity Center, skip this preset: add a SAML app from its metadata, with the \
+            email address as the subject (CLI: --metadata and --subject mail).",
     },
     SamlPreset {
         name: "github",
         title: "GitHub",
-        tenant: "the name of the organisation at GitHub",
+        tenant: "the name of the GitHub organization",
         entity_id: "https://github.com/orgs/{tenant}",
         consumer: "https://github.com/orgs/{tenant}/saml/consume",
         attributes: &["full_name={name}", "emails={email}"],
-        steps: "Enable SAML in the organisation's settings, with the login URL, the entity id as issuer, and the certificate.",
+        steps: "Enable SAML in the organization's settings, and enter the login URL, the entity ID as the issuer, \
+            and the certificate.",
     },
     SamlPreset {
         name: "sentry",
         title: "Sentry",
-        tenant: "the slug of the organisation at sentry.io",
+        tenant: "the organization slug on sentry.io",
         entity_id: "https://sentry.io/saml/metadata/{tenant}/",
         consumer: "https://sentry.io/saml/acs/{tenant}/",
         attributes: &[
@@ -56,7 +58,8 @@ pub const SAML_PRESETS: &[SamlPreset] = &[
             "first_name={given_name}",
             "last_name={family_name}",
         ],
-        steps: "Give Sentry's SAML2 provider the metadata, and map the attributes id, email, first_name and last_name.",
+        steps: "Add the metadata to Sentry's SAML2 provider, and map the attributes id, email, first_name and \
+            last_name.",
     },
 ];
 

@@ -34,7 +34,7 @@ pub const SCIM_PRESETS: [ScimPreset; 10] = [
         true,
         &["mail_filter", "member_list"],
     ),
-    preset("github", "GitHub organisation", false, &["groups"]),
+    preset("github", "GitHub organization", false, &["groups"]),
     // It accepts a removal by filter and ignores it, and a group's name cannot change.
     preset(
         "gitlab",

@@ -81,16 +81,19 @@ fn notes(preset: &SsoAppPreset, app: &SnippetValues<'_>) -> Vec<String> {
     let mut notes = vec![format!("A disabled user {}.", preset.disabled)];
     if !preset.logout_notice.is_empty() && !app.takes_logout_notices {
         notes.push(format!(
-            "The app gets no logout notices yet: quorid app add {} --logout-notice '{}'",
+            "The app has no back-channel logout URL yet. Set it in the app's options, or run: quorid app add {} \
+             --logout-notice '{}'",
             app.name, preset.logout_notice
         ));
     }
     if !preset.logout_notice.is_empty() {
-        notes.push("With logout notices, a login to the program ends with the setting session_lifetime, also on phones.".to_owned());
+        notes.push("With back-channel logout, users are logged out of the app when the session_lifetime setting is \
+            reached, even on phones.".to_owned());
     }
     if !preset.by_name.is_empty() {
         notes.push(format!(
-            "If the program already runs with {}, keep that: otherwise people lose their accounts and rights in it.",
+            "If the app already runs with {}, keep that setting: otherwise users lose their accounts and permissions \
+             in the app.",
             preset.by_name
         ));
     }

@@ -48,7 +48,7 @@ impl LogoutRequest {
         if !request.has_tag_name((PROTOCOL, "LogoutRequest"))
             || request.attribute("Version") != Some("2.0")
         {
-            return Err(Error::Content("it is not a LogoutRequest of SAML 2.0"));
+            return Err(Error::Content("it is not a SAML 2.0 LogoutRequest"));
         }
         let (id, issuer) = identify(request)?;
         let time_ms = |name| {
@@ -115,7 +115,7 @@ impl QuerySignature {
                 });
                 match (found.next(), found.next()) {
                     (first, None) => Ok(first),
-                    (_, Some(_)) => Err(Error::Content("it has a parameter twice")),
+                    (_, Some(_)) => Err(Error::Content("it has a duplicate parameter")),
                 }
             });
         let relay_state = relay_state?;

@@ -102,7 +102,7 @@ impl ServiceProvider {
         );
         if consumers.is_empty() {
             return Err(Error::Content(
-                "it has no AssertionConsumerService with the binding HTTP-POST",
+                "it has no AssertionConsumerService with the HTTP-POST binding",
             ));
         }
         Ok(Self {

@@ -56,7 +56,7 @@ pub enum Unmet {
     #[error("the app asks for the NameID of another entity, {0}")]
     NameQualifier(String),
     /// No login has one of the contexts.
-    #[error("no login here meets the authentication context that the app asks for: {0}")]
+    #[error("no login method here satisfies the authentication context that the app requests: {0}")]
     Context(String),
 }
 
@@ -72,7 +72,7 @@ impl Unmet {
 
 /// A request names its consumer by an index that is not registered.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("the app has no consumer for HTTP-POST with the index {0}")]
+#[error("the app has no HTTP-POST ACS URL with the index {0}")]
 pub struct UnknownIndex(String);
 
 impl<'a> Registration<'a> {

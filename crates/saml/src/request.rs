@@ -55,14 +55,14 @@ impl AuthnRequest {
         if !request.has_tag_name((PROTOCOL, "AuthnRequest"))
             || request.attribute("Version") != Some("2.0")
         {
-            return Err(Error::Content("it is no AuthnRequest of SAML 2.0"));
+            return Err(Error::Content("it is not a SAML 2.0 AuthnRequest"));
         }
         if request
             .attribute("ProtocolBinding")
             .is_some_and(|it| it != POST_BINDING)
         {
             return Err(Error::Content(
-                "it asks for another binding of the response than HTTP-POST",
+                "it requests a response binding other than HTTP-POST",
             ));
         }
         let (id, issuer) = identify(request)?;
@@ -205,9 +205,12 @@ mod tests {
             (REQUEST[..100].to_owned(), "not acceptable XML"),
             (
                 REQUEST.replace("AuthnRequest", "LogoutRequest"),
-                "no AuthnRequest",
+                "not a SAML 2.0 AuthnRequest",
             ),
-            (REQUEST.replace(":protocol", ":other"), "no AuthnRequest"),
+            (
+                REQUEST.replace(":protocol", ":other"),
+                "not a SAML 2.0 AuthnRequest",
+            ),
             (REQUEST.replace("HTTP-POST", "HTTP-Artifact"), "HTTP-POST"),
             (REQUEST.replace("_1", "&lt;"), "no valid ID"),
             (

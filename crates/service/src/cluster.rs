@@ -429,7 +429,7 @@ impl Cluster<'_> {
         let service = self.service;
         let principal = service
             .permissions()
-            .authorize_operator(caller, "sending a test mail")
+            .authorize_operator(caller, "sending a test email")
             .await?;
         let line = service
             .audit()

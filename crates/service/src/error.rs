@@ -24,7 +24,7 @@ pub enum ServiceError {
     Denied(#[from] AccessDenied),
     /// The password was not checked, because there were too many wrong passwords before.
     #[error(
-        "too many wrong passwords for this account or from this address; try again in {} s",
+        "too many wrong passwords for this account or from this IP address; try again in {} s",
         wait.as_secs() + 1
     )]
     TooManyFailures {
@@ -46,8 +46,8 @@ pub enum ServiceError {
     Membership(#[from] MembershipError),
     /// The requested changes have been deleted from the change history.
     #[error(
-        "changes up to revision {floor} are not kept any more, and those after {since} were asked for; \
-         read the directory as it is now, then its changes from there on"
+        "changes after revision {since} were requested, but those up to revision {floor} are no longer kept; read \
+         the current directory, then its changes from that revision on"
     )]
     ChangesGone {
         /// Revision after which the client wants to read changes.
@@ -57,14 +57,14 @@ pub enum ServiceError {
     },
     /// Too many clients already subscribe to changes of the directory at this server.
     #[error(
-        "{most} clients follow the changes at this server already; ask another server, or try again later"
+        "{most} clients are already watching changes on this server; use another server, or try again later"
     )]
     TooManyWatchers {
         /// Maximum number of clients that may subscribe to changes of the directory at one server.
         most: usize,
     },
     /// Too few servers have free disk space for more data.
-    #[error("the disks of the servers have no room for new accounts, groups and members{}", if *in_detail {
+    #[error("the servers do not have enough disk space for new accounts, groups and members{}", if *in_detail {
         format!(": {shortage}")
     } else {
         String::new()
@@ -85,13 +85,13 @@ pub enum ServiceError {
     #[error("{}", BackupError::SecretMissing)]
     SecretMissing,
     /// The keys of single sign-on were just replaced, and the new cluster secret has not reached this server.
-    #[error("this server is still waiting for the keys of single sign-on")]
+    #[error("this server is still waiting for the single sign-on keys")]
     KeysPending,
     /// The password was not checked, because the LDAP source of the user does not answer.
     #[error("the directory that checks this password cannot be reached; try again later")]
     SourceUnavailable,
     /// A disk failed, or the server has a bug.
-    #[error("this server has a fault: {0}; its log says more")]
+    #[error("internal error on this server: {0}; see its log for details")]
     Fault(#[from] Fault),
 }
 

@@ -51,7 +51,7 @@ pub struct Providers<'a> {
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// No provider has the name, or it takes no logins.
-    #[error("there is no such provider, or it is disabled")]
+    #[error("there is no such identity provider, or it is disabled")]
     Unknown,
     /// A setting, or an answer of the provider, is refused.
     #[error(transparent)]
@@ -63,13 +63,15 @@ pub enum Error {
     #[error(transparent)]
     Refused(Refusal),
     /// Another account has the name or the address of a new one.
-    #[error("another account has the {0}; its owner logs in in another way, and links it")]
+    #[error(
+        "another account has the {0}; its owner must log in with another method and link the two"
+    )]
     NameTaken(String),
     /// The account at the provider is linked to another person.
-    #[error("this account at the provider is linked to another account")]
+    #[error("this external account is linked to another account")]
     LinkTaken,
     /// The provider has not verified the address of a person who would get an account.
-    #[error("the provider has not verified the mail address, so no account is created")]
+    #[error("the identity provider has not verified the email address, so no account was created")]
     Unverified,
     /// The MFA step of the login failed, or single sign-on is not ready. Never wraps a
     /// [`ServiceError`].
@@ -88,7 +90,7 @@ impl Error {
         } else {
             OauthErrorCode::InvalidClient
         };
-        OauthError::new(code, &format!("{what} is refused: {self}."))
+        OauthError::new(code, &format!("{what} was rejected: {self}."))
     }
 }
 
@@ -219,9 +221,9 @@ impl Providers<'_> {
 
     fn issuer(self) -> Result<Arc<Issuer>, Error> {
         match self.service.factors().issuer() {
-            Err(SecondFactorError::NotSetUp) => {
-                invalid("providers need single sign-on; set that up first, with: quorid sso init")
-            }
+            Err(SecondFactorError::NotSetUp) => invalid(
+                "identity providers need single sign-on; set that up first with: quorid sso init",
+            ),
             other => Ok(other?),
         }
     }

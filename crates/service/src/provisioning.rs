@@ -141,16 +141,16 @@ impl Deliveries<'_> {
         match (&mut control, protocol) {
             (Control::Compare | Control::Approve(_), Protocol::Webhook) => {
                 return Err(Error::Invalid(
-                    "only a SCIM receiver is compared".to_owned(),
+                    "only a SCIM target can be compared".to_owned(),
                 ));
             }
             (Control::Rewind(_), Protocol::Scim) => {
                 return Err(Error::Invalid(
-                    "only webhooks are rewound; compare a SCIM receiver instead".to_owned(),
+                    "only webhooks can be rewound; compare a SCIM target instead".to_owned(),
                 ));
             }
             (Control::SetHeader(_), Protocol::Scim) => {
-                return Err(Error::Invalid("only webhooks carry a header".to_owned()));
+                return Err(Error::Invalid("only webhooks can have a header".to_owned()));
             }
             (Control::Rewind(to), Protocol::Webhook) => *to = self.last_change_until(*to)?,
             _ => {}
@@ -213,7 +213,8 @@ impl Deliveries<'_> {
             SsoAvailability::Ready(issuer) => issuer,
             SsoAvailability::SecretMissing => return Err(ServiceError::SecretMissing.into()),
             SsoAvailability::Off => {
-                let why = "secrets of receivers are encrypted with the keys of single sign-on; set that up first";
+                let why = "SCIM and webhook secrets are encrypted with the single sign-on keys; set up single \
+                    sign-on first";
                 return Err(Error::Invalid(why.to_owned()));
             }
         };
@@ -245,7 +246,7 @@ impl Deliveries<'_> {
         let principal = self
             .service
             .permissions()
-            .authorize_operator(caller, "managing deliveries")
+            .authorize_operator(caller, "managing provisioning")
             .await?;
         self.service.read_barrier(caller).await?;
         let view = self.service.node.read()?;
@@ -276,6 +277,6 @@ impl Deliveries<'_> {
 
 fn no_receiver(protocol: Protocol) -> Error {
     Error::Invalid(format!(
-        "the app has no {protocol}_address; add the receiver first"
+        "the app has no {protocol}_address; add the SCIM target or webhook first"
     ))
 }

@@ -421,7 +421,7 @@ async fn answer(State(web): State<Arc<Web>>, request: Request) -> Response {
             return response;
         }
         Err(HttpRouteError::Method(allowed)) => {
-            let text = format!("This address supports only {allowed}.\n");
+            let text = format!("This endpoint supports only {allowed}.\n");
             return (
                 StatusCode::METHOD_NOT_ALLOWED,
                 [(header::ALLOW, allowed)],
@@ -441,7 +441,7 @@ async fn answer(State(web): State<Arc<Web>>, request: Request) -> Response {
     };
     let unanswered = |why| match why {
         EnvelopeError::Refused => {
-            let text = "Too many requests from your address are still being processed.\n";
+            let text = "Too many requests from your IP address are still being processed.\n";
             (StatusCode::TOO_MANY_REQUESTS, text).into_response()
         }
         EnvelopeError::Overloaded(refusal) => {
@@ -517,11 +517,11 @@ async fn respond(
         }
         Ok((_, SsoAvailability::Off)) => {
             let text =
-                "Single sign-on is not set up here. An operator does that with: quorid sso init\n";
+                "Single sign-on is not set up here. An admin can set it up with: quorid sso init\n";
             return (StatusCode::NOT_FOUND, text).into_response();
         }
         Ok((_, SsoAvailability::SecretMissing)) => {
-            let text = "This server is still waiting for the keys of single sign-on.\n";
+            let text = "This server is still waiting for the single sign-on keys.\n";
             let again = [(header::RETRY_AFTER, "1")];
             return (StatusCode::SERVICE_UNAVAILABLE, again, text).into_response();
         }

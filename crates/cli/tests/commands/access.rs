@@ -140,11 +140,11 @@ async fn a_report_says_who_gets_in_why_and_since_when() {
         .directory
         .run(&words(&format!("access --app payroll --at {then}")));
     assert!(
-        errors(&output).contains("the report lacks 1 account"),
+        errors(&output).contains("the report is missing 1 account"),
         "{output:?}"
     );
     for (options, why) in [
-        ("--at 2001-01-01", "before the history"),
+        ("--at 2001-01-01", "before the start of the history"),
         ("--at 2999-01-01", "in the future"),
         ("--since 2999-01-01", "after its end"),
         ("--at March", "not a date"),

@@ -146,7 +146,7 @@ async fn an_import_invites_each_person_once_and_reports_a_refused_address() {
     let command = format!("import {} --invite", site.write_file("people.csv", &file));
     succeed(&site, &format!("{command} --dry-run"));
     let (code, out, errors) = run(&site, &command);
-    let summary = "2 invited: 1 sent, 1 failed, 0 waiting; 2 skipped (can already log in: 1; no mail address: 1)\n";
+    let summary = "2 invited: 1 sent, 1 failed, 0 waiting; 2 skipped (can already log in: 1; no email address: 1)\n";
     assert!(code == 7 && out.ends_with(summary), "{out}{errors}");
     assert!(errors.contains("ben (gone@example.org): ") && errors.contains("no such mailbox"));
     assert_eq!(states(&site), ["ana sent", "ben failed"]);

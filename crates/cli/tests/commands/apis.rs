@@ -256,7 +256,7 @@ async fn wrong_options_change_nothing_and_a_private_key_is_not_shown() {
     }
     let pasted = directory.run(&["app", "add", "billing", "--client-key", &private_text]);
     let errors = String::from_utf8_lossy(&pasted.stderr);
-    assert!(errors.contains("name of its file") && !errors.contains(secret_line));
+    assert!(errors.contains("by its file name") && !errors.contains(secret_line));
     assert_eq!(directory.revision(), before);
 }
 
@@ -284,7 +284,7 @@ async fn a_service_is_unusable_until_its_groups_are_set() {
     let old = directory.run(&["app", "add", "old", "--api", "urn:old", "--scope", "read"]);
     let warnings = String::from_utf8_lossy(&old.stderr);
     assert!(
-        warnings.contains("`staff` has grants=old:read"),
+        warnings.contains("`staff` already has grants=old:read"),
         "{warnings}"
     );
 }

@@ -788,7 +788,7 @@ async fn commands_imports_and_dry_runs_warn_of_a_password_with_the_login_name() 
             let text = String::from_utf8_lossy(&output.stderr);
             assert!(output.status.success(), "{words:?}: {text}");
             assert_eq!(
-                text.matches("contains the login name").count(),
+                text.matches("contains the username").count(),
                 count,
                 "{words:?}: {text}"
             );

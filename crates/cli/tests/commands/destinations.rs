@@ -125,8 +125,5 @@ async fn rejected_lines_are_never_written_over_the_file_that_is_imported() {
         "/dev/null",
     ]);
     let errors = String::from_utf8_lossy(&output.stderr);
-    assert!(
-        errors.contains("ends before a line names its columns"),
-        "{errors}"
-    );
+    assert!(errors.contains("ends before its header line"), "{errors}");
 }

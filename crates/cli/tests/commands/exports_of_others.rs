@@ -130,7 +130,7 @@ async fn columns_that_say_who_is_active_are_read_and_never_ignored_unnoticed() {
         (
             "Login blocked",
             &["--ignore-others"][..],
-            "may say who must not log in",
+            "may mark users who must not log in",
         ),
         (
             "accountEnabled",
@@ -268,7 +268,7 @@ async fn a_file_of_accounts_names_their_groups() {
     let text = "login_name,real_name,groups\nana,Ana,\"staff; Lisbon, Porto\"\nben,Ben,Staff\ncleo,Cleo,\"staff, sales\"\n";
     let (exit, summary, stderr) = directory.import_text("a.csv", text, &[]);
     assert!(
-        exit == 7 && stderr.contains("separate several by semicolons"),
+        exit == 7 && stderr.contains("separate multiple groups with semicolons"),
         "{stderr}"
     );
     assert_eq!(counts(&summary["groups"]), [1, 1, 0, 0]);

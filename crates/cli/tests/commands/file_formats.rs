@@ -77,7 +77,7 @@ async fn a_file_of_another_format_is_refused_with_the_name_of_the_format() {
             "cloud.csv",
             cloud,
             &[
-                "columns not recognised: `Sign-in name [signIn] *`, ",
+                "columns not recognized: `Sign-in name [signIn] *`, ",
                 "`Family [family]`;",
                 "--map",
                 "--ignore-others",

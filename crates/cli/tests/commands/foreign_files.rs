@@ -25,7 +25,7 @@ async fn an_htpasswd_file_keeps_its_hashes_and_no_message_prints_one() {
     );
     let (exit, summary, errors) = directory.import_text(".htpasswd", &text, &[]);
     assert_eq!((exit, counts(&summary)), (7, [3, 0, 0, 2]), "{errors}");
-    assert!(errors.contains("invite this person"), "{errors}");
+    assert!(errors.contains("invite this user"), "{errors}");
     assert_eq!(directory.lookup("ana")["real_name"], "ana");
     assert_eq!(
         ["ana", "ben", "cleo", "dora"].map(|it| directory.accepts_password(it)),

@@ -265,7 +265,7 @@ async fn a_dry_run_says_what_would_be_done_and_changes_nothing() {
     );
     for line in [
         taken.as_str(),
-        "line 6 (eve): VALUE_TAKEN: mail `Cleo@example.org` would belong to the account of line 4",
+        "line 6 (eve): VALUE_TAKEN: mail `Cleo@example.org` would belong to the account on line 4",
         "line 7 (f y): INVALID_LOGIN_NAME",
         "line 8 (gil): VALUE_LEFT_OUT: mail",
         "line 9 (hal): VALUE_TAKEN: posix number `65537` already belongs to group",
@@ -320,8 +320,8 @@ async fn a_line_of_another_kind_than_its_account_is_rejected() {
         let output = directory.run(&[&["import", &kinds][..], options].concat());
         let errors = String::from_utf8_lossy(&output.stderr);
         for line in [
-            "line 2 (ana): KIND_DIFFERS: login name `ana` belongs to account",
-            "line 3 (gitea): KIND_DIFFERS: login name `gitea` belongs to account",
+            "line 2 (ana): KIND_DIFFERS: username `ana` belongs to account",
+            "line 3 (gitea): KIND_DIFFERS: username `gitea` belongs to account",
         ] {
             assert!(errors.contains(line), "{line} in {errors}");
         }

@@ -59,7 +59,7 @@ const CASES: [Case; 13] = [
         form: APP,
         fields: &[("a-login_name", "old"), CALLBACK],
         expected: Expected::Warning(
-            "the group staff has grants=old:admin already, which now holds for old",
+            "the group staff already has grants=old:admin, which now applies to old",
         ),
     },
     Case {
@@ -67,14 +67,14 @@ const CASES: [Case; 13] = [
         file: "app = [{ name = 'shop', redirect_uris = ['https://app.example/back'] }]",
         form: APP,
         fields: &[("a-login_name", "shop"), CALLBACK],
-        expected: Expected::Refusal("shop is a client id of the app notes"),
+        expected: Expected::Refusal("shop is a client ID of the app notes"),
     },
     Case {
         options: "app create bücher --redirect-uri https://app.example/back",
         file: "app = [{ name = 'bücher', redirect_uris = ['https://app.example/back'] }]",
         form: APP,
         fields: &[("a-login_name", "bücher"), CALLBACK],
-        expected: Expected::Refusal("bücher cannot be the name of an app"),
+        expected: Expected::Refusal("bücher is not a valid app name"),
     },
     Case {
         options: "app create crm --redirect-uri https://app.example/back --group sales",
@@ -104,7 +104,7 @@ const CASES: [Case; 13] = [
             ("scopes", "stock:read=staff"),
         ],
         expected: Expected::Warning(
-            "the group staff has grants=stock:admin already, which now holds for stock",
+            "the group staff already has grants=stock:admin, which now applies to stock",
         ),
     },
     Case {
@@ -154,7 +154,7 @@ const CASES: [Case; 13] = [
             ("secret", "s3cret"),
             ("creates", "yes"),
         ],
-        expected: Expected::Refusal("a provider that creates accounts needs a restriction"),
+        expected: Expected::Refusal("an identity provider that creates users needs a restriction"),
     },
     Case {
         options: "provider create plain --issuer http://idp.example --client-id id --secret-file SECRET",
@@ -415,10 +415,10 @@ async fn the_command_and_the_console_import_a_file_alike() {
 
     for answer in [command, Answer::of_page(&preview), Answer::of_page(&result)] {
         for message in [
-            "separate several by semicolons, or create it first",
+            "separate multiple groups with semicolons, or create it first",
             "mail no address was left out",
             "mail olga@example.org already belongs to account",
-            "login name olga already belongs to account",
+            "username olga already belongs to account",
         ] {
             assert!(answer.text.contains(message), "{message}: {answer:?}");
         }
@@ -556,8 +556,7 @@ async fn lines_that_only_operators_may_import_stop_no_import_in_the_console() {
     };
     let result = import_as("mona").await;
     assert!(
-        result.contains("only admins can import totp_seed")
-            && result.contains("for operators only"),
+        result.contains("only admins can import totp_seed") && result.contains("for admins only"),
         "{result}"
     );
     assert_eq!(site.groups_of("ana"), [""; 0]);

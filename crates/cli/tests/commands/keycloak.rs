@@ -94,10 +94,10 @@ async fn the_report_names_all_that_is_left_out_and_a_dry_run_changes_nothing() {
             "`smtpServer` is left out",
             "uses SAML, and needs Quorid's metadata",
             "`shop` needs a new secret",
-            "needs exact addresses for `https://shop.example.org/*`",
-            "loses a second factor, an authenticator app",
+            "needs exact URIs for `https://shop.example.org/*`",
+            "loses an MFA method, an authenticator app",
             "it is temporary",
-            "the export does not have it",
+            "the export does not include it",
             "the link to `facebook`",
         ] {
             assert!(text.contains(part), "{part}: {text}");
@@ -169,7 +169,7 @@ async fn a_second_run_takes_what_has_changed_there_and_keeps_what_has_changed_he
         third.text
     );
     assert!(
-        third.text.contains("no longer has this person"),
+        third.text.contains("no longer has this user"),
         "{}",
         third.text
     );

@@ -77,7 +77,7 @@ async fn people_and_groups_of_another_server_come_with_their_passwords() {
     let errors = String::from_utf8_lossy(&output.stderr);
     assert_eq!(output.status.code(), Some(2), "{errors}");
     assert!(
-        errors.contains("attributes not recognised: `jpegphoto`, `roomnumber`"),
+        errors.contains("attributes not recognized: `jpegphoto`, `roomnumber`"),
         "{errors}"
     );
     assert_eq!(directory.succeed(&["get", "users"]), "");

@@ -192,14 +192,14 @@ async fn a_damaged_file_is_not_synchronised() {
     let before = directory.succeed(&["changes", "--since", "0"]);
     for (content, expected) in [
         (String::new(), "ends before"),
-        (staff(0), "lists nobody"),
+        (staff(0), "lists no users"),
         (staff(2), "--approve 3"),
         (whole[..whole.len() - 3].to_owned(), "cut off"),
         (whole[..whole.len() - 10].to_owned(), "cut off"),
         (whole.replace("Sales", ""), "--approve 5"),
         (whole.replace("lisbon", ""), "--approve 5"),
         (whole.replace("p4,P", "p4,P,Q"), "line 6"),
-        (whole.replace("e4", "e3"), "the same person"),
+        (whole.replace("e4", "e3"), "has the same user"),
         (whole.replace("e4", "e9"), "another employee number"),
         (format!("{whole}kim,Kim,,,\n"), "managed by keycloak:office"),
         (whole.replace("e4,Sales,lisbon", "e4"), "3 of 5 fields"),
@@ -210,7 +210,7 @@ async fn a_damaged_file_is_not_synchronised() {
         ),
         (
             format!("{}sam,S,e7,,\n", whole.replace("p4", "sam")),
-            "the same login name",
+            "the same username",
         ),
         (with_column(&whole, "expires", "2020-01-01"), "--approve 5"),
         (

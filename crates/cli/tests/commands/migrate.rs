@@ -169,7 +169,7 @@ async fn an_error_of_the_ldap_server_is_reported_with_a_hint() {
     ];
     let trusted = [address, "--ldap-ca", &migration.ca];
     for (options, exit, part) in [
-        (&["ldap.example.org"][..], 2, "write it as in ldaps://"),
+        (&["ldap.example.org"][..], 2, "use a URL such as ldaps://"),
         (&[address][..], 5, "--ldap-ca"),
         (
             &[&trusted, &login[..]].concat(),

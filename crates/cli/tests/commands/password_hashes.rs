@@ -146,9 +146,9 @@ async fn hashes_that_cannot_be_checked_are_refused_and_not_repeated() {
         let errors = String::from_utf8_lossy(&output.stderr);
         assert_eq!(output.status.code(), Some(7), "{errors}");
         for line in [
-            "line 2 (ana): INVALID_PASSWORD_HASH: password_hash: it begins like a hash of bcrypt",
-            "line 3 (ben): INVALID_PASSWORD_HASH: password_hash: its cost is 17, and bcrypt is accepted up to 14",
-            "line 4 (cleo): INVALID_PASSWORD_HASH: password_hash: this format of password hashes is not supported",
+            "line 2 (ana): INVALID_PASSWORD_HASH: password_hash: it has the prefix of bcrypt",
+            "line 3 (ben): INVALID_PASSWORD_HASH: password_hash: its cost is 17, but bcrypt is supported only up to 14",
+            "line 4 (cleo): INVALID_PASSWORD_HASH: password_hash: this password hash format is not supported",
             "line 5 (dora): INVALID_LINE: password and password_hash",
         ] {
             assert!(errors.contains(line), "{line} in {errors}");

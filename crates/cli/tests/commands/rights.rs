@@ -67,30 +67,26 @@ async fn a_refusal_names_the_role_that_is_needed_and_changes_nothing() {
         (
             "mona",
             &["modify", "hedy", "--set", "title=x"][..],
-            "operators only",
+            "admins only",
         ),
-        ("mona", &["delete", "hedy"], "operators only"),
+        ("mona", &["delete", "hedy"], "admins only"),
         (
             "mona",
             &["modify", "ben", "--posix"],
-            "posix number is changed by operators only",
+            "posix number can be changed by admins only",
         ),
-        ("mona", &["group", "add", "desk", "ben"], "operators only"),
+        ("mona", &["group", "add", "desk", "ben"], "admins only"),
         (
             "hedy",
             &["modify", "ben", "--set", "title=x"],
-            "title is changed by user managers and operators only",
+            "title can be changed by user managers and admins only",
         ),
         (
             "hedy",
             &["create", "cleo", "Cleo"],
-            "user managers and operators only",
+            "user managers and admins only",
         ),
-        (
-            "ben",
-            &["group", "add", "managers", "ben"],
-            "operators only",
-        ),
+        ("ben", &["group", "add", "managers", "ben"], "admins only"),
     ] {
         let everything = || {
             ["users", "groups"].map(|what| directory.succeed(&["get", what, "--output", "json"]))
@@ -137,9 +133,9 @@ async fn settings_of_the_directory_are_shown_changed_by_operators_and_put_back()
         ("histories=1d", "there is no setting `histories`"),
         (
             "history=1s",
-            "history cannot be 1000 ms; give 3600000 ms to ",
+            "history cannot be 1000 ms; expected 3600000 ms to ",
         ),
-        ("history=x", "`x` is not a valid value of history"),
+        ("history=x", "`x` is not a valid value for history"),
         ("history", "write it as in history=90d"),
     ] {
         let output = directory.run(&["cluster", "settings", "--set", assignment]);

@@ -189,7 +189,7 @@ async fn the_console_sets_mail_and_a_key_for_backups_and_says_what_they_lack() {
             .open(at, "/console")
             .await
             .body()
-            .contains("lack the keys")
+            .contains("do not include the keys")
     );
     let form = browser.open(at, "/console/backups/settings").await;
     let page = browser
@@ -201,7 +201,7 @@ async fn the_console_sets_mail_and_a_key_for_backups_and_says_what_they_lack() {
         )
         .await;
     let key = directory.write_file("key", between(page.body(), "data-copy=\"Key\">", "<"));
-    assert!(text(&directory.json_of("backups now"), "gap").contains("one server's machine"));
+    assert!(text(&directory.json_of("backups now"), "gap").contains("one server's host"));
     let mut files = Vec::from_iter(
         fs::read_dir(directory.file("backups"))
             .expect("a folder")

@@ -358,7 +358,10 @@ async fn the_settings_of_an_app_are_shown_again_without_its_secret() {
     directory.succeed(&["modify", "files", "--clear", "logout_notice_address"]);
     add("files", "nextcloud", "https://cloud.example.org");
     let shown = directory.succeed(&["app", "show", "files"]);
-    assert!(shown.contains("gets no logout notices yet"), "{shown}");
+    assert!(
+        shown.contains("has no back-channel logout URL yet"),
+        "{shown}"
+    );
 
     let added = add("wiki", "nginx", "https://Example.org/Wiki");
     assert_eq!(
@@ -392,7 +395,7 @@ async fn icons_are_bounded_together_and_those_of_deleted_apps_make_room() {
         directory.succeed(&["app", "icon", &format!("app{n}"), &full]);
     }
     for (file, expected) in [
-        (&full, "1024 KiB together"),
+        (&full, "together are limited to 1024 KiB"),
         (&large, "larger than 32 KiB"),
         (&apps, "must be a PNG"),
     ] {

@@ -146,9 +146,11 @@ impl fmt::Display for InvitationFailure {
         f.write_str(match self {
             Self::Refused(error) => error,
             Self::Inactive => "the account was disabled or has expired",
-            Self::AddressLost => "the mail address was changed or removed",
-            Self::NotPermitted => "the inviter may no longer set this account's password",
-            Self::Restored => "a backup was restored before the mail was sent",
+            Self::AddressLost => "the email address was changed or removed",
+            Self::NotPermitted => {
+                "the inviter no longer has permission to set this user's password"
+            }
+            Self::Restored => "a backup was restored before the email was sent",
         })
     }
 }
@@ -198,13 +200,15 @@ impl fmt::Display for InvitationObstacle {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Self::NotFound => "no such account",
-            Self::NotPerson => "not a person",
+            Self::NotPerson => "not a user",
             Self::CanLogIn => "can already log in",
             Self::Inactive => "disabled, expired or not valid yet",
-            Self::NoAddress => "no mail address",
-            Self::NotPermitted => "has a role or is bound to a provider, so it needs an operator",
+            Self::NoAddress => "no email address",
+            Self::NotPermitted => {
+                "has a role or is bound to an identity provider, so this requires an admin"
+            }
             Self::AlreadyInvited => "already invited",
-            Self::NotInvited => "no open invitation",
+            Self::NotInvited => "no pending invitation",
         })
     }
 }

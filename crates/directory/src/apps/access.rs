@@ -107,25 +107,25 @@ pub enum Refusal {
     #[error("the API is disabled")]
     ApiDisabled,
     /// A stranger has created or taken the account.
-    #[error("the account was created or got its password without a login")]
+    #[error("the account was created, or its password was set, without authentication")]
     Stranger,
     /// The target is open to its groups, and the account is in none of them.
-    #[error("the account is in none of the groups that may open it")]
+    #[error("the account is not in any group that has access to it")]
     NotInGroup,
     /// The target knows people by their mail address, and the account has none.
-    #[error("the account has no mail address, by which it would be known there")]
+    #[error("the account has no email address, which the app uses to identify users")]
     NoSubject,
     /// The target trusts login names, and the person has chosen theirs.
-    #[error("no manager has confirmed the login name, which the person chose")]
+    #[error("the username was chosen by the user and has not been confirmed by a user manager")]
     UnconfirmedName,
     /// A service has logged in with a password, which the help desk can set.
-    #[error("a service gets tokens for an API only by its client secret or key")]
+    #[error("a service account can get API tokens only with its client secret or key")]
     NoPerson,
     /// The login had no second factor.
-    #[error("it needs a login with a second factor")]
+    #[error("it requires a login with MFA")]
     SecondFactor,
     /// The API has scopes, and the account has none of the wanted ones.
-    #[error("no group of the account grants one of the scopes")]
+    #[error("none of the account's groups grants any of the scopes")]
     NoScope,
 }
 

@@ -44,16 +44,18 @@ pub enum Flow {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum FlowRefusal {
     /// The flow needs a client that people log in to.
-    #[error("the client has no redirect URI, so nobody logs in to it")]
+    #[error("the client has no redirect URI, so users cannot log in to it")]
     NoApp,
     /// Only its redirect URIs identify an agent, and the login of a device has none.
-    #[error("a client with a metadata document or by registration must use a redirect URI")]
+    #[error(
+        "a client that uses a metadata document or dynamic registration must use a redirect URI"
+    )]
     AgentOnDevice,
     /// The flow needs a client with a credential and an API to call.
     #[error("the client is public, or has no API in its calls_api")]
     NoMachine,
     /// An operator has not allowed the flow.
-    #[error("the client does not have {0} among its flows")]
+    #[error("the client is not allowed to use the {0} flow")]
     NotAllowed(Flow),
 }
 

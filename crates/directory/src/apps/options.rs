@@ -68,11 +68,11 @@ pub struct Flag {
 /// Headings in the help of `quorid app create` and `quorid app modify`.
 pub mod heading {
     /// Options of APIs and their clients.
-    pub const APIS: &str = "APIs and machines";
+    pub const APIS: &str = "APIs and M2M apps";
     /// Options for the contents of tokens.
     pub const CLAIMS: &str = "Claims";
     /// Options for additional client IDs.
-    pub const CLIENT_IDS: &str = "Client ids";
+    pub const CLIENT_IDS: &str = "Client IDs";
     /// Options of SAML apps.
     pub const SAML: &str = "SAML";
 }
@@ -140,8 +140,8 @@ pub const OPTIONS: &[AppOption] = &[
         ..option(REDIRECT_URI, APPS, Section::Login, "Redirect URIs")
     },
     AppOption {
-        hint: "For deep links in single-page apps. It applies to HTTPS URIs that end with a slash, \
-            and needs PKCE. Any page below them can then receive a login.",
+        hint: "For deep links in single-page apps. Applies to HTTPS URIs that end with a slash, and requires PKCE. \
+            Any page below them can then receive a login.",
         protocols: Protocols::Oauth,
         choices: Some(["exact", "also the paths below them"]),
         flag: Some(Flag {
@@ -190,8 +190,8 @@ pub const OPTIONS: &[AppOption] = &[
         choices: Some(["off", "on"]),
         flag: Some(Flag {
             key: "consent",
-            title: "asks consent",
-            help: "Ask people for consent before the app gets their data",
+            title: "requires consent",
+            help: "Ask users for consent before the app gets their data",
             heading: None,
             takes_value: false,
         }),
@@ -205,8 +205,8 @@ pub const OPTIONS: &[AppOption] = &[
         flag: Some(Flag {
             key: "registration",
             title: "registration",
-            help: "Give this app's client id to programs that register with its redirect \
-            URIs; it is public and asks for consent",
+            help: "Give this app's client ID to clients that register dynamically with its redirect URIs; the app is \
+                public and requires consent",
             heading: Some(heading::CLIENT_IDS),
             takes_value: false,
         }),
@@ -239,7 +239,7 @@ pub const OPTIONS: &[AppOption] = &[
     },
     AppOption {
         protocols: Protocols::Saml,
-        hint: "Its assertion consumers are the redirect URIs.",
+        hint: "The redirect URIs serve as its assertion consumer service (ACS) URLs.",
         ..option(SAML_ENTITY, APPS, Section::Saml, "Entity ID of the app")
     },
     AppOption {
@@ -260,18 +260,13 @@ pub const OPTIONS: &[AppOption] = &[
     },
     AppOption {
         protocols: Protocols::Saml,
-        hint: "Your domain. With one, the app gets eduPersonPrincipalName and subject-id.",
+        hint: "Your domain. If set, the app gets eduPersonPrincipalName and subject-id.",
         ..option(SAML_SCOPE, APPS, Section::Saml, "Scope")
     },
     AppOption {
         protocols: Protocols::Saml,
         hint: "One per line, such as 1=https://wiki.example.org/acs.",
-        ..option(
-            SAML_CONSUMER_INDEX,
-            APPS,
-            Section::Saml,
-            "Indexes of the consumers",
-        )
+        ..option(SAML_CONSUMER_INDEX, APPS, Section::Saml, "ACS indexes")
     },
     AppOption {
         protocols: Protocols::Saml,
@@ -284,8 +279,8 @@ pub const OPTIONS: &[AppOption] = &[
         flag: Some(Flag {
             key: "saml_strict",
             title: "SAML strict",
-            help: "Refuse requests that cannot be met, and take indexes and attributes from \
-            metadata [default: true for a new app]",
+            help: "Reject requests that cannot be satisfied, and take indexes and attributes from metadata [default: \
+                true for a new app]",
             heading: Some(heading::SAML),
             takes_value: true,
         }),
@@ -293,12 +288,12 @@ pub const OPTIONS: &[AppOption] = &[
             SAML_STRICT,
             APPS,
             Section::Saml,
-            "Parts of a request that cannot be met",
+            "Unsupported parts of a request",
         )
     },
     AppOption {
         protocols: Protocols::Saml,
-        hint: "Its id, while the key is replaced. If this is empty, the oldest key signs.",
+        hint: "The key ID to use during key rotation. If empty, the oldest key is used.",
         ..option(SAML_KEY, APPS, Section::Saml, "Signing key")
     },
     AppOption {
@@ -313,7 +308,7 @@ pub const OPTIONS: &[AppOption] = &[
     },
     AppOption {
         protocols: Protocols::Saml,
-        hint: "They verify its logout requests. Without one, users confirm each logout.",
+        hint: "Used to verify the app's logout requests. Without a key, users confirm each logout.",
         ..option(SAML_APP_KEY, APPS, Section::Saml, "Public keys of the app")
     },
     AppOption {
@@ -326,9 +321,9 @@ pub const OPTIONS: &[AppOption] = &[
         ..option(API_SCOPE, APIS, Section::Api, "Scopes")
     },
     AppOption {
-        hint: "Client IDs of the APIs for which it may get tokens, one per line.",
+        hint: "Client IDs of the APIs it can get tokens for, one per line.",
         protocols: Protocols::Oauth,
-        ..option(CALLS_API, ALL, Section::Tokens, "APIs that it calls")
+        ..option(CALLS_API, ALL, Section::Tokens, "Allowed APIs")
     },
     AppOption {
         hint: "Only the ID never changes. Apps identify users by this claim, so after a change \
@@ -342,12 +337,7 @@ pub const OPTIONS: &[AppOption] = &[
     AppOption {
         hint: "CLAIM=ATTRIBUTE, including attributes that only staff can read, such as \
             number=employee_number. The app receives these values.",
-        ..option(
-            STAFF_CLAIM,
-            AUDIENCES,
-            Section::Tokens,
-            "Claims with data for staff",
-        )
+        ..option(STAFF_CLAIM, AUDIENCES, Section::Tokens, "Staff-only claims")
     },
     AppOption {
         protocols: Protocols::Oauth,
@@ -356,42 +346,42 @@ pub const OPTIONS: &[AppOption] = &[
             MAPPED_CLAIM,
             AUDIENCES,
             Section::Tokens,
-            "Claims with other names, and constants",
+            "Renamed and constant claims",
         )
     },
     AppOption {
-        hint: "Patterns such as git-*, one per line. The claim groups has only names that \
-            match. Without a pattern, it has all.",
+        hint: "Patterns such as git-*, one per line. The groups claim includes only matching names. Without a \
+            pattern, it includes all groups.",
         ..option(GROUP_FILTER, AUDIENCES, Section::Tokens, "Group filter")
     },
     AppOption {
-        hint: "From 1m to 24h, such as 8h. If this is empty, it is one hour.",
+        hint: "From 1m to 24h, such as 8h. The default is one hour.",
         ..option(
             ID_TOKEN_LIFETIME,
             APPS,
             Section::Tokens,
-            "Lifetime of ID tokens",
+            "ID token lifetime",
         )
     },
     AppOption {
         protocols: Protocols::Oauth,
-        hint: "From 1m to 24h. If this is empty, it is ten minutes.",
+        hint: "From 1m to 24h. The default is ten minutes.",
         ..option(
             ACCESS_TOKEN_LIFETIME,
             ALL,
             Section::Tokens,
-            "Lifetime of access tokens",
+            "Access token lifetime",
         )
     },
     AppOption {
         protocols: Protocols::Oauth,
-        hint: "Counted from the login, such as 8h or 90d. If this is empty, they last \
-            while they are used.",
+        hint: "Counted from the login, such as 8h or 90d. If empty, refresh tokens stay valid as long as they are \
+            used.",
         ..option(
             REFRESH_TOKEN_LIFETIME,
             AUDIENCES,
             Section::Tokens,
-            "Lifetime of refresh tokens",
+            "Refresh token lifetime",
         )
     },
     AppOption {
@@ -414,8 +404,8 @@ pub const OPTIONS: &[AppOption] = &[
         choices: Some(["required only without a client secret", "required"]),
         flag: Some(Flag {
             key: "pkce",
-            title: "needs PKCE",
-            help: "Refuse logins without PKCE, as for a public client",
+            title: "requires PKCE",
+            help: "Reject logins without PKCE, as for a public client",
             heading: None,
             takes_value: false,
         }),
@@ -426,25 +416,20 @@ pub const OPTIONS: &[AppOption] = &[
         choices: Some(["possible", "required"]),
         flag: Some(Flag {
             key: "dpop",
-            title: "needs DPoP",
-            help: "Give the client, or for the API, only tokens that are bound to a key (DPoP)",
+            title: "requires DPoP",
+            help: "Issue only key-bound tokens (DPoP) to this client or for this API",
             heading: None,
             takes_value: true,
         }),
-        ..option(
-            NEEDS_DPOP,
-            ALL,
-            Section::Flows,
-            "Tokens that are bound to a key (DPoP)",
-        )
+        ..option(NEEDS_DPOP, ALL, Section::Flows, "Key-bound tokens (DPoP)")
     },
     AppOption {
         protocols: Protocols::Oauth,
         choices: Some(["possible", "required"]),
         flag: Some(Flag {
             key: "pushed_requests",
-            title: "needs PAR",
-            help: "Refuse logins whose request the app has not pushed (PAR)",
+            title: "requires PAR",
+            help: "Reject logins without a pushed authorization request (PAR)",
             heading: None,
             takes_value: true,
         }),
@@ -463,20 +448,20 @@ pub const OPTIONS: &[AppOption] = &[
     },
     AppOption {
         protocols: Protocols::Oauth,
-        hint: "Its jwks_uri. The servers fetch the keys, and follow their rotation.",
+        hint: "The client's jwks_uri. The servers fetch its keys and follow key rotation.",
         ..option(CLIENT_KEYS_ADDRESS, ALL, Section::Credentials, "JWKS URL")
     },
     AppOption {
         protocols: Protocols::Oauth,
         choices: Some([
             "the issuer",
-            "also the token endpoint: another server that it uses could pose as it",
+            "also the token endpoint: another server that the client uses could impersonate it",
         ]),
         flag: Some(Flag {
             key: "endpoint_audience",
             title: "endpoint audience",
-            help: "Accept the token endpoint as aud of its assertions; another server that \
-            the client uses could then pose as it here",
+            help: "Accept the token endpoint as aud in client assertions; another server that the client uses could \
+                then impersonate it here",
             heading: Some(heading::APIS),
             takes_value: true,
         }),
@@ -484,12 +469,12 @@ pub const OPTIONS: &[AppOption] = &[
             ALLOWS_ENDPOINT_AUDIENCE,
             ALL,
             Section::Credentials,
-            "Audience of its assertions",
+            "Client assertion audience",
         )
     },
     AppOption {
-        hint: "A provider and one exact subject, whose tokens replace the client secret, such \
-            as k8s:system:serviceaccount:shop:billing.",
+        hint: "An identity provider and one exact subject whose tokens replace the client secret, such as \
+            k8s:system:serviceaccount:shop:billing.",
         protocols: Protocols::Oauth,
         ..option(WORKLOAD, ALL, Section::Credentials, "Workloads")
     },

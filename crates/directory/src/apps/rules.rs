@@ -209,10 +209,10 @@ impl Violation {
             Self::NoKind => format!("the app `{name}` needs a redirect URI"),
             Self::PublicWithoutLogin => format!("`{name}` needs a redirect URI to be public"),
             Self::PushedWithoutLogin => {
-                format!("`{name}` has no logins whose requests it could push")
+                format!("`{name}` has no user logins, so it cannot require pushed requests (PAR)")
             }
             Self::AudienceOption(attribute) => format!(
-                "`{name}` is a machine, which has no claims of its own and no refresh tokens, so it cannot use {}",
+                "`{name}` is an M2M app, which has no claims of its own and no refresh tokens, so it cannot use {}",
                 option(attribute)
             ),
             Self::PublicWithKey => format!("`{name}` cannot be public and have a client key"),

@@ -194,33 +194,31 @@ fn follows_sequence(password: &str, sequence: &str) -> bool {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum WeakPasswordReason {
     /// The new password is too short.
-    #[error("the new password is too short: it must have {chars_min} characters at least")]
+    #[error("the new password is too short: it must have at least {chars_min} characters")]
     Short {
         /// Minimum number of characters of a new password.
         chars_min: usize,
     },
     /// The new password is one of the most common ones.
     #[error(
-        "the new password is one of the most common ones, which are guessed first; choose another, \
-         such as four words of your own"
+        "the new password is one of the most common passwords and is easy to guess; choose another, such as four \
+         words of your own"
     )]
     Common,
     /// The new password equals or contains the login name of its account.
     #[error(
-        "the new password contains the login name, which is guessed first; choose another, such as \
-         four words of your own"
+        "the new password contains the username and is easy to guess; choose another, such as four words of your own"
     )]
     LoginName,
     /// The new password is the real name of its account.
     #[error(
-        "the new password is the person's name, which is guessed first; choose another, such as \
-         four words of your own"
+        "the new password is the user's name and is easy to guess; choose another, such as four words of your own"
     )]
     RealName,
     /// The new password is a repetition, a sequence, or an expected word with digits and signs.
     #[error(
-        "the new password is a repetition, a sequence, or a common word with digits, which are \
-         guessed early; choose another, such as four words of your own"
+        "the new password is a repetition, a sequence, or a common word with digits, and is easy to guess; choose \
+         another, such as four words of your own"
     )]
     Predictable,
 }
@@ -230,13 +228,13 @@ pub enum WeakPasswordReason {
 pub enum MalformedPasswordReason {
     /// The password is empty.
     #[error(
-        "the password is empty; give 1 to {} bytes",
+        "the password is empty; it must be 1 to {} bytes long",
         ClearTextPassword::BYTES_MAX
     )]
     Empty,
     /// The password is too long.
     #[error(
-        "the password has {bytes} bytes; it may have {} at most: shorten it",
+        "the password has {bytes} bytes; the maximum is {}",
         ClearTextPassword::BYTES_MAX
     )]
     TooLong {
@@ -245,15 +243,15 @@ pub enum MalformedPasswordReason {
     },
     /// The password contains a character that is not allowed.
     #[error(
-        "the password has a control character, or one that Unicode tables do not know or hide, at \
-         position {position}; use visible characters and spaces"
+        "the password has a control character, or an unassigned or invisible Unicode character, at position \
+         {position}; use visible characters and spaces"
     )]
     Character {
         /// Position of the invalid character in the password, counted from 1.
         position: usize,
     },
     /// The password changes each time it is normalised (RFC 8264, section 7).
-    #[error("the password has no stable normal form; use fewer unusual characters")]
+    #[error("the password has no stable Unicode normalization; use fewer unusual characters")]
     Unstable,
 }
 

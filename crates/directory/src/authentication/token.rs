@@ -67,7 +67,7 @@ impl FromStr for TokenId {
 /// Error for a text that is not a token id. The error message does not contain the text, because it may be a complete
 /// token with its secret.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error("this is not a token id: an id has 16 hexadecimal digits, such as 3f9c2a7b1d0e4c55")]
+#[error("this is not a token ID: an ID has 16 hexadecimal digits, such as 3f9c2a7b1d0e4c55")]
 pub struct InvalidTokenId;
 
 /// SHA-256 digest of a token's secret. The `Debug` output does not contain it.

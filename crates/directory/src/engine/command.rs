@@ -470,7 +470,7 @@ impl fmt::Display for ObjectSelector {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::AccountId(id) => write!(f, "account {id}"),
-            Self::LoginName(name) => write!(f, "login name `{name}`"),
+            Self::LoginName(name) => write!(f, "account named `{name}`"),
             Self::GroupId(id) => write!(f, "group {id}"),
             Self::GroupName(name) => write!(f, "group `{name}`"),
         }

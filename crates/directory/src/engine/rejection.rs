@@ -57,8 +57,7 @@ pub enum Rejection {
     },
     /// A reference names an account that does not exist, or an object that is not an account.
     #[error(
-        "{attribute} cannot be `{value}`: no account has that login name or id; give the login name or id \
-         of an existing account"
+        "{attribute} cannot be `{value}`: no account has that username or ID; specify an existing account"
     )]
     ReferenceInvalid {
         /// The attribute that refers to an account.
@@ -67,7 +66,7 @@ pub enum Rejection {
         value: AttributeValue,
     },
     /// The schema already has an attribute with the name of the new one.
-    #[error("there is an attribute `{}` already; choose another name", attribute.name)]
+    #[error("attribute `{}` already exists; choose another name", attribute.name)]
     AttributeExists {
         /// The existing attribute with the same name.
         attribute: AttributeLabel,
@@ -76,7 +75,7 @@ pub enum Rejection {
     #[error(
         "{} {role} only",
         match attribute {
-            Some(attribute) => format!("{attribute} is changed by"),
+            Some(attribute) => format!("{attribute} can be changed by"),
             None => "this is for".to_owned(),
         }
     )]
@@ -94,7 +93,7 @@ pub enum Rejection {
     },
     /// No deleted object with the requested id or name can be restored.
     #[error(
-        "no deleted {object} can be restored; it may exist, or the time for restoring it is over"
+        "no deleted {object} can be restored; it may still exist, or the restore period has expired"
     )]
     NotDeleted {
         /// The id or name by which the request selects the deleted object.
@@ -102,15 +101,15 @@ pub enum Rejection {
     },
     /// The login name to free is not reserved: an account has it, or it is free already.
     #[error(
-        "login name `{name}` is not reserved: it is free, or an account has it, perhaps a deleted one that can \
-         be restored"
+        "username `{name}` is not reserved: it is either available or belongs to an account, possibly a deleted one \
+         that can be restored"
     )]
     NotReserved {
         /// The login name that the request wants to free.
         name: LoginName,
     },
     /// The requested id belongs to an object of another kind, for example to a group instead of an account.
-    #[error("{id} is the id of {}, but the request needs that of {}", indefinite(*actual), indefinite(*expected))]
+    #[error("{id} is the ID of {}, but the request requires the ID of {}", indefinite(*actual), indefinite(*expected))]
     WrongKind {
         /// The object id that the request contains.
         id: ObjectId,
@@ -129,7 +128,7 @@ pub enum Rejection {
     },
     /// The history has no record of the change to undo.
     #[error(
-        "no change of revision {revision} is kept: nothing was changed then, or the change is too old"
+        "the history has no change at revision {revision}: nothing was changed then, or the change is too old"
     )]
     NoChange {
         /// Revision of the change that the request wants to undo.
@@ -137,8 +136,8 @@ pub enum Rejection {
     },
     /// A change cannot be undone because a later one changed the same values.
     #[error(
-        "the change of revision {revision} is not undone: {}{kind} {id} was changed since{}; look at \
-         its history, and set the values that you want",
+        "the change at revision {revision} was not undone: {}{kind} {id} was changed since{}; check its history and \
+         set the values manually",
         match attribute {
             Some(attribute) => format!("{attribute} of "),
             None => String::new(),
@@ -161,7 +160,7 @@ pub enum Rejection {
         later: Option<Revision>,
     },
     /// Changes of this kind can never be undone.
-    #[error("the change of revision {revision} cannot be undone: {why}")]
+    #[error("the change at revision {revision} cannot be undone: {why}")]
     NotReversible {
         /// Revision of the change that the request wants to undo.
         revision: Revision,
@@ -176,7 +175,7 @@ pub enum Rejection {
     },
     /// The group has a committed change with staged members, which must be settled first.
     #[error(
-        "a large change of the members of group {group} is being completed; try again in some seconds"
+        "a large membership change in group {group} is still in progress; try again in a few seconds"
     )]
     MembersNotSettled {
         /// Id of the group.
@@ -195,7 +194,7 @@ pub enum Rejection {
     },
     /// The object has changed since the client read it.
     #[error(
-        "{account} has etag {}, not {}: it was changed meanwhile; read it again and decide again",
+        "{account} has etag {}, not {}: it has changed since it was read; read it again before you retry",
         actual.etag(),
         expected.etag()
     )]
@@ -208,7 +207,7 @@ pub enum Rejection {
         actual: Revision,
     },
     /// The account has a password, and the client did not log in with it.
-    #[error("account {account} is protected by a password; give its password")]
+    #[error("account {account} is protected by a password; provide its password")]
     PasswordNeeded {
         /// Id of the account that the password protects.
         account: ObjectId,
@@ -216,8 +215,7 @@ pub enum Rejection {
     /// The account's password was changed or removed after the server had checked it, or the account is now disabled,
     /// expired or not valid yet.
     #[error(
-        "the password of account {account} was changed meanwhile, or the account was disabled; \
-         give the new one"
+        "the password of account {account} has changed, or the account was disabled; provide the new password"
     )]
     PasswordChanged {
         /// Id of the account whose password changed.
@@ -239,9 +237,9 @@ pub enum Rejection {
     #[error(
         "{}",
         match needed {
-            Some(scope) => format!("this needs a token with the scope `{scope}`; the scope of this one is not enough"),
-            None => "no token allows this; log in with the password of the account instead, or, if it has a second factor, use \
-                     the web console or an operator's certificate".to_owned(),
+            Some(scope) => format!("this requires a token with the scope `{scope}`; this token's scope is insufficient"),
+            None => "no token allows this; log in with the account's password instead or, if it has MFA, use the web \
+                console or an admin certificate".to_owned(),
         }
     )]
     OutOfScope {
@@ -250,7 +248,7 @@ pub enum Rejection {
     },
     /// The account has no access to the app, or the app was disabled.
     #[error(
-        "the account has no access to the app {app}: none of the account's groups may open it, or the app was \
+        "the account has no access to the app {app}: none of its groups is assigned to the app, or the app was \
          disabled"
     )]
     AppNotOpen {
@@ -259,7 +257,7 @@ pub enum Rejection {
     },
     /// The client logged in with a password alone, and the operation needs a second factor.
     #[error(
-        "this needs a login with a second factor; log in again with one, or add one to the account in the web console"
+        "this requires a login with MFA; log in again with MFA, or add an MFA method to the account in the web console"
     )]
     SecondFactorNeeded {
         /// Id of the account that needs a second factor.
@@ -267,7 +265,7 @@ pub enum Rejection {
     },
     /// A person tried to change their own second factors without a recent login in a browser.
     #[error(
-        "people change their own second factors in the web console, shortly after a login; log in there again"
+        "users can change their own MFA methods only in the web console, shortly after logging in; log in there again"
     )]
     FreshLoginNeeded {
         /// Id of the account whose second factors were not changed.
@@ -283,7 +281,7 @@ pub enum Rejection {
     },
     /// One-time codes of the account are locked after too many wrong ones.
     #[error(
-        "there were too many wrong codes, so none is accepted until {until}; use a passkey or a recovery code"
+        "too many wrong codes, so codes are blocked until {until}; use a passkey or a recovery code"
     )]
     CodesLocked {
         /// Time at which one-time codes are accepted again.
@@ -297,8 +295,8 @@ pub enum Rejection {
     Delegation(delegation::Refusal),
     /// The command needs a higher feature level than the directory has.
     #[error(
-        "this needs feature level {needed}, and the directory is at level {is}; an operator raises the \
-         level once all servers support it"
+        "this needs feature level {needed}, and the directory is at level {is}; an admin can raise the level once \
+         all servers support it"
     )]
     FeatureLevel {
         /// The feature level that the command needs.
@@ -316,9 +314,8 @@ pub enum Rejection {
     },
     /// The request is so old that its outcome may have been removed, so the server cannot tell whether it was executed.
     #[error(
-        "the request's id says that it was made at revision {seen}, and outcomes of requests made before \
-         revision {oldest} are not kept any more: it may or may not have been executed; look at the \
-         account, then send a new request if need be"
+        "the request ID dates from revision {seen}, and outcomes of requests made before revision {oldest} are no \
+         longer kept: it may or may not have been executed; check the account, then send a new request if needed"
     )]
     RequestExpired {
         /// The revision at the beginning of the request id: the highest one that the client had seen.
@@ -330,9 +327,9 @@ pub enum Rejection {
     /// The request is so old that its outcome may have been removed, and its id contains a time (UUID version 7)
     /// instead of a revision.
     #[error(
-        "the request was made at {time}, and outcomes of such requests up to {floor} are not kept any more: it may \
-         or may not have been executed; look at the account, then send a new request if need be (if this happens \
-         to new requests, set the client's clock)"
+        "the request was made at {time}, and outcomes of such requests up to {floor} are no longer kept: it may or \
+         may not have been executed; check the account, then send a new request if needed (if this happens to new \
+         requests, correct the client's clock)"
     )]
     TimedRequestExpired {
         /// Time in the request id, from the client's clock.
@@ -342,8 +339,7 @@ pub enum Rejection {
     },
     /// A different request with the same request id was executed before.
     #[error(
-        "request id {request} was used before, for something else; \
-         nothing was done: send this with a new request id"
+        "request ID {request} was already used for a different request; nothing was done: retry with a new request ID"
     )]
     RequestReused {
         /// The request id that two different requests have.
@@ -352,8 +348,8 @@ pub enum Rejection {
     /// The request id contains a revision that this directory has not reached. The client used another directory
     /// before, or this one before it was restored from a backup.
     #[error(
-        "the request's id says that it was made at revision {seen}, and this directory is at revision \
-         {revision}: it was made for another directory; nothing was done: send a new request"
+        "the request ID dates from revision {seen}, but this directory is at revision {revision}, so it was made for \
+         another directory; nothing was done: send a new request"
     )]
     RequestFromFuture {
         /// The revision at the beginning of the request id: the highest one that the client had seen.
@@ -363,8 +359,8 @@ pub enum Rejection {
     },
     /// The request id contains a time in the future, so the client's clock is wrong.
     #[error(
-        "the request was made at {time}, and it is {now} here; nothing was done: set the client's clock and send a \
-         new request"
+        "the request was made at {time}, but the server's time is {now}; nothing was done: correct the client's \
+         clock and send a new request"
     )]
     TimedRequestFromFuture {
         /// Time in the request id, from the client's clock.

@@ -80,35 +80,38 @@ pub enum Refusal {
     )]
     OwnMembership,
     /// An owner would change a privileged group.
-    #[error("this group is privileged, so only operators change its members")]
+    #[error("this group is privileged, so only admins can change its members")]
     Privileged,
     /// An owner names a group that is no member.
-    #[error("owners add accounts, but no other groups; ask a user manager")]
+    #[error("owners can add accounts, but not groups; ask a user manager")]
     OtherGroup,
     /// An owner would let a membership skip its review.
-    #[error("the membership would outlast the group's review period; give a shorter time")]
+    #[error("the membership would outlast the group's review period; choose a shorter duration")]
     BeyondReview,
     /// The group does not exist or takes no requests, or the account cannot ask.
-    #[error("there is no such group that takes requests from this account")]
+    #[error("there is no such group that accepts requests from this account")]
     NotRequestable,
     /// The reason of a request is empty or too long.
     #[error("a request needs a reason: one line of up to 256 bytes")]
     ReasonNeeded,
     /// The person is a direct member.
-    #[error("you are a member of this group already")]
+    #[error("you are already a member of this group")]
     AlreadyMember,
     /// An earlier request for the group still counts.
     #[error(
-        "you have asked for this group already; wait for the answer, or for a day after a refusal or a withdrawal"
+        "you have already requested to join this group; wait for a decision, or for one day after a denied or \
+         withdrawn request"
     )]
     AlreadyAsked,
     /// The person or the group has reached the limit of requests.
     #[error(
-        "you or this group have too many requests; ask again when some are answered, or tomorrow"
+        "you or this group have too many requests; try again once some are decided, or tomorrow"
     )]
     TooManyRequests,
     /// No request is open.
-    #[error("there is no such open request; it may be answered, withdrawn or expired")]
+    #[error(
+        "there is no such pending request; it may have been decided or withdrawn, or it has expired"
+    )]
     NoRequest,
 }
 

@@ -100,33 +100,32 @@ impl fmt::Display for DirectoryLimit {
         match self {
             Self::GroupDepth => write!(
                 f,
-                "groups would be nested more than {most} deep; make the member part of an outer group"
+                "groups would be nested more than {most} deep; add the member to an outer group instead"
             ),
             Self::GroupsOfOne => write!(
                 f,
-                "the member would be in more than {most} groups, counting groups of groups; take it \
-                 out of some first"
+                "the member would be in more than {most} groups, including nested groups; remove it from some first"
             ),
             Self::Numbers => write!(
                 f,
-                "the directory has no number up to {most} left to give; give one that is free"
+                "the directory has no numbers left to assign, up to {most}; specify an unused one"
             ),
             Self::ObjectBytes => write!(
                 f,
-                "the attributes would have more than {most} bytes together; shorten some or clear them"
+                "the attributes would exceed {most} bytes in total; shorten or clear some"
             ),
             Self::ReservedNames => write!(
                 f,
-                "the account would have more than {most} former login names reserved for it; give it one of \
-                 these, or have an operator free some"
+                "the account would have more than {most} former usernames reserved for it; reuse one of them, or ask \
+                 an admin to release some"
             ),
             Self::Tokens => write!(
                 f,
-                "the account would have more than {most} tokens; revoke some that are not used any more"
+                "the account would have more than {most} tokens; revoke unused ones"
             ),
             Self::Passkeys => write!(
                 f,
-                "the account would have more than {most} passkeys; remove some that are not used any more"
+                "the account would have more than {most} passkeys; remove unused ones"
             ),
             Self::SubgroupsOfDeleted => write!(
                 f,
@@ -146,11 +145,12 @@ impl fmt::Display for DirectoryLimit {
             ),
             Self::MailedLinks => write!(
                 f,
-                "the account got a link for a new password less than 15 minutes ago; use that one, or ask again later"
+                "a password reset link was issued for this account less than 15 minutes ago; use that one, or try \
+                 again later"
             ),
             Self::SiteAttributes => write!(
                 f,
-                "a site may add {most} attributes at most; use an existing one"
+                "at most {most} custom attributes can be added; use an existing one"
             ),
             Self::MembershipsLookedAt => write!(
                 f,

@@ -57,14 +57,14 @@ pub enum Irreversible {
 impl fmt::Display for Irreversible {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
-            Self::Password => "it set or removed a password, and passwords are not kept",
+            Self::Password => "it set or removed a password, and old passwords are not kept",
             Self::Deletion => "it deleted an object that can no longer be restored",
-            Self::Erased => "the object that it changed was erased since",
+            Self::Erased => "the object that it changed has since been erased",
             Self::Token => {
-                "it created or revoked a token or a second factor; revoke that one, or create another one instead"
+                "it created or revoked a token or an MFA method; revoke it, or create a new one instead"
             }
-            Self::Timed => "its time is over, or it moved the end of a membership; set the time that you want instead",
-            Self::Directory => "it changed the directory as a whole; change that again instead",
+            Self::Timed => "it has expired, or it changed the expiry of a membership; set the expiry manually instead",
+            Self::Directory => "it changed the directory as a whole; change it back manually instead",
         })
     }
 }

@@ -142,8 +142,8 @@ fn is_name(name: &str) -> bool {
 pub enum InvalidAttributeDefinition {
     /// The requested name is not valid for an attribute.
     #[error(
-        "`{}` cannot be the name of an attribute; give up to 63 of the characters a-z, 0-9 and `_`, \
-         with a letter first, such as badge_number",
+        "`{}` is not a valid attribute name; use up to 63 characters from a-z, 0-9 and `_`, starting with a letter, \
+         such as badge_number",
         name.escape_debug()
     )]
     Name {
@@ -152,7 +152,7 @@ pub enum InvalidAttributeDefinition {
     },
     /// The syntax of the new attribute does not exist or is reserved for built-in attributes.
     #[error(
-        "a custom attribute cannot have the syntax `{}`; there are {}",
+        "a custom attribute cannot have the syntax `{}`; valid syntaxes: {}",
         syntax.escape_debug(),
         syntaxes()
     )]
@@ -162,7 +162,7 @@ pub enum InvalidAttributeDefinition {
     },
     /// The highest number of values that an object may have for the attribute is out of range.
     #[error(
-        "an attribute cannot have {values_max} values; give a number from 1 to {}",
+        "an attribute cannot have {values_max} values; specify a number from 1 to {}",
         Definition::VALUES_MAX
     )]
     ValuesMax {
@@ -185,22 +185,22 @@ pub enum InvalidAttributeDefinition {
         syntax: &'static str,
     },
     /// The definition allows the attribute for neither accounts nor groups.
-    #[error("the attribute must apply to a kind of object; give accounts, groups or both")]
+    #[error("the attribute must apply to a kind of object; specify accounts, groups or both")]
     Kinds,
     /// The request names an unknown kind of object.
-    #[error("there is no kind of object `{}`; give account, group or both", kind.escape_debug())]
+    #[error("unknown object kind `{}`; expected account, group or both", kind.escape_debug())]
     Kind {
         /// The unknown object kind, truncated if it is long.
         kind: String,
     },
     /// The request has an unknown value for the clients that can change the attribute.
-    #[error("an attribute is changed by owner, manager or operator, not by `{}`", text.escape_debug())]
+    #[error("an attribute can be changed by owner, manager or operator, not by `{}`", text.escape_debug())]
     ChangedBy {
         /// The unknown value of `changed_by`, truncated if it is long.
         text: String,
     },
     /// The request has an unknown value for the clients that can read the attribute.
-    #[error("an attribute is read by everyone or staff, not by `{}`", text.escape_debug())]
+    #[error("an attribute can be read by everyone or staff, not by `{}`", text.escape_debug())]
     ReadBy {
         /// The unknown value of `read_by`, truncated if it is long.
         text: String,

@@ -55,7 +55,7 @@ impl FromStr for ObjectId {
 
 /// Error for a text that is not an object id.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("invalid account id: {0}; an account id is a UUID such as {EXAMPLE}")]
+#[error("invalid account ID: {0}; an account ID is a UUID such as {EXAMPLE}")]
 pub struct InvalidObjectId(#[from] InvalidUuid);
 
 /// Id of a request: a UUID that the client generates. Every retry of the request has the same id.
@@ -154,8 +154,8 @@ impl FromStr for RequestId {
 /// Error for a text or bytes that are not a valid request id.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "invalid request id: {0}; a request id is a UUID of version 8 that begins with the last revision \
-     seen, made anew for every request and sent again with its retries, such as {EXAMPLE_REQUEST}"
+    "invalid request ID: {0}; a request ID is a version 8 UUID that begins with the last revision seen, is generated \
+     for each request and is reused for its retries, such as {EXAMPLE_REQUEST}"
 )]
 pub struct InvalidRequestId(#[from] InvalidUuid);
 
@@ -170,7 +170,7 @@ enum InvalidUuid {
     NoDigit(usize),
     #[error(transparent)]
     Malformed(#[from] uuid::Error),
-    #[error("{0} is not a UUID of RFC 9562")]
+    #[error("{0} is not an RFC 9562 UUID")]
     Variant(Uuid),
     #[error("{uuid} is a UUID of version {version}, not 8 (or 7, as older clients send it)")]
     Version { uuid: Uuid, version: usize },

@@ -35,8 +35,8 @@ impl NameKind {
 impl fmt::Display for NameKind {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
-            Self::Login => "login name",
-            Self::Real => "real name",
+            Self::Login => "username",
+            Self::Real => "full name",
         })
     }
 }
@@ -63,7 +63,7 @@ impl fmt::Display for CharacterError {
         f.write_str(match self {
             Self::Space => "a space",
             Self::Control => "a control character",
-            Self::Reserved => "reserved: it has a meaning in addresses, files or searches",
+            Self::Reserved => "reserved: it has a special meaning in addresses, files or searches",
             Self::Context => "allowed only next to certain letters",
             Self::Unknown => "not assigned in the Unicode version of the PRECIS tables",
             Self::Class => "a symbol, an invisible character or a compatibility form",
@@ -75,14 +75,14 @@ impl fmt::Display for CharacterError {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidNameReason {
     /// The name is empty or has only spaces.
-    #[error("the {kind} is empty; give 1 to {} characters", .kind.chars_max())]
+    #[error("the {kind} is empty; it must be 1 to {} characters long", .kind.chars_max())]
     Empty {
         /// Whether the text was parsed as a login name or as a real name.
         kind: NameKind,
     },
     /// The text is too long to be normalised to a name.
     #[error(
-        "the {kind} has {bytes} bytes; it may have {} characters at most: shorten it",
+        "the {kind} has {bytes} bytes; the maximum is {} characters",
         .kind.chars_max()
     )]
     Oversized {
@@ -93,7 +93,7 @@ pub enum InvalidNameReason {
     },
     /// The normalised name has too many characters.
     #[error(
-        "the {kind} has {chars} characters; it may have {} at most: shorten it",
+        "the {kind} has {chars} characters; the maximum is {}",
         .kind.chars_max()
     )]
     TooLong {
@@ -129,12 +129,11 @@ pub enum InvalidNameReason {
     },
     /// The login name has the form of a UUID, so it could be confused with an account id.
     #[error(
-        "the login name has the form of an account id (a UUID) and would be mistaken for one; \
-         choose another one"
+        "the username looks like an account ID (a UUID) and would be mistaken for one; choose another one"
     )]
     ObjectId,
     /// The name changes each time it is normalised (RFC 8264, section 7).
-    #[error("the {kind} has no stable normal form; use fewer unusual characters")]
+    #[error("the {kind} has no stable Unicode normalization; use fewer unusual characters")]
     Unstable {
         /// Whether the text was parsed as a login name or as a real name.
         kind: NameKind,

@@ -163,7 +163,7 @@ impl SearchKey {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum SchemaViolation {
     /// The edit names an attribute that a newer program version added.
-    #[error("this server does not know it; update the servers first")]
+    #[error("this server does not support it; upgrade the servers first")]
     Unknown,
     /// Objects of this kind cannot have the edited attribute.
     #[error("objects of this kind do not have it")]
@@ -172,7 +172,7 @@ pub enum SchemaViolation {
     #[error("it must have a value")]
     Required,
     /// The edit would give an attribute too many values.
-    #[error("it may have {values_max} values at most")]
+    #[error("it can have at most {values_max} values")]
     TooMany {
         /// Maximum number of values that the attribute can have.
         values_max: usize,
@@ -188,7 +188,7 @@ pub enum SchemaViolation {
     PosixName,
     /// The group to delete is the only one with access to an app.
     #[error(
-        "this group is the only one that may open an app; first let another group open the app, or remove the app"
+        "this is the only group with access to an app; give another group access first, or remove the app"
     )]
     OnlyGroupOfApp,
     /// No client can change the edited attribute.
@@ -198,19 +198,25 @@ pub enum SchemaViolation {
     #[error("accounts have no attribute with the name after `=`")]
     ClaimWithoutSource,
     /// A claim would reveal an attribute that only staff read.
-    #[error("only staff read that attribute; to put it into tokens anyway, use staff_claim")]
+    #[error("only staff can read that attribute; to include it in tokens anyway, use staff_claim")]
     ClaimForStaff,
     /// A reference names a group that does not exist.
-    #[error("no group has that name or id")]
+    #[error("no group has that name or ID")]
     NoSuchGroup,
     /// A provider's claim would decide who has a role.
-    #[error("the group has a role or leads to one, so no provider may change its members")]
+    #[error(
+        "the group grants a role, directly or indirectly, so identity providers cannot change its members"
+    )]
     PrivilegedGroup,
     /// Groups and workloads that name the provider would silently lose it.
-    #[error("a provider keeps its name, which its redirect URI, groups and workloads have")]
+    #[error(
+        "an identity provider cannot be renamed, because its redirect URI, groups and workloads refer to its name"
+    )]
     ProviderRenamed,
     /// A service would be a provider and a client at once.
-    #[error("a provider cannot also be an app, an API or a machine; give one of them another name")]
+    #[error(
+        "an identity provider cannot also be an app, an API or an M2M app; use a different name for one of them"
+    )]
     ProviderAndClient,
     /// The removal of a flow would leave no list, which allows all flows.
     #[error(
@@ -219,12 +225,13 @@ pub enum SchemaViolation {
     NoFlowLeft,
     /// A group would own itself.
     #[error(
-        "the group would own itself, directly or through other groups, or more than 1,000 would own it; name other owners"
+        "the group would own itself, directly or through other groups, or have more than 1,000 owners; choose other \
+         owners"
     )]
     OwnerCycle,
     /// The text is no rule. The cause is not stored, because it depends on the attributes that a server's version knows.
     #[error(
-        "a rule is a filter such as department=Sales, over attributes of persons that only managers set"
+        "a rule is a filter such as department=Sales, on user attributes that only managers can set"
     )]
     InvalidRule,
     /// A group would have a rule and another source of members.
@@ -234,12 +241,14 @@ pub enum SchemaViolation {
     RuleAndOtherSource,
     /// A change of members contradicts the group's rule.
     #[error(
-        "the group's rule decides which persons are in it, and for how long; change the person or the rule, or add a group of exceptions"
+        "the group's rule decides which users are members, and for how long; change the user or the rule, or add a \
+         group for exceptions"
     )]
     AgainstRule,
     /// Somebody other than an operator would make a person match the rule of a privileged group.
     #[error(
-        "the person would match the rule of a group that has a role or leads to one; only an operator can make this change"
+        "the user would match the rule of a group that grants a role, directly or indirectly; only an admin can make \
+         this change"
     )]
     RulePromotes,
     /// An automatic writer would disable the last admin.

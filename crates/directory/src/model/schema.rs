@@ -48,10 +48,14 @@ pub struct AttributeLabel {
     pub name: Cow<'static, str>,
 }
 
-/// Formats the attribute's name for sentences: `login name` instead of `login_name`.
+/// Formats the attribute's name for sentences: `username` for `login_name`.
 impl fmt::Display for AttributeLabel {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.name.replace('_', " "))
+        match &*self.name {
+            "login_name" => f.write_str("username"),
+            "real_name" => f.write_str("full name"),
+            name => f.write_str(&name.replace('_', " ")),
+        }
     }
 }
 
@@ -337,7 +341,7 @@ pub enum ReadAccess {
 
 /// Error for an attribute name that the schema does not have.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("there is no attribute `{}`; there are {}", name.escape_debug(), names(*of_site))]
+#[error("there is no attribute `{}`; valid attributes: {}", name.escape_debug(), names(*of_site))]
 pub struct UnknownAttributeError {
     /// The unknown attribute name, truncated if it is long.
     pub name: String,
@@ -356,7 +360,7 @@ fn names(of_site: usize) -> String {
     let names = names.join(", ");
     match of_site {
         0 => names,
-        _ => format!("{names}, and {of_site} that this site has added"),
+        _ => format!("{names}, and {of_site} custom"),
     }
 }
 

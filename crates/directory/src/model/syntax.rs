@@ -98,10 +98,10 @@ pub enum ValueError {
     #[error(transparent)]
     Name(#[from] InvalidNameReason),
     /// The text is empty, which is not a valid value of an attribute.
-    #[error("it is empty; to have none, clear the attribute")]
+    #[error("it is empty; to remove the value, clear the attribute")]
     Empty,
     /// The text is too long for a value of the attribute.
-    #[error("it has {bytes} bytes; it may have {bytes_max} at most: shorten it")]
+    #[error("it has {bytes} bytes; the maximum is {bytes_max}")]
     TooLong {
         /// Length of the refused text in bytes.
         bytes: usize,
@@ -109,7 +109,7 @@ pub enum ValueError {
         bytes_max: usize,
     },
     /// The text contains a character that the attribute's syntax does not allow.
-    #[error("the character at position {position} is not allowed; give {expected}")]
+    #[error("the character at position {position} is not allowed; expected {expected}")]
     Character {
         /// Position of the invalid character in the text, counted from 1.
         position: usize,
@@ -134,7 +134,7 @@ pub enum ValueError {
         position: usize,
     },
     /// The text does not have the form that the attribute's syntax requires.
-    #[error("the value is not valid; give {expected}")]
+    #[error("the value is not valid; expected {expected}")]
     Shape {
         /// Description of a valid attribute value, with an example.
         expected: &'static str,
@@ -146,7 +146,7 @@ const POSIX_NUMBERS: RangeInclusive<u64> = 1..=4_294_967_294;
 
 const POSIX_NUMBER: &str = "a number from 1 to 4294967294";
 const ROLE: &str = "one of reader, auditor, help_desk, user_manager, operator";
-const LINE: &str = "text of one line";
+const LINE: &str = "a single line of text";
 const TEXT: &str = "text without control characters";
 const GROUP_NAME: &str = "a name such as `Head office` that is not a UUID";
 
@@ -640,7 +640,7 @@ mod tests {
             (AttributeSyntax::Gecos, "Jo\u{e3}o", "position 3"),
             (line, "", "empty"),
             (line, "   ", "empty"),
-            (line, "123456789012345678901", "21 bytes; it may have 20"),
+            (line, "123456789012345678901", "21 bytes; the maximum is 20"),
             (line, "one\ntwo", "position 4"),
             (
                 AttributeSyntax::Text { bytes_max: 20 },
@@ -670,7 +670,7 @@ mod tests {
             (AttributeSyntax::Language, "pt BR", "position 3"),
             (AttributeSyntax::Zone, "Europe//Lisbon", "Europe/Lisbon"),
             (AttributeSyntax::SshKey, "ssh-rsa AAAA", "without options"),
-            (AttributeSyntax::Reference, "a b", "login name or the id"),
+            (AttributeSyntax::Reference, "a b", "username or ID"),
             (AttributeSyntax::Reference, "", "empty"),
             (
                 AttributeSyntax::SshKey,
@@ -697,7 +697,7 @@ mod tests {
             .parse(&long)
             .expect_err("too long")
             .to_string();
-        assert!(error.contains("254 at most"), "{error}");
+        assert!(error.contains("the maximum is 254"), "{error}");
     }
 
     #[test]

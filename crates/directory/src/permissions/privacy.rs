@@ -118,7 +118,7 @@ impl fmt::Display for VisibleAttributes {
 /// Error for a word that names no category of [`VisibleAttributes`].
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "`{}` is not a category of attributes; give none, all, or a list of {}",
+    "`{}` is not an attribute category; expected none, all, or a list of {}",
     .0.escape_debug(),
     CATEGORIES.map(|(name, _)| name).join(", ")
 )]

@@ -137,17 +137,19 @@ impl Feature {
     pub fn fallback(self) -> &'static str {
         match self {
             Self::Groups => "only users are sent",
-            Self::Patch => "resources are read, changed and put back",
-            Self::Put => "changes are sent by PATCH",
-            Self::Read => "resources are read by a search",
+            Self::Patch => "resources are read, modified and sent back with PUT",
+            Self::Put => "changes are sent with PATCH",
+            Self::Read => "resources are read with a search",
             Self::ExternalIdFilter => "users and groups are found by their names",
             Self::NameFilter => "a search reads the whole list",
-            Self::MailFilter => "the daily comparison finds other users with a person's address",
-            Self::ActivePath | Self::UserPaths | Self::GroupPath => {
-                "such changes are sent without a path, or by PUT"
+            Self::MailFilter => {
+                "the daily comparison finds other users with the same email address"
             }
-            Self::PathlessPatch => "changes are sent with paths, or by PUT",
-            Self::MemberFilter => "members to remove are named as values",
+            Self::ActivePath | Self::UserPaths | Self::GroupPath => {
+                "such changes are sent without a path, or with PUT"
+            }
+            Self::PathlessPatch => "changes are sent with paths, or with PUT",
+            Self::MemberFilter => "members to remove are listed as values",
             Self::MemberList => "a comparison cannot check memberships",
         }
     }

@@ -40,65 +40,65 @@ settings! {
     History: "history", "how long changes are kept",
         unit: Milliseconds, default: 400 * DAY_MS, range: HOUR_MS..=36_500 * DAY_MS, level: SETTINGS;
     /// Maximum total size of the history records, in bytes.
-    HistoryBytes: "history_bytes", "how much space the kept changes may take",
+    HistoryBytes: "history_bytes", "maximum size of the change history",
         unit: Bytes, default: 1024 * MIB, range: MIB..=1024 * 1024 * MIB, level: SETTINGS;
     /// Time for which deleted objects can be restored, in ms; 0 disables restoring.
     Tombstones: "tombstones", "how long deleted accounts and groups can be restored",
         unit: Milliseconds, default: 30 * DAY_MS, range: 0..=36_500 * DAY_MS, level: SETTINGS;
     /// Time for which a former login name stays reserved for its account, in ms; 0 disables reservations.
-    ReservedNames: "reserved_names", "how long a login name stays reserved that its account no longer has",
+    ReservedNames: "reserved_names", "how long a former username stays reserved for its account",
         unit: Milliseconds, default: 90 * DAY_MS, range: 0..=36_500 * DAY_MS, level: SETTINGS;
     /// Time for which an account stays locked after too many wrong passwords, in ms. The count of wrong passwords is
     /// also reset after this time.
     Lockout: "lockout", "how long an account stays locked after too many wrong passwords",
         unit: Milliseconds, default: 15 * MINUTE_MS, range: MINUTE_MS..=DAY_MS, level: LOCKS;
     /// Number of wrong passwords after which an account is locked; 0 disables locks.
-    LockoutFailures: "lockout_failures", "wrong passwords after which an account is locked",
+    LockoutFailures: "lockout_failures", "number of wrong passwords before an account is locked",
         unit: Count, default: 10, range: 0..=1_000, level: LOCKS;
     /// Time without a request after which a session in a browser ends, in ms.
-    SessionIdle: "session_idle", "how long a session in a browser lasts without a request",
+    SessionIdle: "session_idle", "idle timeout of a browser session",
         unit: Milliseconds, default: HOUR_MS, range: SESSION_MIN_MS..=90 * DAY_MS, level: SSO;
     /// Maximum duration of a session in a browser, in ms.
-    SessionLifetime: "session_lifetime", "how long a session in a browser lasts at most",
+    SessionLifetime: "session_lifetime", "maximum lifetime of a browser session",
         unit: Milliseconds, default: 12 * HOUR_MS, range: SESSION_MIN_MS..=90 * DAY_MS, level: SSO;
     /// Time for which a remembered browser needs no second factor, in ms; 0 remembers no browsers.
-    RememberedDevices: "remembered_devices", "how long a remembered browser needs no second factor",
+    RememberedDevices: "remembered_devices", "how long a remembered browser can skip MFA",
         unit: Milliseconds, default: 30 * DAY_MS, range: 0..=365 * DAY_MS, level: SECOND_FACTORS;
     /// Time for which a login counts as fresh, in ms.
-    FreshLogin: "fresh_login", "how long a login counts as fresh",
+    FreshLogin: "fresh_login", "how long after a login no re-authentication is required",
         unit: Milliseconds, default: 5 * MINUTE_MS, range: MINUTE_MS..=DAY_MS, level: SECOND_FACTORS;
     /// 1 if every person with a role needs a second factor, otherwise 0.
-    RolesNeedSecondFactor: "roles_need_second_factor", "1: persons with a role need a second factor",
+    RolesNeedSecondFactor: "roles_need_second_factor", "1: require MFA for users with a role",
         unit: Count, default: 0, range: 0..=1, level: SECOND_FACTORS;
     /// 1 if every person with a role needs a fresh login to open an app, otherwise 0.
-    RolesNeedFreshLogin: "roles_need_fresh_login", "1: persons with a role need a fresh login for each app",
+    RolesNeedFreshLogin: "roles_need_fresh_login", "1: users with a role must re-authenticate for each app",
         unit: Count, default: 0, range: 0..=1, level: SECOND_FACTORS;
     /// The [`VisibleAttributes`]: the data of other persons that a person without a role sees.
-    VisibleAttributes: "visible_attributes", "what persons without a role see of others, besides names",
+    VisibleAttributes: "visible_attributes", "what users without a role can see about other users, besides names",
         unit: Categories, default: VisibleAttributes::NONE.0, range: 0..=VisibleAttributes::ALL.0, level: PRIVACY;
     /// 1 if the command line needs `--yes` for a command that cannot be undone when there is no terminal, otherwise 0.
-    Confirmations: "confirmations", "1: commands that cannot be undone need --yes in scripts",
+    Confirmations: "confirmations", "1: irreversible commands require --yes in scripts",
         unit: Count, default: 0, range: 0..=1, level: PRIVACY;
     /// 1 if every person needs a second factor, otherwise 0.
-    EverybodyNeedsSecondFactor: "everybody_needs_second_factor", "1: all persons need a second factor",
+    EverybodyNeedsSecondFactor: "everybody_needs_second_factor", "1: require MFA for all users",
         unit: Count, default: 0, range: 0..=1, level: FACTOR_FOR_EVERYBODY;
     /// Longest lifetime of an access token that a client or an API can have, in ms.
-    AccessTokenLimit: "access_token_limit", "how long an access token lasts at most",
+    AccessTokenLimit: "access_token_limit", "maximum lifetime of an access token",
         unit: Milliseconds, default: DAY_MS, range: 10 * MINUTE_MS..=DAY_MS, level: APP_OPTIONS;
     /// Longest time after a login for which its tokens can be refreshed, in ms; 0 sets no limit.
-    RefreshTokenLimit: "refresh_token_limit", "how long after a login an app can refresh its tokens at most",
+    RefreshTokenLimit: "refresh_token_limit", "maximum time after a login during which an app can refresh its tokens",
         unit: Milliseconds, default: 0, range: 0..=3_650 * DAY_MS, level: APP_OPTIONS;
     /// Time without a login after which a person is warned, in ms; 0 warns and disables nobody.
-    DormantAfter: "dormant_after", "how long without a login until a person is warned, and disabled 14 days later",
+    DormantAfter: "dormant_after", "time without a login before a user is warned, then disabled 14 days later",
         unit: Milliseconds, default: 0, range: 0..=3_650 * DAY_MS, level: LIFECYCLE;
     /// Number of dormant accounts above which none is warned or disabled.
-    DormantLimit: "dormant_limit", "with more dormant accounts than this, none is warned or disabled",
+    DormantLimit: "dormant_limit", "if more users than this are inactive, none are warned or disabled",
         unit: Count, default: 20, range: 0..=10_000_000, level: LIFECYCLE;
     /// Length of a read lease, in ms; 0 gives none. A change may wait that long.
-    ReadLease: "read_lease", "how long a server may answer without asking the others",
+    ReadLease: "read_lease", "how long a server can answer without contacting the others",
         unit: Milliseconds, default: 0, range: 0..=3_000, level: LIFECYCLE;
     /// 1 if the log is archived beside encrypted scheduled backups, otherwise 0.
-    LogArchive: "log_archive", "1: changes are archived continuously, beside encrypted backups",
+    LogArchive: "log_archive", "1: changes are archived continuously, alongside encrypted backups",
         unit: Count, default: 1, range: 0..=1, level: LOG_ARCHIVE;
 }
 
@@ -288,14 +288,14 @@ impl SettingChange {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidSettingChangeReason {
     /// No setting has the requested name.
-    #[error("there is no setting `{}`; there are {}", name.escape_debug(), names())]
+    #[error("there is no setting `{}`; valid settings: {}", name.escape_debug(), names())]
     Unknown {
         /// The unknown name of a setting, truncated if it is long.
         name: String,
     },
     /// The requested value is below the minimum or above the maximum of the setting.
     #[error(
-        "{setting} cannot be {}; give {} to {}",
+        "{setting} cannot be {}; expected {} to {}",
         shown(*setting, *value),
         shown(*setting, setting.min_value()),
         shown(*setting, setting.max_value())

@@ -348,7 +348,7 @@ fn rejections_say_which_thing_and_why() {
                 held: OwnershipReason::Current,
             },
             [
-                "login name `ana`",
+                "username `ana`",
                 "01010101-0101-0101-0101-010101010101",
                 "choose another one",
             ],
@@ -357,7 +357,7 @@ fn rejections_say_which_thing_and_why() {
             Rejection::NotFound {
                 object: by_login("ana"),
             },
-            ["no login name `ana`", "renamed", "deleted"],
+            ["no account named `ana`", "renamed", "deleted"],
         ),
         (
             Rejection::VersionMismatch {

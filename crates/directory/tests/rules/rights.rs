@@ -596,18 +596,18 @@ fn a_refusal_names_the_attribute_and_the_needed_role() {
     let title = change(by_login("otto"), vec![set("title", "Dr")]);
     let of_help_desk = refused(&logged_in(3, 3), title.clone());
     assert!(
-        of_help_desk.contains("title is changed by user managers and operators only"),
+        of_help_desk.contains("title can be changed by user managers and admins only"),
         "{of_help_desk}"
     );
     let of_privileged = change(by_login("mona"), vec![set("title", "Dr")]);
     let of_manager = refused(&logged_in(2, 2), of_privileged);
     assert!(
-        of_manager.contains("title is changed by user managers and operators only"),
+        of_manager.contains("title can be changed by user managers and admins only"),
         "{of_manager}"
     );
     let of_other = refused(&logged_in(6, 6), title);
     assert!(
-        of_other.contains("this is for user managers and operators only"),
+        of_other.contains("this is for user managers and admins only"),
         "{of_other}"
     );
 }

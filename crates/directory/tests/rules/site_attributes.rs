@@ -107,7 +107,7 @@ fn a_new_attribute_gets_the_next_number_and_is_validated_like_others() {
     );
     let unprivileged = unprivileged.expect_err("for operators").to_string();
     assert!(
-        unprivileged.contains("badge number is changed by operators only"),
+        unprivileged.contains("badge number can be changed by admins only"),
         "{unprivileged}"
     );
     log.directory.assert_invariants();

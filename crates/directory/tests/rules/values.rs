@@ -52,11 +52,11 @@ fn request_ids_are_uuids_of_version_8_or_7_and_tell_when_they_were_made() {
         ("01890a5d-ac96-474b-bcce-b302099a8057", "version 4, not 8"),
         (
             "00000000-0000-0000-0000-000000000000",
-            "is not a UUID of RFC 9562",
+            "is not an RFC 9562 UUID",
         ),
         (
             "01890a5d-ac96-874b-0cce-b302099a8057",
-            "is not a UUID of RFC 9562",
+            "is not an RFC 9562 UUID",
         ),
         ("x", "1 bytes"),
     ] {

@@ -7,13 +7,15 @@ pub enum PasskeyError {
     #[error("passkeys need an issuer such as https://id.example.org, without a path")]
     InvalidIssuer,
     /// The host of the issuer is an IP address, which cannot be an RP ID.
-    #[error("passkeys need an issuer with a host name; browsers refuse them at an IP address")]
+    #[error(
+        "passkeys need an issuer with a host name; browsers do not allow them on an IP address"
+    )]
     IssuerIsIpAddress,
     /// The state is not the result of the matching `begin_*` call.
-    #[error("the passkey request is damaged or belongs to another step; reload the page")]
+    #[error("the passkey request is malformed or belongs to another step; reload the page")]
     InvalidState,
     /// The stored record of a passkey cannot be decoded.
-    #[error("a stored passkey is damaged, or was written by a newer version of the server")]
+    #[error("a stored passkey is corrupt, or was written by a newer version of the server")]
     InvalidRecord,
     /// The named part of the browser's response is missing or cannot be decoded.
     #[error("the browser sent a passkey response with invalid {0}")]
@@ -27,13 +29,13 @@ pub enum PasskeyError {
     #[error("this passkey is already registered for the account")]
     AlreadyRegistered,
     /// The client data has the type of another operation.
-    #[error("the browser answered another kind of passkey request; reload the page")]
+    #[error("the browser responded to a different type of passkey request; reload the page")]
     WrongType,
     /// The client data has another challenge than the state.
-    #[error("the passkey answered another request; reload the page")]
+    #[error("the passkey responded to a different request; reload the page")]
     WrongChallenge,
     /// The page that used the passkey has another origin than the issuer.
-    #[error("the passkey was used at an address other than {expected}; open that address")]
+    #[error("the passkey was used at a URL other than {expected}; open that URL")]
     WrongOrigin {
         /// Origin of the issuer.
         expected: String,
@@ -54,14 +56,15 @@ pub enum PasskeyError {
     #[error("this passkey is not registered for the account")]
     WrongPasskey,
     /// The user handle is missing or is not the account of the registration.
-    #[error("the passkey does not name the account for which it was registered")]
+    #[error("the passkey does not identify the account it was registered for")]
     WrongOwner,
     /// The signature does not match the stored public key.
-    #[error("the signature of the passkey is wrong")]
+    #[error("the passkey's signature is invalid")]
     WrongSignature,
     /// The flag BE differs from its value at registration.
     #[error(
-        "the passkey has changed whether it can be copied to other devices; remove it and register it again"
+        "the passkey's backup eligibility (whether it can be copied to other devices) has changed; remove it and \
+         register it again"
     )]
     BackupEligibilityChanged,
 }

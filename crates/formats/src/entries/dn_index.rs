@@ -47,8 +47,8 @@ impl LdifDnIndex {
             Some(owner) if compared(&owner) == compared(dn) => return Ok(()),
             Some(owner) => {
                 return Err(format!(
-                    "`{dn}` has the same name as `{owner}`, and the directory has no units to keep them apart; rename \
-                     one of them"
+                    "`{dn}` has the same name as `{owner}`, and the directory has no organizational units to keep \
+                     them apart; rename one of them"
                 ));
             }
             None => {}

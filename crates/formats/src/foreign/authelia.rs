@@ -20,7 +20,7 @@ pub(super) fn read(text: &str) -> Result<Vec<Entry>, String> {
     };
     reader.users().map_err(|why| {
         format!(
-            "line {}: not a valid file of Authelia's users: {why}",
+            "line {}: not a valid Authelia users file: {why}",
             reader.line
         )
     })
@@ -37,7 +37,7 @@ impl<'a> Reader<'a> {
                 self.line = error.marker().line() as u64;
                 Err(error.info().to_owned())
             }
-            None => Err("it ends too early".to_owned()),
+            None => Err("unexpected end of file".to_owned()),
         }
     }
 
@@ -45,7 +45,7 @@ impl<'a> Reader<'a> {
         // The first scalar is the key `users`, by which the format was detected.
         while !matches!(self.next()?, Event::Scalar(..)) {}
         if !matches!(self.next()?, Event::MappingStart(..)) {
-            return Err("`users` must map login names to their properties".to_owned());
+            return Err("`users` must map usernames to their properties".to_owned());
         }
         let mut entries = Vec::new();
         while let Event::Scalar(name, ..) = self.next()? {
@@ -54,7 +54,7 @@ impl<'a> Reader<'a> {
         }
         match [self.next()?, self.next()?, self.next()?] {
             [Event::MappingEnd, Event::DocumentEnd, Event::StreamEnd] => Ok(entries),
-            _ => Err("something follows the users; check the indentation".to_owned()),
+            _ => Err("unexpected content after the users; check the indentation".to_owned()),
         }
     }
 
@@ -70,7 +70,9 @@ impl<'a> Reader<'a> {
         }
         let is_map = matches!(first, Event::MappingStart(..));
         if depth == DEPTH_MAX || !is_map && !matches!(first, Event::SequenceStart(..)) {
-            return Err("aliases and deep nesting are not read; write the values out".to_owned());
+            return Err(
+                "aliases and deep nesting are not supported; write the values out".to_owned(),
+            );
         }
         let mut items = Vec::new();
         loop {
@@ -87,7 +89,7 @@ impl<'a> Reader<'a> {
         for [key, value] in items.as_chunks().0 {
             let key = key.as_str().unwrap_or_default();
             if map.insert(key.to_owned(), value.clone()).is_some() {
-                return Err(format!("the key `{key}` is there twice"));
+                return Err(format!("the key `{key}` appears twice"));
             }
         }
         Ok(map.into())

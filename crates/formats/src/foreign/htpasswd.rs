@@ -41,11 +41,11 @@ fn entry(line: &str) -> Result<JsonObjectMembers, InvalidImportLine> {
         // `/etc/shadow` has further fields, of which one says when an account expires.
         [name, _, ..] => Err(InvalidImportLine::invalid(
             name,
-            "a line of htpasswd has only a name and a hash; convert this file to CSV",
+            "an htpasswd line must contain only a name and a hash; convert this file to CSV",
         )),
         [] | [_] => Err(InvalidImportLine::invalid(
             "",
-            "a line of htpasswd has a colon between name and hash",
+            "an htpasswd line must have a colon between name and hash",
         )),
     }
 }

@@ -10,7 +10,7 @@ use crate::{
 
 /// Beginning of each message about a file of Keycloak.
 pub(crate) const KEYCLOAK: &str =
-    "this is an export of Keycloak, which `quorid migrate keycloak` reads whole; ";
+    "this is a Keycloak export, which `quorid migrate keycloak` imports in full; ";
 
 /// Keys that only describe Auth0's or Okta's own records.
 const BOOKKEEPING: &str = "_ID _embedded _id _links _tmp_is_unique activated alt_id connection created created_at email_verified \
@@ -86,7 +86,7 @@ fn from_auth0(user: &mut Map<String, Value>, line: &mut ParsedAccount) -> Vec<(S
         .is_some_and(|it| it == true);
     if mail.is_some() && !is_verified {
         left_out.push(
-            "the mail address was left out: Auth0 has not verified it; check the login name"
+            "the email address was left out: Auth0 has not verified it; check the username"
                 .to_owned(),
         );
     }
@@ -98,15 +98,16 @@ fn from_auth0(user: &mut Map<String, Value>, line: &mut ParsedAccount) -> Vec<(S
     if has_factor {
         line.has_lost_factor = true;
         left_out.push(
-            "the second factors were left out, so no password works alone; invite this person"
+            "the MFA methods were left out, so a password alone will not work; invite this user"
                 .to_owned(),
         );
     }
     for key in ["app_metadata", "user_metadata"] {
         let has_values =
             take(key).is_some_and(|data| data.as_object().is_none_or(|all| !all.is_empty()));
-        left_out
-            .extend(has_values.then(|| format!("{key} was left out; --ignore {key} accepts that")));
+        left_out.extend(
+            has_values.then(|| format!("{key} was left out; add --ignore {key} to accept this")),
+        );
     }
     // The file of hashes has the id as `{"$oid": …}`, or as a text.
     let stored_id = take("_id").or(take("_ID"));
@@ -154,7 +155,7 @@ fn from_keycloak(
     let user = keycloak::User::deserialize(Value::from_iter(members.clone()))
         .map_err(|_| format!("{KEYCLOAK}this user is invalid"))?;
     if !user.is_person() {
-        return Err(format!("{KEYCLOAK}this user stands for a client"));
+        return Err(format!("{KEYCLOAK}this user is a client's service account"));
     }
     if columns.ignores("credentials") {
         return Ok(());
@@ -163,7 +164,7 @@ fn from_keycloak(
     match user.password() {
         Ok(None) => {}
         Ok(Some(_)) if user.has_factor() => left_out.push(format!(
-            "{KEYCLOAK}the password was left out, with the second factors"
+            "{KEYCLOAK}the password and MFA methods were left out"
         )),
         Ok(Some(keycloak::Password::Hash(hash))) => members.push(member("password_hash", hash)),
         Ok(Some(keycloak::Password::Clear(text))) => members.push(member("password", text)),

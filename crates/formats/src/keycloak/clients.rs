@@ -148,7 +148,7 @@ impl Client {
                 self.alias = Some(source.client_id.clone())
             }
             Ok(_) | Err(_) => self.record.advise(
-                "gets another client id, because its own has spaces or is not ASCII",
+                "gets a new client ID, because the original contains spaces or is not ASCII",
                 "app show",
                 "",
             ),
@@ -187,7 +187,7 @@ impl Client {
         }
         if has_devices && source.redirect_uris.is_empty() {
             record.advise(
-                "logs devices in only when it has a redirect URI",
+                "needs a redirect URI before devices can log in",
                 "app add",
                 "--redirect-uri http://localhost",
             );
@@ -195,7 +195,7 @@ impl Client {
         match user.filter(|user| !user.id.is_empty()) {
             Some(user) if self.is_machine => record.put(MACHINE_SUBJECT, &user.id),
             None if self.is_machine => record
-                .note("gets another `sub` for itself: the export has no id of its service account"),
+                .note("gets a different `sub` for itself: the export does not include its service account's ID"),
             Some(_) | None => {}
         }
         if let Some(user) = user.filter(|_| self.is_machine) {
@@ -206,12 +206,12 @@ impl Client {
         record.put_flag(PUBLIC_CLIENT, is_public);
         record.put_flag(NEEDS_PKCE, !pkce.is_empty());
         if !["", "S256"].contains(&pkce.as_str()) {
-            record.note(format!("must use PKCE by S256 instead of `{pkce}`"));
+            record.note(format!("must use PKCE with S256 instead of `{pkce}`"));
         }
         if is_public && has_codes && pkce.is_empty() {
             record.put_flag(PKCE_OPTIONAL, true);
             record.advise(
-                "is public and needs no PKCE, as in Keycloak; to require it",
+                "is public and does not require PKCE, as in Keycloak; to require it",
                 "app add",
                 "--pkce",
             );
@@ -257,11 +257,11 @@ impl Client {
         }
         if demand.needs_factor {
             record.put_flag(NEEDS_SECOND_FACTOR, true);
-            record.note("needs a second factor, as in Keycloak");
+            record.note("requires MFA, as in Keycloak");
         }
         if demand.needs_fresh_login {
             record.put_flag(NEEDS_FRESH_LOGIN, true);
-            record.note("needs a recent login, because its flow in Keycloak accepts no session");
+            record.note("requires re-authentication, because its Keycloak flow does not accept existing sessions");
         }
         for level in &demand.levels {
             record.put(ACR_LEVEL, level);
@@ -294,14 +294,14 @@ fn put_service_account(context: &Context<'_>, user: &User, record: &mut Record) 
     if mail.ends_with("@placeholder.org") {
         record.put(MAIL, mail);
     } else if !mail.is_empty() {
-        record.note("loses the mail address of its service account");
+        record.note("loses the email address of its service account");
     }
     if !user.attributes.is_empty() {
         record.note("loses the attributes of its service account");
     }
     let held = context.roles.expand(roles::of_user(user));
     if held.iter().any(|role| context.roles.administers(role)) {
-        record.note("has administered Keycloak, and has no role here");
+        record.note("had admin permissions in Keycloak, but has no role here");
     }
 }
 
@@ -323,7 +323,7 @@ fn put_algorithm(realm: &Realm, source: &realm::Client, record: &mut Record) {
     });
     if of_access != of_id {
         record.note(format!(
-            "gets access tokens that are signed like its ID tokens, not by {of_access}"
+            "gets access tokens that are signed like its ID tokens, not with {of_access}"
         ));
     }
     if of_id != "RS256" {
@@ -375,7 +375,7 @@ fn put_lifetimes(realm: &Realm, source: &realm::Client, has_logins: bool, record
         .chain([(ACCESS_TOKEN_LIFETIME, access_s)])
     {
         if seconds < 60 {
-            record.note("gets tokens for a minute, which is the least here");
+            record.note("gets tokens that are valid for one minute, the minimum in Quorid");
         }
         record.put(
             attribute,
@@ -387,7 +387,7 @@ fn put_lifetimes(realm: &Realm, source: &realm::Client, has_logins: bool, record
         "client.offline.session.idle.timeout",
     ];
     if idle.iter().any(|key| source.seconds(key).is_some()) {
-        record.note("loses its own time-out for logins that are not used");
+        record.note("loses its own session idle timeout");
     }
 }
 
@@ -402,7 +402,7 @@ fn credential(source: &realm::Client, record: &mut Record) -> Secret {
         }
         kind => {
             record.advise(
-                format!("has used `{kind}`; give it a key or a secret"),
+                format!("authenticated with `{kind}`; give it a key or a secret"),
                 "app add",
                 "--client-key FILE --endpoint-audience",
             );
@@ -421,9 +421,9 @@ fn credential(source: &realm::Client, record: &mut Record) -> Secret {
     }
     if !source.flag("bearerOnly", false) {
         let why = if is_hidden {
-            "the export does not have its own"
+            "the export does not include the original"
         } else {
-            "its own has spaces or is not ASCII"
+            "the original contains spaces or is not ASCII"
         };
         record.advise(
             format!("needs a new secret, because {why}"),

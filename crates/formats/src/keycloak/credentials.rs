@@ -107,21 +107,21 @@ impl Credential {
             && [6, 0].contains(&self.number("digits"))
             && [30, 0].contains(&self.number("period"));
         if !is_usual {
-            return Err("only codes of six digits, 30 s and SHA-1 are supported");
+            return Err("only six-digit codes with a 30 s period and SHA-1 are supported");
         }
         let value = [self.text("value"), self.text("clearValue")]
             .into_iter()
             .find(|it| !it.is_empty())
             .unwrap_or_default();
         if is_placeholder(value) {
-            return Err("the export does not have its seed");
+            return Err("the export does not include its seed");
         }
         let seed = if self.text("secretEncoding").eq_ignore_ascii_case("base32") {
             TotpSeed::parse(value)
         } else {
             TotpSeed::from_bytes(value.as_bytes())
         };
-        seed.ok_or("its seed has not 10 to 64 bytes")
+        seed.ok_or("its seed is not 10 to 64 bytes long")
     }
 
     /// The passkey of the user with this id, which is its user handle.
@@ -160,8 +160,7 @@ impl Credential {
 impl User {
     /// The password. The error is a message that says why it is left out.
     pub fn password(&self) -> Result<Option<Password>, String> {
-        let left_out =
-            |why: &str| format!("the password was left out, so invite this person: {why}");
+        let left_out = |why: &str| format!("the password was left out, so invite this user: {why}");
         let Some(credential) = self.credentials.iter().find(|it| it.kind() == "password") else {
             return self.federation_link.as_ref().map_or(Ok(None), |_| {
                 Err(left_out(
@@ -179,7 +178,7 @@ impl User {
             return Err(left_out("it is temporary"));
         }
         if is_placeholder(credential.text("clearValue")) {
-            return Err(left_out("the export does not have it"));
+            return Err(left_out("the export does not include it"));
         }
         if !credential.text("clearValue").is_empty() {
             return Ok(Some(Password::Clear(

@@ -95,10 +95,10 @@ impl Groups {
             .filter(|text| !text.starts_with("${"))
             .unwrap_or_default();
         if record.try_put(DESCRIPTION, description).is_err() {
-            record.note("loses its description, which is too long or has control characters");
+            record.note("loses its description, which is too long or contains control characters");
         }
         if record.name != name {
-            record.note(format!("stands for `{name}`"));
+            record.note(format!("corresponds to `{name}`"));
         }
         self.all.push(Group {
             record,
@@ -162,7 +162,7 @@ impl Groups {
             if self.administrators.contains(&role) {
                 self.all[holder]
                     .record
-                    .note("has administered Keycloak, and has no role here");
+                    .note("had admin permissions in Keycloak, but has no role here");
             }
             if let Some(&group) = self.by_role.get(&role).filter(|group| **group != holder) {
                 self.all[group].member_groups.push(holder);
@@ -200,7 +200,7 @@ impl Groups {
             if !group.attributes.is_empty() {
                 self.all[index]
                     .record
-                    .note("loses its attributes, which no claim of its members has here");
+                    .note("loses its attributes, so they will not appear in its members' claims");
             }
             if let Some(parent) = parent {
                 self.all[parent.index].member_groups.push(index);
@@ -240,9 +240,7 @@ impl Groups {
             administers |= self.administrators.contains(&role);
             groups.extend(self.by_role.get(&role));
         }
-        remarks.extend(
-            administers.then(|| "the roles that administer Keycloak were left out".to_owned()),
-        );
+        remarks.extend(administers.then(|| "the Keycloak admin roles were left out".to_owned()));
         groups.sort_unstable();
         groups.dedup();
         groups

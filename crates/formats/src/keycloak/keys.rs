@@ -26,26 +26,32 @@ pub(super) const REALM_LOSSES: [(&str, &str); 11] = [
         "passwordPolicy",
         "set `password` in each server's configuration",
     ),
-    ("loginTheme", "`quorid sso set` takes name, colour and logo"),
+    (
+        "loginTheme",
+        "set the name, color and logo with `quorid sso set`",
+    ),
     (
         "registrationAllowed",
-        "invite people, or let a provider create their accounts",
+        "invite users, or let an identity provider create them",
     ),
     (
         "bruteForceProtected",
-        "wrong passwords are always limited; see `quorid cluster settings`",
+        "brute-force protection is always on; see `quorid cluster settings`",
     ),
     (
         "revokeRefreshToken",
-        "only the refresh tokens of public apps are replaced at each use",
+        "only the refresh tokens of public apps are rotated on each use",
     ),
-    ("defaultGroups", "new people join no group by themselves"),
+    (
+        "defaultGroups",
+        "new users are not added to groups automatically",
+    ),
     (
         "identityProviderMappers",
-        "a group can follow a claim, by `follows_claim`",
+        "a group can follow a claim via `follows_claim`",
     ),
     ("organizations", "use groups"),
-    ("localizationTexts", "the texts of pages are fixed"),
+    ("localizationTexts", "page text cannot be customized"),
     (
         "userFederationProviders",
         "`quorid migrate ldap` copies an LDAP server",
@@ -88,10 +94,10 @@ pub(super) const CLIENT_ATTRIBUTES: &str = "pkce.code.challenge.method require.p
 
 /// Attributes of a client that give or change something, and that keep nobody out.
 pub(super) const CLIENT_ATTRIBUTE_LOSSES: [(&str, &str); 18] = [
-    ("oidc.ciba.grant.enabled", "logins by CIBA"),
+    ("oidc.ciba.grant.enabled", "CIBA logins"),
     (
         "standard.token.exchange.enabled",
-        "token exchange, which is for APIs here",
+        "token exchange, which Quorid offers only to APIs",
     ),
     (
         "oauth2.jwt.authorization.grant.*",
@@ -105,7 +111,7 @@ pub(super) const CLIENT_ATTRIBUTE_LOSSES: [(&str, &str); 18] = [
     ("frontchannel.logout.url", "front-channel logout"),
     (
         "user.info.response.signature.alg",
-        "the signature of userinfo",
+        "signed userinfo responses",
     ),
     (
         "authorization.signed.response.alg",
@@ -117,28 +123,31 @@ pub(super) const CLIENT_ATTRIBUTE_LOSSES: [(&str, &str); 18] = [
     ),
     (
         "token.response.type.bearer.lower-case",
-        "the token type in small letters",
+        "the lowercase token type",
     ),
     (
         "client.use.lightweight.access.token.enabled",
-        "lightweight access tokens, so they have all claims",
+        "lightweight access tokens, so its tokens include all claims",
     ),
     (
         "client.introspection.response.allow.jwt.claim.enabled",
-        "the claim `jwt` of introspection",
+        "the `jwt` claim in introspection responses",
     ),
     (
         "access.token.header.type.rfc9068",
-        "the type `at+jwt` of its access tokens",
+        "the `at+jwt` type of its access tokens",
     ),
     (
         "saml.client.signature",
-        "the check of its requests' signatures; responses go only to its consumers",
+        "signature verification of its requests; responses are sent only to its ACS URLs",
     ),
-    ("saml.allow.ecp.flow", "logins by ECP"),
+    ("saml.allow.ecp.flow", "ECP logins"),
     ("saml.artifact.binding", "the artifact binding"),
     ("saml_artifact_*", "the artifact binding"),
-    ("saml_single_logout_*", "single logout by SOAP or artifacts"),
+    (
+        "saml_single_logout_*",
+        "single logout via SOAP or artifacts",
+    ),
 ];
 
 /// Whether a list, separated by spaces, has a key.

@@ -94,7 +94,7 @@ impl PersonRules {
         if uuid::Uuid::try_parse(&user.username).is_ok() {
             account.login_name = format!("user-{}", user.username);
             account.left_out.push(format!(
-                "the login name is `{}`, because no name here is a UUID",
+                "the username is `{}`, because a username cannot be a UUID in Quorid",
                 account.login_name
             ));
         }
@@ -123,7 +123,7 @@ impl PersonRules {
                 .is_some_and(|address| !address.is_empty())
             && (self.site.verifies_mail || must("VERIFY_EMAIL"));
         account.left_out.extend(is_held.then(|| {
-            "the account is disabled: Keycloak waited for its address to be verified".to_owned()
+            "the user is disabled: email verification was pending in Keycloak".to_owned()
         }));
         let wants_factor = user.has_factor() || must("CONFIGURE_TOTP") || must("webauthn-register");
         Person {
@@ -207,7 +207,7 @@ impl PersonRules {
         }
         if mail.is_some() && !is_verified {
             account.left_out.push(
-                "the mail address was left out: it is not verified; --trust-addresses takes it"
+                "the email address was left out: it is not verified; add --trust-addresses to import it"
                     .to_owned(),
             );
         }
@@ -235,10 +235,10 @@ impl PersonRules {
                     "a passkey",
                     if let Some(host) = &self.other_passkey_hosts[usize::from(kind != "webauthn")] {
                         Err(format!(
-                            "it is registered for {host}, and passkeys here are for the issuer's host"
+                            "it is registered for {host}, but Quorid passkeys are bound to the issuer's host"
                         ))
                     } else if taken.passkeys.len() == DirectoryLimit::Passkeys.max() {
-                        Err("the person has too many".to_owned())
+                        Err("the user has too many".to_owned())
                     } else {
                         factor.passkey(&user.id).map(|it| taken.passkeys.push(it))
                     },
@@ -248,7 +248,7 @@ impl PersonRules {
             left_out.extend(
                 result
                     .err()
-                    .map(|why| format!("loses a second factor, {what}: {why}")),
+                    .map(|why| format!("loses an MFA method, {what}: {why}")),
             );
         }
         for link in &user.federated_identities {
@@ -259,7 +259,7 @@ impl PersonRules {
                     label: link.user_name.clone().unwrap_or_default(),
                 }),
                 None => left_out.push(format!(
-                    "the link to `{}` was left out, with that provider",
+                    "the link to `{}` was left out, along with that identity provider",
                     link.identity_provider
                 )),
             }
@@ -302,11 +302,11 @@ fn put_claimed(name: &str, texts: Vec<String>, account: &mut ParsedAccount) {
             Ok(_) if values.len() < CLAIMED_VALUES_MAX && !values.iter().any(is_known) => {
                 values.push(text)
             }
-            Ok(_) => {
-                account
-                    .left_out
-                    .push(left_out(name, &text, "it is repeated, or one too many"))
-            }
+            Ok(_) => account.left_out.push(left_out(
+                name,
+                &text,
+                "it is a duplicate, or there are too many values",
+            )),
             Err(why) => account.left_out.push(left_out(name, &text, why)),
         }
     }
@@ -330,7 +330,7 @@ fn real_name(account: &mut ParsedAccount) -> String {
                 account.left_out.push(left_out(
                     "real_name",
                     &stated,
-                    "it has characters that no name has here",
+                    "it contains characters that are not allowed in names",
                 ));
             }
             account.login_name.clone()
@@ -342,7 +342,7 @@ impl Person {
     pub fn keep_name(&mut self, login_name: &str) {
         let new = std::mem::replace(&mut self.account.login_name, login_name.to_owned());
         self.account.left_out.push(format!(
-            "the new login name `{new}` was left out: another account has it"
+            "the new username `{new}` was left out: another account has it"
         ));
     }
 
@@ -362,7 +362,7 @@ impl Person {
         self.account.attributes.retain(|it| it.name != "mail");
         self.account
             .left_out
-            .push("the mail address was left out: another account has it".to_owned());
+            .push("the email address was left out: another account has it".to_owned());
     }
 
     /// Value of `migrated_state`: short digests of the names and attributes, of `enabled`, of the password, and of the

@@ -35,7 +35,7 @@ pub(super) fn translate(
                     ..Record::default()
                 };
                 record.advise(
-                    "creates no accounts yet, and needs a further redirect URI there",
+                    "does not create users yet, and needs an additional redirect URI registered with it",
                     "provider show",
                     "",
                 );
@@ -46,7 +46,7 @@ pub(super) fn translate(
                 });
             }
             Err(why) => notes.push(format!(
-                "the provider `{alias}` is left out, with its links: {why}"
+                "the identity provider `{alias}` is left out, along with its links: {why}"
             )),
         }
     }
@@ -56,20 +56,20 @@ pub(super) fn translate(
 fn settings(provider: &realm::Provider) -> Result<ProviderSettings, String> {
     let config = |key| text(&provider.config, key);
     if provider.enabled == Some(false) || provider.link_only {
-        return Err("nobody logs in by it".to_owned());
+        return Err("it is not used for login".to_owned());
     }
     if provider
         .post_broker_login_flow_alias
         .as_ref()
         .is_some_and(|it| !it.is_empty())
     {
-        return Err("a flow decides who gets in by it".to_owned());
+        return Err("a flow controls who can log in through it".to_owned());
     }
     if config("clientSecret").is_empty() || is_placeholder(config("clientSecret")) {
-        return Err("the export does not have its secret".to_owned());
+        return Err("the export does not include its secret".to_owned());
     }
     if config("filteredByClaim") == "true" {
-        return Err("it admits people by a pattern".to_owned());
+        return Err("it filters users by a claim pattern".to_owned());
     }
     let (preset, issuer) = match provider.provider_id.as_str() {
         "oidc" | "keycloak-oidc" if config("issuer").is_empty() => {
@@ -86,7 +86,7 @@ fn settings(provider: &realm::Provider) -> Result<ProviderSettings, String> {
         ),
         "github" => ("github", config("baseUrl").trim_end_matches('/').to_owned()),
         preset @ ("google" | "gitlab") => (preset, String::new()),
-        other => return Err(format!("the kind `{other}` is not supported")),
+        other => return Err(format!("the type `{other}` is not supported")),
     };
     let domains = config("hostedDomain")
         .split(',')

@@ -60,7 +60,7 @@ impl Record {
             return Ok(());
         }
         if values.len() == row.values_max {
-            return Err("it has too many".to_owned());
+            return Err("there are too many values".to_owned());
         }
         values.push(value);
         Ok(())

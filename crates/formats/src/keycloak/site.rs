@@ -219,7 +219,11 @@ fn note_rest(realm: &Realm, notes: &mut Vec<String>) {
                 .then(|| format!("the {what} `{}` are left out: {advice}", names.join("`, `"))),
         );
     };
-    name_all("realm's settings", unknown, "Quorid does not know them");
+    name_all(
+        "realm's settings",
+        unknown,
+        "Quorid does not recognize them",
+    );
     let federations = realm
         .rest
         .get("components")
@@ -228,25 +232,26 @@ fn note_rest(realm: &Realm, notes: &mut Vec<String>) {
     name_all(
         "user federations",
         names.collect(),
-        "`quorid migrate ldap` copies an LDAP server, after this migration",
+        "after this migration, copy an LDAP server with `quorid migrate ldap`",
     );
     let [major, minor, _] = realm.version();
     if [major, minor] > NEWEST_KNOWN {
         notes.push(format!(
-            "the export is from Keycloak {major}.{minor}, and restrictions that are defaults since \
-             {}.{} are not known here; read its upgrade notes",
+            "the export is from Keycloak {major}.{minor}, and Quorid does not know about restrictions that became \
+             defaults after {}.{}; read Keycloak's upgrade notes",
             NEWEST_KNOWN[0], NEWEST_KNOWN[1]
         ));
     }
     if realm.rest.get("enabled") == Some(&false.into()) {
-        notes.push("the realm is disabled in Keycloak, but its people can log in here".to_owned());
+        notes.push("the realm is disabled in Keycloak, but its users can log in here".to_owned());
     }
     if realm.seconds("offlineSessionIdleTimeout").is_some() {
-        notes.push("offline tokens end here after 30 days without use; a client's `offline_token_lifetime` limits their whole life".to_owned());
+        notes.push("offline tokens expire in Quorid after 30 days of inactivity; a client's `offline_token_lifetime` \
+            limits their total lifetime".to_owned());
     }
     if realm.federated_users > 0 {
         notes.push(format!(
-            "{} users of a user federation are left out, with their second factors",
+            "{} federated users are left out, along with their MFA methods",
             realm.federated_users
         ));
     }

@@ -19,13 +19,13 @@ pub struct RelativeDistinguishedName {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidDistinguishedName {
     /// A component of the DN has no `=`, or no valid attribute name before it.
-    #[error("a part of it is not `attribute=value`")]
+    #[error("one of its components is not `attribute=value`")]
     Part,
     /// An escape sequence after `\` in the DN is invalid.
     #[error("after `\\` there must be a special character or two hexadecimal digits")]
     Escape,
     /// A component of the DN has several values. The DNs of this server's entries have only one in each component.
-    #[error("a part of it has several values, joined by `+`")]
+    #[error("one of its components has multiple values, joined by `+`")]
     SeveralValues,
 }
 

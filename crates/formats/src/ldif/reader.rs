@@ -234,7 +234,9 @@ impl PartialLdifRecord {
                 Ok(dn) => record.entry.dn = dn,
                 Err(_) => record.wrong = Some("its name is not valid UTF-8".to_owned()),
             },
-            Ok(_) => record.wrong = Some("an entry begins with its name, as in `dn: `".to_owned()),
+            Ok(_) => {
+                record.wrong = Some("an entry must begin with its name, as in `dn: `".to_owned())
+            }
             Err(why) => record.wrong = Some(why),
         }
         record
@@ -264,14 +266,15 @@ impl PartialLdifRecord {
                 Ok(())
             } else {
                 Err(format!(
-                    "it is a change of the type `{}`; only complete entries are supported",
+                    "it is a change record of type `{}`; only complete entries are supported",
                     String::from_utf8_lossy(&value).escape_debug()
                 ))
             };
         }
         if is_first && name.eq_ignore_ascii_case("control") {
             return Err(
-                "it is a change with a control; only complete entries are supported".to_owned(),
+                "it is a change record with a control; only complete entries are supported"
+                    .to_owned(),
             );
         }
         self.entry.add(name, value);
@@ -301,13 +304,14 @@ fn attribute(line: &[u8]) -> Result<(String, Vec<u8>), String> {
     let name = String::from_utf8_lossy(name).into_owned();
     if name.contains(";range=") {
         return Err(format!(
-            "`{}` has only some values, because Active Directory lists at most 1,500; import the members by the column `groups` of a CSV file",
+            "`{}` has only some values, because Active Directory returns at most 1,500; import the members from the \
+             `groups` column of a CSV file",
             name.escape_debug()
         ));
     }
     if name.is_empty() || !name.as_bytes().iter().all(named) {
         return Err(format!(
-            "`{}` is not the name of an attribute",
+            "`{}` is not a valid attribute name",
             name.escape_debug()
         ));
     }
@@ -415,7 +419,7 @@ mod tests {
     #[test]
     fn entry_after_an_invalid_one_is_read() {
         for (wrong, part) in [
-            ("cn: Ana\n", "begins with its name"),
+            ("cn: Ana\n", "must begin with its name"),
             ("dn: dc=a\ncn\n", "line 2: it has no `:`"),
             ("dn: dc=a\ncn:: x\n", "not valid base64"),
             (
@@ -426,8 +430,8 @@ mod tests {
                 "dn: dc=a\nchangetype: modify\nadd: cn\ncn: x\n-\n",
                 "type `modify`",
             ),
-            ("dn: dc=a\nc n: x\n", "`c n` is not the name"),
-            (" dn: dc=a\n", "is not the name"),
+            ("dn: dc=a\nc n: x\n", "`c n` is not a valid attribute name"),
+            (" dn: dc=a\n", "is not a valid attribute name"),
             ("dn:: /w==\n", "UTF-8"),
         ] {
             let text = format!("{wrong}\ndn: dc=b\n");

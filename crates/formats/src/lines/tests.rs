@@ -188,10 +188,10 @@ fn empty_password_is_none() {
 fn invalid_csv_header_is_refused() {
     for (text, part) in [
         ("", "the file ends"),
-        ("ana,Ana\n", "columns not recognised: `ana`, `Ana`;"),
+        ("ana,Ana\n", "columns not recognized: `ana`, `Ana`;"),
         (
             "login_name,floor,real_name\n",
-            "column not recognised: `floor`",
+            "column not recognized: `floor`",
         ),
         ("real_name,password\n", "`login_name` is missing"),
         ("login_name,real_name,login_name\n", "twice"),
@@ -288,7 +288,7 @@ fn invalid_json_lines_are_reported_and_skipped() {
     assert_eq!(messages[0].login_name, "ana");
     assert!(messages[2].message.contains("EOF"));
     assert!(messages[3].message.contains("expected an object"));
-    assert!(messages[1].message.contains("key not recognised: `floor`"));
+    assert!(messages[1].message.contains("key not recognized: `floor`"));
     assert!(messages[5].message.contains("65,536"));
     let last = lines[6].as_ref().unwrap();
     assert_eq!(last.number, 7);
@@ -314,7 +314,7 @@ fn json_array_may_have_objects_on_several_lines() {
         "{}",
         message(&lines[1])
     );
-    assert!(message(&lines[2]).contains("keys not recognised: `floor`, `room`"));
+    assert!(message(&lines[2]).contains("keys not recognized: `floor`, `room`"));
 
     let lines = read(AccountFileFormat::Jsonl, text.as_bytes());
     let error = lines[3].as_ref().unwrap_err();
@@ -412,7 +412,7 @@ fn duplicate_values_and_wrong_types_in_json_are_refused() {
         ),
         (
             r#"{"login_name":"a","login_name":"b"}"#,
-            "`login_name` is there twice",
+            "`login_name` appears twice",
         ),
         (
             r#"{"login_name":["a","b"],"real_name":"A"}"#,
@@ -420,7 +420,7 @@ fn duplicate_values_and_wrong_types_in_json_are_refused() {
         ),
         (
             r#"{"login_name":{"a":1},"real_name":"A"}"#,
-            "`login_name` must be a text",
+            "`login_name` must be a string",
         ),
         (
             r#"{"login_name":"a","real_name":"A","attributes":{"mail":[1.5]}}"#,

@@ -45,7 +45,7 @@ pub async fn send_warnings(frontend: &Frontend) -> Result<(), SsoUpdateError> {
             "These certificates or secrets of {site} need your attention."
         ))
         .note(
-            "You get this email because you are an admin. `quorid doctor` shows the current state.",
+            "You are receiving this email because you are an admin. `quorid doctor` shows the current state.",
         );
     for (item, _) in &due {
         email = email
@@ -111,7 +111,7 @@ impl Frontend {
         add(
             "the cluster's CA".to_owned(),
             authority.0,
-            "replace it, as docs/operations/certificates.md describes",
+            "replace it; see docs/operations/certificates.md",
         );
         for member in &servers.members {
             let Ok(report) = &member.status_report else {

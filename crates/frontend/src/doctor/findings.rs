@@ -167,7 +167,7 @@ pub(super) fn judge(facts: &Facts) -> Vec<Check> {
                     "admins without MFA: {}",
                     list(facts.admins_without_mfa.iter())
                 ),
-                "each of them adds a passkey or an authenticator app in the console",
+                "have each of them add a passkey or an authenticator app in the console",
             ),
         ),
         (
@@ -179,7 +179,7 @@ pub(super) fn judge(facts: &Facts) -> Vec<Check> {
                     "admins without a working recovery method: {}",
                     list(facts.admins_without_recovery.iter())
                 ),
-                "in the console, each of them adds two passkeys, or has MFA, a password and recovery codes",
+                "have each of them set up two passkeys, or MFA, a password and recovery codes, in the console",
             ),
         ),
     ];
@@ -209,11 +209,11 @@ fn quorum(facts: &Facts) -> Finding {
     let majority = voters / 2 + 1;
     let down = facts.names(|server| server.status.is_none());
     if !facts.has_leader || up < majority {
-        let summary = format!("there is no quorum: {up} of {voters} voters answer");
+        let summary = format!("there is no quorum: {up} of {voters} voters are reachable");
         return problem(
             Status::Failed,
             summary,
-            "start or reconnect the servers; if a majority is lost for good: quorid recover",
+            "start or reconnect the servers; if a majority is permanently lost: quorid recover",
         );
     }
     if let Some(lost) = facts.servers.iter().find(|server| server.status.is_none()) {
@@ -226,14 +226,18 @@ fn quorum(facts: &Facts) -> Finding {
             "start it; if its host is lost: quorid cluster invite {0} --replace {0}",
             lost.name
         );
-        return problem(Status::Warning, format!("no answer from {down}{more}"), fix);
+        return problem(
+            Status::Warning,
+            format!("no response from {down}{more}"),
+            fix,
+        );
     }
     if up == majority {
         let summary = "losing a host stops all logins, because there are fewer than three voters";
         return problem(Status::Warning, summary, "quorid cluster invite NAME");
     }
     Ok(format!(
-        "{voters} voters answer, and any {} of them can be lost",
+        "{voters} voters are reachable, and any {} of them can be lost",
         up - majority
     ))
 }
@@ -251,7 +255,7 @@ fn public_url(facts: &Facts) -> Finding {
             return problem(
                 Status::Failed,
                 format!("{name}: {}", own.port_error),
-                "stop the program that uses the port",
+                "stop the process that uses the port",
             );
         }
     }
@@ -320,7 +324,7 @@ fn failover(facts: &Facts) -> Finding {
         };
         let without = facts.names(|server| server.status.is_some() && !has_it(server));
         if !without.is_empty() {
-            let fix = format!("there: quorid keepalived {floating} --install");
+            let fix = format!("on each of those hosts: quorid keepalived {floating} --install");
             return problem(
                 Status::Warning,
                 format!("keepalived does not check {without}"),
@@ -329,14 +333,14 @@ fn failover(facts: &Facts) -> Finding {
         }
         if dns == *floating {
             return Ok(format!(
-                "{host} points to the floating IP {floating}, and keepalived checks each server that answers"
+                "{host} points to the floating IP {floating}, and keepalived checks each reachable server"
             ));
         }
     }
     if facts.dns.is_empty() {
         return problem(
             Status::Unknown,
-            format!("the servers cannot see where {host} leads"),
+            format!("the servers cannot resolve {host}"),
             "stop each host in turn, and log in",
         );
     }
@@ -363,7 +367,7 @@ fn failover(facts: &Facts) -> Finding {
         ),
         1 => problem(
             Status::Warning,
-            format!("{host} points only to {named}, so logins stop with that host"),
+            format!("{host} points only to {named}, so logins stop if that host fails"),
             fix,
         ),
         _ => problem(
@@ -402,7 +406,7 @@ fn certificates(facts: &Facts) -> Finding {
         if has_none {
             return problem(
                 status,
-                "the public certificate has not arrived yet",
+                "the public certificate has not been issued yet",
                 "quorid acme show",
             );
         }
@@ -423,11 +427,11 @@ fn certificates(facts: &Facts) -> Finding {
     if !manual.is_empty() {
         return problem(
             Status::Warning,
-            format!("certificates do not renew themselves on {manual}"),
+            format!("certificates do not renew automatically on {manual}"),
             facts.manage_command(),
         );
     }
-    Ok("nothing expires soon, and server certificates renew themselves".to_owned())
+    Ok("nothing expires soon, and server certificates renew automatically".to_owned())
 }
 
 fn ca_recovery(facts: &Facts) -> Finding {
@@ -462,7 +466,7 @@ fn backups(facts: &Facts) -> Finding {
         problem(
             Status::Warning,
             why.clone(),
-            "fix the cause; archiving resumes by itself",
+            "fix the cause; archiving resumes automatically",
         )
     } else if facts.backup_gap == Some(DRILL) {
         problem(
@@ -513,7 +517,7 @@ fn clocks(facts: &Facts) -> Finding {
         })
         .as_str()
     {
-        "" => Ok("no clock differs from the others".to_owned()),
+        "" => Ok("the clocks are in sync".to_owned()),
         names => problem(
             Status::Warning,
             format!("the clock is wrong on {names}"),
@@ -532,11 +536,11 @@ fn disks(facts: &Facts) -> Finding {
         })
         .as_str()
     {
-        "" => Ok("every server that answers has its reserve of free space".to_owned()),
+        "" => Ok("every reachable server has its reserve of free space".to_owned()),
         names => problem(
             Status::Warning,
             format!("the disk is nearly full on {names}"),
-            "free space there; see docs/operations/disks.md",
+            "free up disk space; see docs/operations/disks.md",
         ),
     }
 }

@@ -9,32 +9,32 @@ type Gauge = (&'static str, &'static str, fn(&Status) -> u64);
 const GAUGES: [Gauge; 6] = [
     (
         "quorid_delivery_lag_seconds",
-        "Age of the oldest change that a receiver lacks, or the time since its requests fail",
+        "Age of the oldest change not yet sent to a SCIM target or webhook, or how long its requests have been failing",
         |it| it.lag_ms / 1_000,
     ),
     (
         "quorid_delivery_failed_objects",
-        "Users, groups and memberships that a SCIM receiver has not accepted",
+        "Users, groups and memberships that a SCIM target has not accepted",
         |it| it.failed,
     ),
     (
         "quorid_delivery_held_deactivations",
-        "Deactivations that wait for an operator's approval",
+        "Deactivations awaiting admin approval",
         |it| it.progress.held,
     ),
     (
         "quorid_delivery_held_creations",
-        "Creations that wait for an operator's approval",
+        "Creations awaiting admin approval",
         |status| status.progress.held_creations,
     ),
     (
         "quorid_delivery_existing_users",
-        "Persons with an active user at a SCIM receiver that is not managed from here",
+        "Users with an active account at a SCIM target that Quorid does not manage",
         |status| status.namesakes,
     ),
     (
         "quorid_delivery_stopped",
-        "1 if a receiver is paused, disabled or without a secret",
+        "1 if a SCIM target or webhook is paused, disabled or has no secret",
         |it| it.state.is_stopped().into(),
     ),
 ];

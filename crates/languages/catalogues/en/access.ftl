@@ -14,5 +14,5 @@ access-reason = Reason
 access-reason-help = It is recorded in the audit log, where admins can read it.
 access-reason-needed = Give a reason: one line of up to 256 characters.
 access-no-factor = To join, you need a passkey or an authenticator app that you added or used right after opening a password reset link. Ask an admin for a link.
-access-stale = Joining needs a recent login with your passkey or a code.
+access-stale = Joining requires a recent login with your passkey or a code.
 access-log-in = Log in again

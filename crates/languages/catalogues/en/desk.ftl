@@ -1,6 +1,6 @@
 ## Overview and lists
 
-desk-total = { $count } in all
+desk-total = { $count } total
 desk-deleted = Deleted. You can restore it for a while.
 desk-new-group = New group
 desk-new-account = New user
@@ -96,8 +96,8 @@ desk-not-usable = not usable
 ## Recent logins
 
 desk-logins = Recent logins
-desk-logins-lead = Each server keeps the last { $count } successful and as many failed ones for { $duration }.
-desk-logins-missing = Those of { $servers } are missing.
+desk-logins-lead = Each server keeps the last { $count } successful logins and as many failed ones for { $duration }.
+desk-logins-missing = Logins from { $servers } are missing.
 desk-time = Time
 desk-result = Result
 desk-way = Method
@@ -126,16 +126,16 @@ desk-failed-locked = account locked after wrong passwords
 desk-failed-throttled = not checked, after too many failures
 desk-failed-second-factor-needed = MFA required
 desk-failed-wrong-code = wrong code
-desk-failed-codes-locked = codes locked after wrong ones
+desk-failed-codes-locked = too many wrong codes
 desk-failed-factor-reused = code or signature used before
 desk-failed-unknown-passkey = unknown or removed passkey
-desk-failed-passkey-refused = invalid response of the passkey
+desk-failed-passkey-refused = invalid passkey response
 desk-failed-wrong-token = wrong token
 desk-failed-token-expired = token expired
 desk-failed-not-admitted = missing a claim that the identity provider requires
 desk-failed-not-in-group = not in a group with access to the app
 desk-failed-no-mail-address = app requires an email address
-desk-failed-not-vouched = account created or taken without a login
+desk-failed-not-vouched = account created or claimed without a login
 desk-failed-no-api-access = no access to the app's API
 desk-failed-name-unconfirmed = app requires a confirmed username
 desk-failed-app-closed = app disabled, or without this flow
@@ -172,9 +172,9 @@ desk-reset-needs-link = The user has no password, and needs a link to log in aga
 ## The form behind Edit
 
 desk-edit-title = Edit { $name }
-desk-nothing-to-edit = You may change nothing here.
+desk-nothing-to-edit = You do not have permission to change anything here.
 desk-contact = Contact
-desk-organisation = Organisation
+desk-organisation = Organization
 desk-access = Access
 desk-other = Other
 desk-is-disabled = Disabled
@@ -265,14 +265,14 @@ desk-none-open = No pending invitations. Invite everybody here, or select users 
 desk-not-answered = Pending
 desk-valid-until = valid until { $time }
 desk-invited = { $count } invited.
-desk-cancelled = { $count } cancelled.
+desk-cancelled = { $count } canceled.
 desk-skipped = { $count } skipped: { $why }.
 desk-send-invitations = Send invitations
 desk-send-lead = Nothing was sent yet. Links in earlier emails stay valid.
 desk-cancel-invitations = Cancel invitations
 desk-cancel-lead = Nothing was changed yet. Queued emails will not be sent, and all links stop working.
 desk-will-invite = Will be invited
-desk-will-cancel = Will be cancelled
+desk-will-cancel = Will be canceled
 desk-will-skip = Skipped: { $why }
 desk-all-invitations = All invitations
 desk-unchanged = Nothing was changed: { $why }.

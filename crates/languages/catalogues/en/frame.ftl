@@ -1,4 +1,4 @@
-frame-skip = Skip to the content
+frame-skip = Skip to content
 frame-drill = Restore drill: this is a copy. It sends nothing, and changes here do not reach production.
 frame-pages = Pages
 frame-log-out = Log out
@@ -7,7 +7,7 @@ frame-account = My account
 frame-users = Users
 frame-service-accounts = Service accounts
 frame-groups = Groups
-frame-no-scripts = Passkeys need JavaScript, which is switched off in this browser.
+frame-no-scripts = Passkeys need JavaScript, which is turned off in this browser.
 frame-help = Help:
 frame-privacy = Privacy
 frame-terms = Terms of use

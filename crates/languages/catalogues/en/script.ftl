@@ -1,7 +1,7 @@
 script-easy = Easy to guess
 script-good = Good
 script-hard = Hard to guess
-script-strength = Strength of the password
+script-strength = Password strength
 script-show = Show
 script-hide = Hide
 script-copy = Copy
@@ -12,7 +12,7 @@ script-or = or
 script-passkey-log-in = Log in with a passkey
 script-passkey-confirm = Use a passkey
 script-passkey-exists = This device or security key already has a passkey for your account.
-script-passkey-unused = No passkey was used: you cancelled, it took too long, or this device has none. Try again.
+script-passkey-unused = No passkey was used: you canceled, it took too long, or this device has none. Try again.
 script-passkey-failed = The browser could not use a passkey: { $value }
 script-passkey-unsupported = This browser does not support passkeys.
 script-passkey-host = Passkeys work only at { $value }.

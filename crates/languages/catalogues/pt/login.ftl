@@ -38,4 +38,4 @@ login-help-lost = Perdeu sua chave de acesso ou seu telefone?
 login-help-lost-lead = Use uma chave de acesso em outro dispositivo. Ou entre com sua senha e depois digite um código de recuperação.
 login-help-no-password = Se você tem códigos, mas não tem senha, solicite primeiro um link acima.
 login-help-contact = Ainda precisa de ajuda?
-login-help-contact-lead = Fale com seu administrador, que pode verificar sua conta e redefinir sua senha ou seu MFA.
+login-help-contact-lead = Fale com seu administrador, que pode verificar sua conta e redefinir sua senha ou sua MFA.

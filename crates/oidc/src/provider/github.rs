@@ -43,15 +43,15 @@ pub fn requests(settings: &Settings, tokens: &Tokens) -> Vec<Request> {
 /// Makes claims of the answers to [`requests`]. The subject is the numeric id, because a login name passes to others.
 pub fn claims(settings: &Settings, answers: &[Vec<u8>]) -> Result<Claims, Error> {
     let [user, addresses, organisations @ ..] = answers else {
-        return invalid("GitHub has not answered");
+        return invalid("GitHub did not respond");
     };
     let user = object(user, "GitHub's user")?;
     let Some(id) = user.get("id").and_then(Value::as_u64) else {
-        return invalid("GitHub's user has no numeric id");
+        return invalid("the GitHub user has no numeric id");
     };
     let list = |json: &[u8]| {
         serde_json::from_slice::<Vec<Claims>>(json)
-            .or_else(|_| invalid("GitHub has answered with no list"))
+            .or_else(|_| invalid("GitHub's response is not a list"))
     };
     let mut addresses = list(addresses)?;
     let is = |address: &Claims, flag| address.get(flag) == Some(&Value::Bool(true));

@@ -116,10 +116,10 @@ impl Identity {
         };
         Err(Error::NotAdmitted(match self.values(claim) {
             None => {
-                format!("the provider has sent no claim `{claim}`, which provider_admits names")
+                format!("the identity provider sent no claim `{claim}`, which provider_admits requires")
             }
             Some([]) if ["email", "email_domain"].contains(&claim) => {
-                "the provider has sent no verified mail address, which provider_admits needs"
+                "the identity provider sent no verified email address, which provider_admits requires"
                     .to_owned()
             }
             Some(values) => format!(

@@ -50,11 +50,11 @@ impl KeySet {
             .flatten()
             .filter_map(Value::as_object);
         if listed.clone().any(|it| it.contains_key("d")) {
-            return invalid("the key set has a private key; it may have only public ones");
+            return invalid("the key set contains a private key; only public keys are allowed");
         }
         let keys: Vec<_> = listed.filter_map(Key::parse).collect();
         if keys.is_empty() {
-            return invalid("the key set has no signing key of RSA, P-256, P-384 or Ed25519");
+            return invalid("the key set has no RSA, P-256, P-384 or Ed25519 signing key");
         }
         Ok(Self(keys))
     }
@@ -73,7 +73,7 @@ impl KeySet {
         let algorithm = jwt.algorithm();
         if !ALGORITHMS.contains(&algorithm) {
             return invalid(format!(
-                "the token has the algorithm {}; sign it with RS256 or ES256",
+                "the token uses the algorithm {}; sign it with RS256 or ES256",
                 quoted(algorithm)
             ));
         }
@@ -83,7 +83,7 @@ impl KeySet {
             .filter(|key| key.id.is_empty() || jwt.key_id().is_none_or(|id| id == key.id));
         if named.clone().count() > KEYS_MAX {
             return invalid(format!(
-                "the token names no kid that tells more than {KEYS_MAX} keys apart"
+                "the token matches more than {KEYS_MAX} keys; it needs a kid that tells them apart"
             ));
         }
         if !named
@@ -92,7 +92,7 @@ impl KeySet {
             return Err(Error::UnknownKey);
         }
         jwt.claims()
-            .map_or_else(|| invalid("the claims of the token are no JSON object"), Ok)
+            .map_or_else(|| invalid("the token's claims are not a JSON object"), Ok)
     }
 }
 

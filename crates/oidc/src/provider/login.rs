@@ -119,7 +119,7 @@ impl Login {
         for (name, value) in form_urlencoded::parse(query) {
             if response.insert(name.to_string(), value.into()).is_some() {
                 return invalid(format!(
-                    "the provider's response has the parameter {} twice",
+                    "the identity provider's response has the parameter {} twice",
                     quoted(&name)
                 ));
             }
@@ -134,13 +134,14 @@ impl Login {
         }
         match (text(&response, "error"), text(&response, "code")) {
             ("", _) if metadata.names_issuer && issuer.is_empty() => {
-                invalid("the response lacks the parameter iss")
+                invalid("the response is missing the iss parameter")
             }
-            ("", "") => invalid("the provider's response has no code"),
+            ("", "") => invalid("the identity provider's response has no code"),
             ("", code) => Ok(Zeroizing::new(code.to_owned())),
             ("access_denied", _) => Err(Error::Denied(description(&response))),
             (error, _) => invalid(format!(
-                "the provider answered {}{}; compare its settings for this site with provider_client_id and provider_scope",
+                "the identity provider returned {}{}; compare its settings for this site with provider_client_id and \
+                 provider_scope",
                 quoted(error),
                 description(&response)
             )),
@@ -186,7 +187,7 @@ impl Login {
     ) -> Result<Claims, Error> {
         let Some(jwt) = Jwt::split(&tokens.id) else {
             return invalid(
-                "the provider has sent no signed ID token; allow the scope openid there, and no encryption",
+                "the identity provider sent no signed ID token; allow the openid scope there, and turn off encryption",
             );
         };
         let claims = token::verify(
@@ -205,7 +206,7 @@ impl Login {
             return invalid(format!("the ID token is not for the client id `{client}`"));
         }
         if text(&claims, "nonce") != self.derive("nonce") {
-            return invalid("the ID token has the nonce of another login, or none");
+            return invalid("the ID token's nonce is missing or belongs to another login");
         }
         Ok(claims)
     }
@@ -235,7 +236,7 @@ impl Tokens {
             (401, _)
             | (_, "invalid_client" | "unauthorized_client" | "incorrect_client_credentials") => {
                 invalid(format!(
-                    "the provider has refused the client id or its secret{}; the secret may have expired",
+                    "the identity provider rejected the client id or its secret{}; the secret may have expired",
                     description(&answer)
                 ))
             }
@@ -244,10 +245,10 @@ impl Tokens {
                 access: secret("access_token"),
             }),
             (_, "") => invalid(format!(
-                "the provider's token endpoint answered with the status {status}"
+                "the identity provider's token endpoint returned status {status}"
             )),
             (_, error) => invalid(format!(
-                "the provider's token endpoint answered {}{}",
+                "the identity provider's token endpoint returned {}{}",
                 quoted(error),
                 description(&answer)
             )),
@@ -261,14 +262,9 @@ impl Tokens {
 
     /// Adds the answer of the userinfo endpoint to the claims of the ID token, which win.
     pub fn add_userinfo(claims: &mut Claims, json: &[u8]) -> Result<(), Error> {
-        let mut more = object(
-            json,
-            "the answer of the userinfo endpoint, which must not be signed,",
-        )?;
+        let mut more = object(json, "the userinfo response, which must not be signed,")?;
         if more.get("sub") != claims.get("sub") {
-            return invalid(
-                "the userinfo endpoint answered for another subject than the ID token has",
-            );
+            return invalid("the subject of the userinfo response does not match the ID token");
         }
         // An address and its verification must come from the same source.
         if !claims.contains_key("email") {

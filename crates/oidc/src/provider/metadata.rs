@@ -35,7 +35,7 @@ impl Metadata {
         let issuer = text(&document, "issuer");
         if issuer != settings.issuer {
             return invalid(format!(
-                "the provider calls its issuer {}, not `{}`; use exactly its spelling",
+                "the identity provider reports its issuer as {}, not `{}`; use its exact spelling",
                 quoted(issuer),
                 settings.issuer
             ));
@@ -49,7 +49,10 @@ impl Metadata {
             {
                 Ok(url.to_owned())
             }
-            url => invalid(format!("the provider's {name} {} has no TLS", quoted(url))),
+            url => invalid(format!(
+                "the identity provider's {name} {} does not use TLS",
+                quoted(url)
+            )),
         };
         let methods = document
             .get("token_endpoint_auth_methods_supported")

@@ -39,10 +39,12 @@ impl Quirk {
             Self::NoUserinfo => {
                 "Take all claims from the ID token, and never call the userinfo endpoint"
             }
-            Self::NoAuthTime => "Count a login as fresh once the provider was asked for a new one",
-            Self::NoProfileScope => "Do not ask for the scope profile",
-            Self::NoEmailScope => "Do not ask for the scope email",
-            Self::FormPost => "Ask for the answer as a form (response_mode=form_post)",
+            Self::NoAuthTime => {
+                "Assume that the identity provider re-authenticated the user when asked to"
+            }
+            Self::NoProfileScope => "Do not request the profile scope",
+            Self::NoEmailScope => "Do not request the email scope",
+            Self::FormPost => "Request the response as a form post (response_mode=form_post)",
         }
     }
 }

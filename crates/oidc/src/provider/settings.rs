@@ -118,32 +118,32 @@ impl Preset {
     pub const fn registration(self) -> &'static str {
         match self {
             Self::Oidc => {
-                "At the provider, register a confidential client for the authorization code flow."
+                "At the identity provider, register a confidential client for the authorization code flow."
             }
             Self::Google => {
-                "In the Google Cloud console, create an OAuth client of the type Web application."
+                "In the Google Cloud console, create an OAuth client of type Web application."
             }
             Self::Entra => {
-                "In the Entra admin center, register an application for a single tenant, with the platform Web and a client \
-                 secret. New accounts get a mail address only with the optional claims email and xms_edov."
+                "In the Entra admin center, register a single-tenant application with the Web platform and a client \
+                 secret. New users get an email address only with the optional claims email and xms_edov."
             }
             Self::Gitlab => {
                 "In GitLab, add a confidential application with the scopes openid, profile and email."
             }
             Self::Github => {
-                "In the developer settings of your GitHub organisation, register an OAuth app."
+                "In the developer settings of your GitHub organization, register an OAuth app."
             }
             Self::Adfs => {
                 "In AD FS, add an application group with a server application and a web API that has the client id as its identifier. \
                  Permit the scopes openid, profile, email and allatclaims. The issuer ends with /adfs."
             }
             Self::Okta => {
-                "In the Okta admin console, create an OIDC web application, and give it a filter for the claim groups. The issuer is \
-                 the address of your organisation, without a path."
+                "In the Okta admin console, create an OIDC web application, and give it a filter for the groups \
+                 claim. The issuer is your organization's URL, without a path."
             }
             Self::Keycloak => {
-                "In the realm, create a client with client authentication and the standard flow. For groups, add a mapper Group \
-                 Membership without full paths. The issuer ends with /realms/NAME."
+                "In the realm, create a client with client authentication and the standard flow. For groups, add a \
+                 Group Membership mapper without full paths. The issuer ends with /realms/NAME."
             }
         }
     }
@@ -282,7 +282,7 @@ impl Settings {
     /// Checks the settings against each other. Operators can also edit single attributes, so each use repeats this.
     pub fn check(&self) -> Result<(), Error> {
         if self.issuer.is_empty() && self.preset != Preset::Entra {
-            return invalid("the provider's issuer is missing");
+            return invalid("the identity provider's issuer is missing");
         }
         if self.preset == Preset::Entra && self.tenant().is_none() {
             return invalid(
@@ -291,22 +291,23 @@ impl Settings {
         }
         if !is_protected(&self.issuer) || self.issuer.contains('?') {
             return invalid(
-                "the issuer must begin with https://, unless it is on this machine, and has no query",
+                "the issuer must begin with https://, unless it is on this host, and must not have a query",
             );
         }
         if self.issuer.contains("/.well-known/") {
-            return invalid("the issuer is the address before /.well-known/");
+            return invalid("the issuer is the part of the URL before /.well-known/");
         }
         if self.creates && self.admits.is_empty() {
             return invalid(
-                "a provider that creates accounts needs a restriction: a domain, an organisation or another claim",
+                "an identity provider that creates users needs a restriction: a domain, an organization or another \
+                 claim",
             );
         }
         if self.preset == Preset::Google
             && self.admits.iter().any(|it| it.starts_with("email_domain="))
         {
             return invalid(
-                "at Google, an address proves no membership of a domain; admit hd=DOMAIN instead",
+                "at Google, an email address does not prove membership in a domain; admit hd=DOMAIN instead",
             );
         }
         if self.client_id.is_empty()
@@ -315,13 +316,13 @@ impl Settings {
                 || !self.admits.is_empty() && self.preset != Preset::Entra)
         {
             return invalid(
-                "nobody logs in without a client id; a workload is restricted by its subject",
+                "users cannot log in without a client id; a workload is restricted by its subject",
             );
         }
         if !self.keys.is_empty() {
             if !self.client_id.is_empty() {
                 return invalid(
-                    "stored keys are for workloads; a provider with a client id publishes its own",
+                    "stored keys are for workloads; an identity provider with a client id publishes its own",
                 );
             }
             KeySet::parse(self.keys.as_bytes())?;

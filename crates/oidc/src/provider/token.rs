@@ -47,12 +47,12 @@ pub(super) fn verify(
         .any(|name| claims.get(*name).is_some_and(is_future))
     {
         return invalid(
-            "the token is not valid yet; check the clocks of the provider and of the servers",
+            "the token is not valid yet; check the clocks of the identity provider and the servers",
         );
     }
     if expiry_s(&claims) + CLOCK_SKEW_S <= now_s {
         return invalid(
-            "the token has expired, or has no exp; check the clocks of the provider and of the servers",
+            "the token has expired, or has no exp; check the clocks of the identity provider and the servers",
         );
     }
     Ok(claims)

@@ -107,7 +107,7 @@ fn an_unknown_app_or_address_gets_a_page_and_never_a_redirect() {
         fault,
         NonRedirectableError::UnregisteredRedirectUri { .. }
     ));
-    let difference = "The app sent a slash at the end, which the registered address does not have.";
+    let difference = "The app sent a trailing slash, which the registered URI does not have.";
     assert_eq!(fault.difference().as_deref(), Some(difference));
 }
 

@@ -71,13 +71,10 @@ fn the_first_difference_is_a_sentence_for_the_error_page() {
             "https://a.example/cb",
             "The app sent no port, but port 8443 is registered.",
         ),
-        (
-            "https://a.example:8443/CB",
-            "Only upper and lower case differ.",
-        ),
+        ("https://a.example:8443/CB", "The URIs differ only in case."),
         (
             "https://a.example:8443/cb/",
-            "The app sent a slash at the end, which the registered address does not have.",
+            "The app sent a trailing slash, which the registered URI does not have.",
         ),
         (
             "https://a.example:8443/other",
@@ -87,14 +84,11 @@ fn the_first_difference_is_a_sentence_for_the_error_page() {
             "https://a.example:8443",
             "The app sent no path, but /cb is registered.",
         ),
-        (
-            "https://a.example:8443/cb?x",
-            "The parts after the question mark differ.",
-        ),
+        ("https://a.example:8443/cb?x", "The query strings differ."),
     ] {
         assert_eq!(first_difference(registered, sent), sentence, "{sent}");
     }
-    let sentence = "The registered address has a slash at the end, which the app did not send.";
+    let sentence = "The registered URI has a trailing slash, which the app did not send.";
     assert_eq!(
         first_difference("https://a.example/", "https://a.example"),
         sentence

@@ -36,7 +36,7 @@ impl From<Error> for Failure {
     fn from(error: Error) -> Self {
         match error {
             Error::Api(problem) => Self::Rejected(problem),
-            Error::Json(_) => Self::Transport("its response is not ACME".to_owned()),
+            Error::Json(_) => Self::Transport("its response is not valid ACME".to_owned()),
             error => Self::Transport(error.to_string()),
         }
     }
@@ -69,14 +69,15 @@ impl Failure {
                     .any(|cause| error.contains(cause)) =>
             {
                 format!(
-                    "the HTTPS certificate of the CA at {directory} is not trusted; for a private CA, give its root: quorid acme set --root FILE"
+                    "the HTTPS certificate of the CA at {directory} is not trusted; for a private CA, provide its \
+                     root: quorid acme set --root FILE"
                 )
             }
             Self::Transport(error) => {
                 format!("the CA at {directory} does not work: {}", one_line(error))
             }
             Self::Rejected(problem) if kind(problem) == "rateLimited" => {
-                format!("the CA's rate limit is reached: {}", detail(problem))
+                format!("the CA's rate limit was reached: {}", detail(problem))
             }
             Self::Rejected(problem)
             | Self::Account(problem)

@@ -49,7 +49,7 @@ impl Transport {
         *self.retry_after.lock() = retry_after(&answer.headers).unwrap_or_default();
         let body = answer.body?;
         if answer.status.is_server_error() && !body.starts_with(b"{") {
-            return Err(format!("it answered {}", answer.status).into());
+            return Err(format!("it returned {}", answer.status).into());
         }
         let mut response = Response::new(Full::new(Bytes::from(body)));
         *response.status_mut() = answer.status;

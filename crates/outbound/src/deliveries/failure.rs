@@ -76,12 +76,12 @@ impl Failure {
         let detail = match status.as_u16() {
             300..=399 => {
                 let to = header(header::LOCATION).unwrap_or_default();
-                format!("redirects are not followed; check the address against {to}")
+                format!("redirects are not followed; check the URL against {to}")
             }
-            401 => "it refuses the secret; set another one".to_owned(),
+            401 => "it rejected the secret; set a new one".to_owned(),
             _ => detail(body, error.as_ref()),
         };
-        let text = format!("it answered {status}: {detail}");
+        let text = format!("it returned {status}: {detail}");
         let retry_after = header(header::RETRY_AFTER).filter(|value| !value.is_empty());
         let blame = match status.as_u16() {
             400 | 409 | 412 | 413 | 422 | 501 => Blame::Object,

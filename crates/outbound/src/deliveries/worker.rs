@@ -33,7 +33,7 @@ const BURST_PAUSE: Duration = Duration::from_millis(200);
 /// Reason why a task must begin anew from the replicated state.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum Stop {
-    #[error("the receiver was changed")]
+    #[error("the SCIM target or webhook was changed")]
     Changed,
     #[error(transparent)]
     Failed(#[from] ServiceError),

@@ -114,7 +114,7 @@ impl MailSettings {
             from: from.parse().map_err(|why| {
                 invalid(
                     "mail.from",
-                    format!("`{from}` is not a mail address: {why}; try: id@example.org"),
+                    format!("`{from}` is not an email address: {why}; try: id@example.org"),
                 )
             })?,
             tls: MailTlsMode::from_str(&mail.tls, false).map_err(|why| invalid("mail.tls", why))?,
@@ -128,7 +128,7 @@ impl MailSettings {
                 _ => {
                     return Err(invalid(
                         "mail.invitations_per_minute",
-                        format!("it is above {INVITATIONS_PER_MINUTE_MAX}"),
+                        format!("it exceeds {INVITATIONS_PER_MINUTE_MAX}"),
                     ));
                 }
             },
@@ -136,8 +136,8 @@ impl MailSettings {
         };
         if settings.tls == MailTlsMode::None && !settings.is_local() {
             let why = format!(
-                "`none` is only for a relay on this machine, such as localhost:25, because mails contain links that log \
-                 people in; use `starttls` or `implicit` for {server}"
+                "`none` is only for a relay on this host, such as localhost:25, because emails contain login links; \
+                 use `starttls` or `implicit` for {server}"
             );
             return Err(invalid("mail.tls", why));
         }
@@ -202,13 +202,13 @@ impl OauthSettings {
         if !address.to_ascii_lowercase().starts_with("https://") && !is_local(&address) {
             return Err(invalid(
                 ADDRESS,
-                "it gets the client secret, so it must begin with https://",
+                "the client secret is sent to it, so it must begin with https://",
             ));
         }
         if mail.user.is_empty() || mail.client_id.is_empty() {
             return Err(invalid(
                 ADDRESS,
-                "a login by token needs a user and a client id",
+                "OAuth authentication needs a user and a client id",
             ));
         }
         Ok(Some(Self {

@@ -510,7 +510,7 @@ mod tests {
             let (sent, _stream) = tokio::join!(send(&transport, "ana@example.org"), stall);
             tokio::time::resume();
             let expected =
-                format!("the mail server has not answered within {limit_s} s (connection)");
+                format!("the mail server did not respond within {limit_s} s (connection)");
             assert_eq!(sent, Err(expected));
         }
     }

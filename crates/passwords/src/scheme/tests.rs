@@ -203,7 +203,7 @@ fn hashes_that_cost_too_much_are_refused_with_the_limit() {
     for (hash, bound) in [
         (
             bcrypt.replace("$04$", "$15$"),
-            "cost is 15, and bcrypt is accepted up to 14",
+            "cost is 15, but bcrypt is supported only up to 14",
         ),
         (bcrypt.replace("$04$", "$31$"), "up to 14"),
         (sha512.replace("=1000$", "=1000001$"), "up to 1000000"),
@@ -218,7 +218,7 @@ fn hashes_that_cost_too_much_are_refused_with_the_limit() {
         (scrypt.replace("r=8", "r=4000000000"), "up to 268435456"),
         (
             HASHES[0].1.replace("t=2", "t=17"),
-            "iterations is 17, and Argon2 is accepted up to 16",
+            "iterations is 17, but Argon2 is supported only up to 16",
         ),
         (HASHES[0].1.replace("m=65536", "m=4194304"), "up to 1048576"),
         (HASHES[18].1.replace("$j75$", "$jFT$"), "up to 268435456"),

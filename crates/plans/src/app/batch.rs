@@ -122,13 +122,13 @@ impl Batch {
         }
         let message = format!("{failed} of {} apps failed", self.plans.len());
         Err(Error::new(ErrorKind::PartlyDone, message)
-            .hint("the same command again; it continues where it stopped"))
+            .hint("the same command again; it resumes where it stopped"))
     }
 }
 
 /// The servers validate each app alone, so they would not notice this in a dry run.
 fn check_unique(specs: &[(&String, CheckedSpec)]) -> Result {
-    for (attribute, what) in [(API_ADDRESS, "API address"), (CLIENT_ALIAS, "client id")] {
+    for (attribute, what) in [(API_ADDRESS, "API URL"), (CLIENT_ALIAS, "client ID")] {
         let mut seen = BTreeSet::new();
         for (place, spec) in specs {
             let name = (attribute == CLIENT_ALIAS).then_some(&spec.name);

@@ -15,7 +15,7 @@ const EXTRACT: &str = "openssl pkey -in private.pem -pubout -out public.pem";
 /// Reads a PEM file or a JSON Web Key Set, and returns the values of the attribute. Errors never quote the content.
 pub fn read(path: &Path, files: &dyn Files) -> Result<Vec<String>> {
     if path.to_string_lossy().contains("-----BEGIN") {
-        let why = "a client key is given as the name of its file, not as its text";
+        let why = "specify a client key by its file name, not its contents";
         return Err(Error::invalid(why));
     }
     let text = files
@@ -35,8 +35,7 @@ fn parse(text: &str) -> Result<Vec<String>> {
         return of_key_set(text).map_err(Error::input);
     }
     if text.contains("PRIVATE KEY") {
-        let why =
-            "the file has a private key, which must stay with the client; give its public key";
+        let why = "the file contains a private key, which must stay with the client; provide its public key";
         return Err(Error::input(why).hint(EXTRACT));
     }
     let key = AttributeSyntax::Oauth(OauthSyntax::PublicKey).parse(text);

@@ -53,10 +53,10 @@ pub enum DocumentError {
     #[error("it is not a JSON object: {0}")]
     Json(String),
     /// It names another client id than its address.
-    #[error("its client_id is not its URL")]
+    #[error("its client_id does not match its URL")]
     ClientId,
     /// It has a client secret.
-    #[error("it has a client secret, which everybody can read there")]
+    #[error("it contains a client secret, which anyone can read there")]
     Secret,
     /// It logs in by a key, and neither it nor the operator has given one.
     #[error("its token_endpoint_auth_method is private_key_jwt, which needs the client's key")]
@@ -65,13 +65,13 @@ pub enum DocumentError {
     #[error("its jwks: {0}")]
     Keys(String),
     /// It would let the servers call somebody else.
-    #[error("its jwks_uri is no https address at its own host")]
+    #[error("its jwks_uri is not an https URL on the same host")]
     ForeignKeys,
     /// It logs in by a method that is not supported.
     #[error("its token_endpoint_auth_method is neither none nor private_key_jwt")]
     Method,
     /// It has no redirect URI.
-    #[error("its redirect_uris are not a list of one or more addresses")]
+    #[error("its redirect_uris are not a list of one or more URIs")]
     NoRedirectUris,
     /// One of its redirect URIs is invalid.
     #[error("entry {position} of its redirect_uris: {why}")]

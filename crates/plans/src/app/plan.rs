@@ -160,7 +160,7 @@ impl Plan {
             .as_ref()
             .is_some_and(|account| account.kind != SERVICE)
         {
-            let why = format!("`{}` is the account of a person", spec.name);
+            let why = format!("`{}` is a user account", spec.name);
             return Err(Error::invalid(why).hint("another name for the app"));
         }
         let account = &present.clone().unwrap_or_default();
@@ -204,8 +204,10 @@ impl Plan {
         let kind = app.kind;
         // Otherwise a removed line would open the app.
         if mode == Mode::Whole && kind != Kind::Machine && spec.groups.is_none() {
-            return Err(Error::input("a whole file must say who gets in")
-                .hint("groups = [\"NAME\"], or everybody = true, or everybody = false"));
+            return Err(
+                Error::input("a file with `whole` set must specify who has access")
+                    .hint("groups = [\"NAME\"], or everybody = true, or everybody = false"),
+            );
         }
         let hosts = spec.document.as_ref();
         let group_changes = GroupChanges::new(&spec, stored, access, planned, client).await?;
@@ -365,7 +367,7 @@ impl Plan {
         let done = format!("the service account `{}` was created, but", self.spec.name);
         failure
             .after(&done)
-            .hint("the same command again; it continues where it stopped")
+            .hint("the same command again; it resumes where it stopped")
     }
 
     fn edits_of(&self, account: &Account) -> Vec<AttributeEdit> {
@@ -465,7 +467,7 @@ async fn check_saml_key(id: &str, client: &Client) -> Result {
     if client.sso().await?.saml_keys.iter().any(|key| key.id == id) {
         return Ok(());
     }
-    let why = format!("there is no key for SAML with the id `{id}`");
+    let why = format!("there is no SAML key with the ID `{id}`");
     Err(Error::invalid(why).hint("quorid sso show"))
 }
 

@@ -37,7 +37,7 @@ use crate::{Error, Files, Result, entry::Attributes};
 #[cfg_attr(
     test,
     derive(schemars::JsonSchema),
-    schemars(rename = "App", description = "An app, an API or a machine."),
+    schemars(rename = "App", description = "An app, an API or an M2M app."),
     schemars(transform = flags::add_to_schema)
 )]
 // `remote` makes the derived code inherent functions, which `flags.rs` wraps.
@@ -300,7 +300,7 @@ impl AppSpec {
             }
         };
         if let Some(preset) = preset.filter(|preset| preset.needs_url() && url.is_none()) {
-            let why = format!("the preset {} needs the address of the app", preset.name);
+            let why = format!("the preset {} needs the URL of the app", preset.name);
             return Err(Error::invalid(why).hint("--url https://app.example.org"));
         }
         let url = url.unwrap_or_default();
@@ -418,11 +418,11 @@ impl AppSpec {
         match (&self.document, &self.document_file) {
             (None, None) => Ok(None),
             (None, Some(_)) => {
-                let why = "the file of a metadata document needs the document's URL";
+                let why = "a metadata document file also needs the document's URL";
                 Err(Error::invalid(why).hint("--document URL"))
             }
             (Some(_), _) if has_uris => Err(Error::invalid(
-                "an app with a metadata document gets its redirect URIs from there; give no others, and no preset",
+                "an app with a metadata document gets its redirect URIs from there; do not specify others, or a preset",
             )),
             (Some(url), file) => Source::new(url, file.clone()).map(Some),
         }
@@ -488,20 +488,21 @@ pub fn login_name(name: &str) -> Result<String> {
         Ok(name.to_ascii_lowercase())
     } else {
         Err(Error::invalid(format!(
-            "`{name}` cannot be the name of an app: it may have the characters a-z, A-Z, 0-9, `.`, `_` and `-`"
+            "`{name}` is not a valid app name: use only a-z, A-Z, 0-9, `.`, `_` and `-`"
         ))
-        .hint("a short name such as gitea; --display-name sets the name that people see, and --client-id any client id"))
+        .hint("a short name such as gitea; --display-name sets the name that users see, and --client-id sets any \
+            client ID"))
     }
 }
 
 /// Checks the address of an app and removes slashes at its end. The address is inserted into commands and configuration
 /// files, so it must not contain a character with a meaning there.
 pub fn address(text: &str) -> Result<String> {
-    let text = valid(AttributeSyntax::WebAddress, text, "address of the app")?;
+    let text = valid(AttributeSyntax::WebAddress, text, "app URL")?;
     match plain_address(&text) {
         Some(address) => Ok(address.to_owned()),
         None => Err(Error::invalid(format!(
-            "`{text}` cannot be the address of an app: it has more than a host, a port and a path"
+            "`{text}` is not a valid app URL: it can contain only a host, a port and a path"
         ))
         .hint("--url https://app.example.org")),
     }
@@ -615,7 +616,7 @@ mod tests {
                 "a host, a port and a path",
             ),
             (unknown, "giteas"),
-            (without_url, "needs the address"),
+            (without_url, "needs the URL of the app"),
             (fragment, "without `#`"),
         ] {
             let failure = wrong.check(&NoFiles).expect_err("refused");

@@ -23,7 +23,7 @@ pub async fn find(name: &str, read: Read, client: &Client) -> Result<Account> {
     } else {
         let name = &account.login_name;
         let failure = Error::invalid(format!(
-            "`{name}` is not an app: it has no redirect URI, is no API, and calls none"
+            "`{name}` is not an app: it has no redirect URI, is not an API, and does not call one"
         ));
         Err(failure.hint("quorid app list"))
     }

@@ -28,14 +28,14 @@ pub fn of_stored(app: &Account, services: &[Account]) -> Vec<String> {
     let mut warnings = Vec::new();
     if is_provider(&to_service(app)) {
         warnings.push(format!(
-            "`{name}` is also a provider; removing or disabling one does the same to the other"
+            "`{name}` is also an identity provider; removing or disabling one does the same to the other"
         ));
     }
     let has_name =
         |other: &&Account| other.id != app.id && values(other, CLIENT_ALIAS).contains(name);
     if let Some(other) = services.iter().find(has_name) {
         warnings.push(format!(
-            "`{name}` is also a client id of `{}`, which gets its requests",
+            "`{name}` is also a client ID of `{}`, which receives its requests",
             other.login_name
         ));
     }
@@ -56,7 +56,8 @@ pub(crate) async fn of_request(
         && values(stored, ALLOWS_ENDPOINT_AUDIENCE).is_empty()
     {
         warnings.push(format!(
-            "another server that `{name}` logs in to with the same key can now pose as `{name}` here, by naming this token endpoint as its own"
+            "another server that `{name}` logs in to with the same key can now impersonate `{name}` here, by \
+             advertising this token endpoint as its own"
         ));
     }
     if let [address] = spec.values(CLIENT_KEYS_ADDRESS)
@@ -71,12 +72,12 @@ pub(crate) async fn of_request(
         .iter()
         .any(|uri| uri.ends_with(PROXY_CALLBACK_PATH));
     for (attribute, effect) in [
-        (NEEDS_PUSHED_REQUESTS, "locks everybody out"),
+        (NEEDS_PUSHED_REQUESTS, "locks everyone out"),
         (NEEDS_DPOP, "has no effect"),
     ] {
         if is_behind_proxy && !spec.values(attribute).is_empty() {
             warnings.push(format!(
-                "{attribute} {effect} where a proxy asks for `{name}`"
+                "{attribute} {effect} where a proxy checks access to `{name}`"
             ));
         }
     }
@@ -88,7 +89,8 @@ pub(crate) async fn of_request(
         && spec.values(CLIENT_ALIAS).iter().any(is_new_url)
     {
         warnings.push(format!(
-            "a client id with https:// makes `{name}` an agent: people are asked at each login, so prompt=none fails"
+            "a client ID with https:// makes `{name}` an agent: users are asked for consent at each login, so \
+             prompt=none fails"
         ));
     }
     if !spec.values(ALLOWS_REGISTRATION).is_empty()
@@ -103,7 +105,7 @@ pub(crate) async fn of_request(
                 .find(|uri| values(&other, REDIRECT_URI).contains(uri))
             {
                 warnings.push(format!(
-                    "`{}` also allows registration with {uri}; programs get the older of the two apps",
+                    "`{}` also allows registration with {uri}; clients that register get the older of the two apps",
                     other.login_name
                 ));
             }
@@ -121,7 +123,7 @@ pub(crate) async fn of_request(
         };
         if client.settings().await?.iter().any(is_lower) {
             warnings.push(format!(
-                "the setting {limit} is below this {attribute}, and holds instead"
+                "the setting {limit} is below this {attribute}, and applies instead"
             ));
         }
     }
@@ -180,7 +182,7 @@ pub async fn after_renaming(former: &str, service: &Account, client: &Client) ->
     let former = former.to_ascii_lowercase();
     let warnings = access.granted(&former).map(|(group, grant)| {
         let group = &group.group_name;
-        format!("grants={grant} of the group `{group}` does not hold for `{name}`; grant it under the new name")
+        format!("grants={grant} of the group `{group}` does not apply to `{name}`; grant it under the new name")
     });
     warnings.collect()
 }

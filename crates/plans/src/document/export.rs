@@ -25,7 +25,7 @@ use crate::{
 };
 
 const HEAD: &str = "\
-# Configuration for `quorid apply`. It has no secrets or images, and persons only as members of groups with a role.
+# Configuration for `quorid apply`. It omits secrets and images, and lists users only as members of groups with a role.
 # For another cluster, add a secret_file to each app, provider, receiver and source that has a secret.
 # To let this file own its objects, and for --prune:
 # managed_by = \"git\"

@@ -404,14 +404,15 @@ impl Document {
             || differ(self.whole.as_ref(), other.whole.as_ref())
         {
             return Err(Error::input(format!(
-                "{name} has another managed_by or whole than an earlier file"
+                "{name} and an earlier file have different values for managed_by or whole"
             )));
         }
         self.managed_by = self.managed_by.or(other.managed_by);
         self.whole = self.whole.or(other.whole);
         self.exported_from = self.exported_from.or(other.exported_from);
         self.was_whole |= other.was_whole;
-        let twice = |place: &str| Err(Error::input("an earlier file has this too").after(place));
+        let twice =
+            |place: &str| Err(Error::input("this is also defined in an earlier file").after(place));
         for (setting, entry) in other.settings {
             if self.settings.contains_key(&setting) {
                 return twice(&entry.place);
@@ -565,7 +566,7 @@ impl Document {
             || self.app.iter().any(has_more)
         {
             return Err(Error::input(
-                "the file has more than apps, or has secret_file or attributes",
+                "the file contains more than apps, or uses secret_file or attributes",
             )
             .hint("quorid apply"));
         }

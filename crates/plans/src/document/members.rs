@@ -64,7 +64,7 @@ impl Members {
         for (name, end) in &entry.temporary_members {
             let end = humantime::parse_rfc3339(end).map_err(|_| {
                 Error::input(format!(
-                    "the end of `{name}` must look like 2027-01-31T12:00:00Z"
+                    "the expiry of `{name}` must look like 2027-01-31T12:00:00Z"
                 ))
             })?;
             listed.insert(key(name), end);

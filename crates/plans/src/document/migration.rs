@@ -339,7 +339,7 @@ impl<'a> Migration<'a> {
             groups.filter(|((_, found), _)| !matches!(found.state, State::Refused(_)))
         {
             for member in self.joining(group, &changes.add) {
-                let place = format!("it lacks its member `{}`", members::name(&member));
+                let place = format!("its member `{}` is missing", members::name(&member));
                 let joining = MemberChanges {
                     add: vec![member],
                     remove: Vec::new(),
@@ -380,7 +380,7 @@ impl<'a> Migration<'a> {
                     return stored.delete(*kind, client).await;
                 }
                 let state = if *kind == Kind::Group {
-                    "has lost Keycloak's members and roles"
+                    "has lost its Keycloak members and roles"
                 } else {
                     "is disabled"
                 };
@@ -492,9 +492,9 @@ impl<'a> Migration<'a> {
                 self.send(&object, Some(stored), client, false).await?;
             }
             outcome = if kind == Kind::Group {
-                "gives nothing until a run can change it"
+                "grants nothing until a later run can update it"
             } else {
-                "is disabled until a run can change it"
+                "is disabled until a later run can update it"
             };
         }
         progress.failed(

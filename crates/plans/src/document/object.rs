@@ -62,7 +62,7 @@ impl Object {
             })?;
             if !is_allowed(row) {
                 return Err(Error::input(format!(
-                    "`{name}` is not set under attributes, but by another key or by the servers"
+                    "`{name}` cannot be set under attributes; it is set by another key or by the servers"
                 )));
             }
             self.set(row, &values.texts())?;
@@ -105,11 +105,11 @@ impl Object {
             Kind::Service => "quorid modify",
         };
         let whose = if other.is_empty() {
-            "one that was made here".to_owned()
+            "one that was created here".to_owned()
         } else {
             format!("one that is managed by `{other}`")
         };
-        Error::input(format!("its name is taken, by {whose}")).hint(format!(
+        Error::input(format!("its name is taken by {whose}")).hint(format!(
             "another name for one of them; or, if they are the same: {command} '{}' --set 'managed_by={owner}'",
             self.name
         ))

@@ -125,7 +125,9 @@ fn settings(entry: &ProviderEntry, stored: &ProviderSettings) -> Result<Provider
         .map_or_else(|| text(&entry.issuer), Preset::tenant_issuer);
     let preset = match &entry.preset {
         Some(name) => Preset::parse(name).ok_or_else(|| {
-            Error::input("preset is google, entra, gitlab, github, adfs, okta, keycloak or oidc")
+            Error::input(
+                "preset must be google, entra, gitlab, github, adfs, okta, keycloak or oidc",
+            )
         })?,
         None => match Preset::for_issuer(&issuer) {
             // The provider's links depend on its stored preset.
@@ -138,7 +140,7 @@ fn settings(entry: &ProviderEntry, stored: &ProviderSettings) -> Result<Provider
     };
     if entry.tenant.is_some() && (preset != Preset::Entra || entry.issuer.is_some()) {
         return Err(Error::input(
-            "only the preset entra has a tenant, instead of an issuer",
+            "only the entra preset takes a tenant instead of an issuer",
         ));
     }
     let list = |values: &Option<Vec<String>>| values.clone().unwrap_or_default();

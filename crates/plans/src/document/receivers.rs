@@ -48,7 +48,7 @@ impl Step {
         };
         let (protocol, address) = match (&entry.scim, &entry.webhook) {
             (Some(_), None) if entry.header_file.is_some() => {
-                return Err(Error::input("header_file is for a webhook"));
+                return Err(Error::input("header_file applies only to webhooks"));
             }
             (Some(address), None) => (Protocol::Scim, address),
             (None, Some(_))
@@ -63,7 +63,7 @@ impl Step {
             }
             _ => {
                 return Err(Error::input(
-                    "it has either scim or webhook; adopt and delete are for scim",
+                    "it needs either scim or webhook; adopt and delete apply only to scim",
                 ));
             }
         };
@@ -161,7 +161,7 @@ impl Step {
             let stored = self
                 .app
                 .stored(&directory)
-                .ok_or_else(|| Error::input("its app is gone"))?;
+                .ok_or_else(|| Error::input("its app no longer exists"))?;
             self.app
                 .send(
                     client,

@@ -109,7 +109,7 @@ pub(super) async fn sso(document: &Document, client: &Client) -> Result<Option<S
             != Some(&stored.issuer)
     {
         let failure = Error::input(format!(
-            "this cluster has the issuer {}; is the file for another one?",
+            "this cluster has the issuer {}; is the file for a different cluster?",
             stored.issuer
         ));
         return Err(failure
@@ -205,7 +205,8 @@ pub(super) fn attributes(document: &Document, stored: &Schema) -> Result<(Vec<St
             Some(present) if *present == definition.clone().numbered(present.number) => {}
             Some(_) => {
                 return Err(refuse(
-                    "it exists with another definition, which cannot be changed".to_owned(),
+                    "it already exists with a different definition, which cannot be changed"
+                        .to_owned(),
                 ));
             }
             None => {

@@ -392,7 +392,8 @@ impl AccountImporter {
             return Ok(());
         };
         let why = format!(
-            "the account `{}` does not come from the record `{subject}`; only if they are the same person, give it that {attribute}",
+            "the account `{}` does not come from the record `{subject}`; give it that {attribute} only if they are \
+             the same user",
             account.login_name
         );
         Err(Error::new(ErrorKind::Refused(Reason::LoginNameTaken), why))
@@ -409,8 +410,8 @@ impl AccountImporter {
             return Ok(());
         };
         let why = format!(
-            "login name `{name}` differs from that of account {id} only in `İ` and `i`; spell it like that account, \
-             or choose another one"
+            "username `{name}` differs from that of account {id} only in `İ` and `i`; spell it like that account, or \
+             choose another one"
         );
         self.namesakes.lock().insert(name);
         Err(Error::new(ErrorKind::Refused(Reason::LoginNameTaken), why))
@@ -461,11 +462,11 @@ fn check_new_account(line: &ParsedAccount) -> Result {
     }
     let why = match (line.id, line.stated_real_name()) {
         (Some(id), _) if line.login_name.is_empty() => {
-            format!("there is no account {id}, and the line has no login_name to make one")
+            format!("there is no account {id}, and the line has no login_name to create one")
         }
         // Without a name and a password, the line is more likely a change with a mistyped login name.
         (_, None) if line.password.is_none() && line.password_hash.is_none() => format!(
-            "there is no account with the login name `{}`, and the line has no real_name to make one",
+            "there is no account with the username `{}`, and the line has no real_name to create one",
             line.login_name
         ),
         (_, _) => return Ok(()),
@@ -479,7 +480,7 @@ pub(super) fn already_exists(account: &Account) -> Error {
     Error::new(
         ErrorKind::Refused(Reason::LoginNameTaken),
         format!(
-            "login name `{}` already belongs to account {}; choose another one",
+            "username `{}` already belongs to account {}; choose another one",
             account.login_name, account.id
         ),
     )
@@ -495,8 +496,8 @@ fn other_kind(account: &Account) -> Error {
     Error::new(
         ErrorKind::KindDiffers,
         format!(
-            "login name `{login_name}` belongs to account {id} of the kind {kind}, and a kind never changes; \
-             choose another name, or give that kind"
+            "username `{login_name}` belongs to account {id} of kind {kind}, and the kind cannot be changed; choose \
+             another name, or specify that kind"
         ),
     )
 }

@@ -66,7 +66,7 @@ impl Ledger {
                 login_name: object.name.clone(),
                 error: Error::new(
                     ErrorKind::Refused(reason),
-                    format!("{what} would belong to the {kind} of line {by}"),
+                    format!("{what} would belong to the {kind} on line {by}"),
                 ),
             }
         };
@@ -86,7 +86,7 @@ impl Ledger {
                     effect = Effect::Updated
                 }
                 Some((by, _)) => {
-                    let what = format!("login name `{}`", object.name);
+                    let what = format!("username `{}`", object.name);
                     return Err(taken(Reason::LoginNameTaken, what, &object.name, *by));
                 }
                 None => {}

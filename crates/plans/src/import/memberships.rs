@@ -102,8 +102,7 @@ impl Memberships {
             } = &group.line;
             // `staff, sales` may be one group or two, so no such group is created.
             if group_name.contains(',') && matches!(importer.find(&group.line).await, Ok(None)) {
-                let why =
-                    "there is no such group; separate several by semicolons, or create it first";
+                let why = "there is no such group; separate multiple groups with semicolons, or create it first";
                 for login_name in members {
                     report.left_out(
                         group.position,

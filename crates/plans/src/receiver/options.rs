@@ -61,7 +61,7 @@ impl ScimOptions {
             || self.client_id.is_none() && !self.scope.is_empty()
         {
             return Err(Error::invalid(
-                "OAuth needs both a token address and a client ID",
+                "OAuth needs both a token URL and a client ID",
             ));
         }
         let needs_address = preset.is_some_and(|preset| preset.needs_address);

@@ -109,7 +109,7 @@ impl Client {
         let root = server.root_dse().await?;
         let base = query.base(&root, url)?;
         if server.find(&base, query.users).await?.is_empty() {
-            let why = format!("{url} shows no users below `{base}`");
+            let why = format!("{url} returned no users under `{base}`");
             return Err(Error::invalid(why).hint("check the base, the user filter and the bind DN"));
         }
         let kind = if root.is_active_directory {
@@ -117,7 +117,7 @@ impl Client {
         } else {
             "LDAP server"
         };
-        Ok(format!("{url}: {kind}, with users below {base}"))
+        Ok(format!("{url}: {kind}, with users under {base}"))
     }
 
     /// Returns a connection, and the DN of the user with this ID if there is one.
@@ -255,7 +255,7 @@ pub(super) fn explain(error: &Error) -> String {
 
 async fn within<T>(limit: Duration, url: &str, work: impl Future<Output = Result<T>>) -> Result<T> {
     timeout(limit, work).await.unwrap_or_else(|_| {
-        let why = format!("{url} does not answer within {} s", limit.as_secs());
+        let why = format!("{url} did not respond within {} s", limit.as_secs());
         Err(Error::new(ErrorKind::Unreachable, why))
     })
 }

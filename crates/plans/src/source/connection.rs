@@ -78,7 +78,7 @@ impl FromStr for LdapServerAddress {
     type Err = &'static str;
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
-        const EXPECTED: &str = "write it as in ldaps://ldap.example.org or ldap://10.0.0.1:1389";
+        const EXPECTED: &str = "use a URL such as ldaps://ldap.example.org or ldap://10.0.0.1:1389";
         let (scheme, rest) = text.split_once("://").ok_or(EXPECTED)?;
         let (tls_first, usual) = match scheme.to_ascii_lowercase().as_str() {
             "ldaps" => (true, 636),
@@ -184,7 +184,7 @@ impl LdapConnection {
     /// Logs in.
     pub async fn bind(&mut self, name: &str, password: &str) -> Result {
         let result = self.try_bind(name, password).await?;
-        self.check(&result, &format!("a login as `{name}`"))
+        self.check(&result, &format!("the bind as `{name}`"))
     }
 
     /// Whether a user can log in with this password.
@@ -223,7 +223,7 @@ impl LdapConnection {
         let page = self
             .page(request, Vec::new(), |found| dns.push(found.dn))
             .await?;
-        self.check(&page.result, &format!("the search below `{base}`"))?;
+        self.check(&page.result, &format!("the search under `{base}`"))?;
         Ok(dns)
     }
 
@@ -235,7 +235,7 @@ impl LdapConnection {
             .page(request, Vec::new(), |found| dn = Some(found.dn))
             .await?;
         if page.result.code != LdapResultCode::NoSuchObject {
-            self.check(&page.result, &format!("to read `{name}`"))?;
+            self.check(&page.result, &format!("the request for `{name}`"))?;
         }
         Ok(dn)
     }
@@ -275,7 +275,7 @@ impl LdapConnection {
                 }
             };
             let page = self.page(request.clone(), cookie, sort).await?;
-            self.check(&page.result, &format!("the search below `{base}`"))?;
+            self.check(&page.result, &format!("the search under `{base}`"))?;
             referrals.extend(page.referrals);
             cookie = page.cookie;
             if cookie.is_empty() {
@@ -321,7 +321,7 @@ impl LdapConnection {
         let page = self
             .page(request, Vec::new(), |found| parts.extend(found.attributes))
             .await?;
-        self.check(&page.result, &format!("to read `{}`", entry.dn))?;
+        self.check(&page.result, &format!("the request for `{}`", entry.dn))?;
         for part in parts {
             if let Ok(Some(range)) = ValueRange::parse(&part.atype)
                 && range.attribute.eq_ignore_ascii_case(attribute)
@@ -410,11 +410,11 @@ impl LdapConnection {
         let failure = match result.code {
             LdapResultCode::Success => return Ok(()),
             LdapResultCode::SizeLimitExceeded | LdapResultCode::AdminLimitExceeded => {
-                let why = format!("{server} does not show all of its entries to this login");
+                let why = format!("{server} does not return all of its entries to this bind user");
                 Error::invalid(why).hint("--bind, as its administrator")
             }
             LdapResultCode::TimeLimitExceeded => {
-                let why = format!("{server} ended {what} at its time limit");
+                let why = format!("{server} stopped {what} at its time limit");
                 Error::invalid(why)
                     .hint("--bind, as its administrator; or raise the server's time limit")
             }
@@ -425,15 +425,15 @@ impl LdapConnection {
                 Error::invalid(why).hint("check --base, or use the URL of the server that holds it")
             }
             LdapResultCode::StrongerAuthRequired | LdapResultCode::ConfidentialityRequired => {
-                let why = format!("{server} refuses {what}: {}", result.message);
+                let why = format!("{server} rejected {what}: {}", result.message);
                 Error::invalid(why).hint("ldaps:// or StartTLS: leave out --without-tls")
             }
             LdapResultCode::InvalidCredentials => Error::invalid(format!(
-                "{server} refuses {what}: the name or the password is wrong"
+                "{server} rejected {what}: the name or the password is wrong"
             )),
             ref code => {
                 let message = &result.message;
-                Error::invalid(format!("{server} refuses {what}: {code:?} {message}"))
+                Error::invalid(format!("{server} rejected {what}: {code:?} {message}"))
             }
         };
         Err(failure)
@@ -450,7 +450,7 @@ fn lost(why: String) -> Error {
 
 fn timed_out(server: &str) -> Error {
     let seconds = PATIENCE.as_secs();
-    lost(format!("{server} does not answer within {seconds} s"))
+    lost(format!("{server} did not respond within {seconds} s"))
 }
 
 fn into_entry(found: LdapSearchResultEntry) -> LdifEntry {
@@ -528,7 +528,7 @@ fn handshake_failure(address: &LdapServerAddress, error: &io::Error) -> Error {
                 failure(error).hint("use a host name from the certificate in the URL")
             }
         }
-        _ => failure(error).hint("--ldap-ca with the certificate of the server's authority"),
+        _ => failure(error).hint("--ldap-ca with the server's CA certificate"),
     }
 }
 

@@ -147,7 +147,7 @@ impl<'a> Groups<'a> {
     ) -> Result<String> {
         let owner = self.text(group, MANAGED_BY);
         let obstacle = if self.privileged.contains(&group.id) {
-            "a group with this name leads to a role; rename one of them"
+            "a group with this name grants a role, directly or indirectly; rename one of them"
         } else if !["", &self.source.id].contains(&owner)
             || !self.text(group, MEMBER_RULE).is_empty()
         {

@@ -91,7 +91,10 @@ impl Client {
             planner.add(line);
         }
         if !has_users {
-            let why = format!("the source shows no valid users below `{}`", entries.base);
+            let why = format!(
+                "the source returned no valid users under `{}`",
+                entries.base
+            );
             return Err(Error::input(why).hint("check the base, the user filter and the bind DN"));
         }
         let plan = planner.finish(import, request.approved as usize).await?;

@@ -89,9 +89,9 @@ impl Query {
             })
             .collect();
         if count == 0 {
-            let why = format!("{name} shows no people and no groups below `{base}`");
+            let why = format!("{name} returned no users or groups under `{base}`");
             let why = [&referrals[..], &[why]].concat().join("; ");
-            return Err(Error::invalid(why).hint("--bind with a user who may read them; or --base"));
+            return Err(Error::invalid(why).hint("--bind with a user who can read them; or --base"));
         }
         let content = converter.finish();
         Ok(Entries {

@@ -110,7 +110,7 @@ async fn the_audit_log_has_the_actor_the_request_and_its_outcome() {
     let expected = json!({
         "action": "create", "outcome": "refused", "actor_login_name": "ana", "kind": "group",
         "display_name": "friends",
-        "reason": "creating a group: this is for user managers and operators only",
+        "reason": "creating a group: this is for user managers and admins only",
     });
     assert_eq!(next(&mut audit, "create").await, expected);
 

@@ -206,7 +206,7 @@ impl AccountInvitations<'_> {
     /// Checks that the client may invite people, in the newest state of the directory.
     pub async fn inviter(self, caller: &Caller) -> Result<Principal, ServiceError> {
         self.service.read_barrier(caller).await?;
-        let what = "inviting people";
+        let what = "inviting users";
         self.service
             .permissions()
             .authorize(caller, Action::Invite, what)

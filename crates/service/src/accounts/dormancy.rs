@@ -79,11 +79,7 @@ impl Accounts<'_> {
             .await?;
         self.service
             .permissions()
-            .authorize(
-                caller,
-                Action::ReadHistory(None),
-                "listing dormant accounts",
-            )
+            .authorize(caller, Action::ReadHistory(None), "listing inactive users")
             .await?;
         let setting = self
             .service

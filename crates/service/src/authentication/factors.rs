@@ -41,12 +41,13 @@ use crate::{
 pub enum SecondFactorError {
     /// The one-time code or recovery code does not fit.
     #[error(
-        "the code is wrong; enter the one that your app shows now, and check the clock of its device"
+        "the code is wrong; enter the one that your app shows now, and check the clock on that device"
     )]
     WrongCode,
     /// No cluster secret decrypts the seed of the authenticator app, because the cluster was restored without it.
     #[error(
-        "the codes of your app no longer work here; use a recovery code or a passkey, then add the app again"
+        "codes from your authenticator app no longer work here; use a recovery code or a passkey, then add the app \
+         again"
     )]
     SeedLost,
     /// The encrypted state that the browser sent is damaged or too old, or the account's password has changed since.
@@ -61,11 +62,12 @@ pub enum SecondFactorError {
     #[error(transparent)]
     Passkey(#[from] PasskeyError),
     /// Single sign-on was never set up, so there is no cluster secret, and no host name for passkeys.
-    #[error("second factors need single sign-on, which an operator sets up with: quorid sso init")]
+    #[error("MFA requires single sign-on, which an admin can set up with: quorid sso init")]
     NotSetUp,
     /// This server has not received the cluster secret yet.
     #[error(
-        "this server is still waiting for the keys of single sign-on; try again in a moment, and if that does not help, ask an operator to run: quorid sso show"
+        "this server is still waiting for the single sign-on keys; try again in a moment, and if that does not help, \
+         ask an admin to run: quorid sso show"
     )]
     SecretMissing,
     /// The request failed for a reason that does not concern second factors alone.
@@ -226,7 +228,7 @@ impl Factors<'_> {
         named: ObjectSelector,
         request: Option<RequestId>,
     ) -> Result<AtRevision<SecondFactorReset>, ServiceError> {
-        const WHAT: &str = "resetting second factors";
+        const WHAT: &str = "resetting MFA";
         self.service
             .permissions()
             .refresh_permissions(caller)

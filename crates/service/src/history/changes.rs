@@ -262,7 +262,7 @@ impl History<'_> {
         if let Some(record) = record.as_ref().and_then(HistoryRecord::object)
             && self.is_forbidden_renaming(&self.service.node.read()?, &principal, record)?
         {
-            let what = "changing one's own login name";
+            let what = "changing your own username";
             return Err(AccessDenied::OperatorNeeded { what }.into());
         }
         let operation = Operation::Revert { revision };

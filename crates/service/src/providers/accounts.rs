@@ -44,7 +44,7 @@ impl Providers<'_> {
         let refusal = match identity.check_admitted(&provider.settings) {
             Err(refusal) => refusal,
             Ok(()) if is_refused_guest => ProtocolError::NotAdmitted(
-                "the person is a guest of the tenant, and provider_allows_guests is not set"
+                "the user is a guest of the tenant, and provider_allows_guests is not set"
                     .to_owned(),
             ),
             Ok(()) => return Ok(()),
@@ -127,7 +127,7 @@ impl Providers<'_> {
         };
         match identity.text(claim) {
             "" => invalid(format!(
-                "the provider has sent no claim `{claim}`, which provider_links_by names"
+                "the identity provider sent no claim `{claim}`, which provider_links_by requires"
             )),
             id => {
                 let step = Step::Adopt {
@@ -284,7 +284,8 @@ fn new_person(settings: &Settings, identity: &Identity) -> Result<Vec<AttributeE
         &Vec::from_iter(names.into_iter().filter(is_free)),
     ) else {
         return invalid(
-            "the provider has sent neither a preferred_username nor a verified mail address that makes a login name for a person",
+            "the identity provider sent neither a preferred_username nor a verified email address that yields a \
+             valid username for a user",
         );
     };
     let (given, family) = (identity.text("given_name"), identity.text("family_name"));

@@ -16,7 +16,8 @@ impl Providers<'_> {
         let signed = self.with_keys(Source::Client(client), verify).await;
         signed.map_err(|why| {
             if matches!(why, Error::Protocol(ProtocolError::UnknownKey)) {
-                let text = "No key that this client publishes has signed the client_assertion.";
+                let text =
+                    "The client_assertion is not signed by any key that this client publishes.";
                 return OauthError::new(OauthErrorCode::InvalidClient, text);
             }
             why.for_client("The client_assertion")

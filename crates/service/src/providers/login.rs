@@ -161,7 +161,9 @@ impl Providers<'_> {
     ) -> Result<Outcome, Error> {
         let provider = self.active(caller, name).await?;
         if attempt.provider != *provider.account.id.as_bytes() {
-            return invalid("the login began at another provider than this redirect URI is for");
+            return invalid(
+                "the login began at a different identity provider than this redirect URI is for",
+            );
         }
         let identity = match self.identify(&provider, &attempt.login, query).await {
             Err(Error::Protocol(ProtocolError::CodeRefused(_))) if !attempt.is_repeated => {
@@ -182,9 +184,10 @@ impl Providers<'_> {
         };
         if attempt.logs_in && attempt.is_fresh() && !login.is_fresh {
             return invalid(if identity.values("auth_time").is_some() {
-                "a new login was needed, and the provider has ignored prompt=login; log out there first"
+                "re-authentication was required, but the identity provider ignored prompt=login; log out there first"
             } else {
-                "a new login was needed, and the provider has sent no auth_time; an operator accepts that by the quirk no_auth_time"
+                "re-authentication was required, but the identity provider sent no auth_time; an admin can allow \
+                 that with the no_auth_time quirk"
             });
         }
         if let Some((token, account)) = attempt.linker {
@@ -281,7 +284,9 @@ impl Providers<'_> {
             .as_ref()
             .and_then(|secret| std::str::from_utf8(secret).ok())
         else {
-            return invalid("no key of this cluster decrypts the provider's secret; set it again");
+            return invalid(
+                "no key of this cluster decrypts the identity provider's secret; set it again",
+            );
         };
         let request = login.token_request(
             settings,
@@ -308,7 +313,7 @@ impl Providers<'_> {
             // Going on without these claims could take the person out of groups.
             let answer = remote.get(request).await.map_err(|why| {
                 Error::Unreachable(format!(
-                    "{why}; if the ID token has all claims, an operator sets the quirk no_userinfo"
+                    "{why}; if the ID token has all claims, an admin can set the no_userinfo quirk"
                 ))
             })?;
             Tokens::add_userinfo(&mut claims, &answer)?;

@@ -113,7 +113,7 @@ impl Cached {
 }
 
 fn failure(url: &str, why: &http_client::Error) -> String {
-    format!("the request to {url} has failed: {why}")
+    format!("the request to {url} failed: {why}")
 }
 
 impl Remote {
@@ -154,11 +154,9 @@ impl Remote {
             }),
             (200, Err(why @ http_client::Error::TooLarge)) => invalid(failure(url, &why)),
             (200, Err(why)) => Err(Error::Unreachable(failure(url, &why))),
-            (status @ (404 | 410), _) => {
-                invalid(format!("{url} answered with the status {status}"))
-            }
+            (status @ (404 | 410), _) => invalid(format!("{url} returned status {status}")),
             (status, _) => Err(Error::Unreachable(format!(
-                "{url} answered with the status {status}"
+                "{url} returned status {status}"
             ))),
         }
     }
@@ -169,7 +167,7 @@ impl Remote {
         match self.send(request).await? {
             (200, body) => Ok(body.to_vec()),
             (status, _) => Err(Error::Unreachable(format!(
-                "{url} answered with the status {status}"
+                "{url} returned status {status}"
             ))),
         }
     }

@@ -44,8 +44,8 @@ impl State {
         match self {
             Self::Active => "the login page offers it",
             Self::WorkloadsOnly => "it has no client id, so only workloads use it",
-            Self::NoSecret => "nobody logs in before it has a client secret",
-            Self::Disabled => "no person and no workload gets in by it",
+            Self::NoSecret => "users cannot log in until it has a client secret",
+            Self::Disabled => "no user or workload can authenticate with it",
             Self::Invalid(why) => why,
         }
     }
@@ -248,9 +248,9 @@ impl Providers<'_> {
 #[must_use]
 pub fn why_not_fetched(preset: Preset, keys: &str) -> Option<&'static str> {
     if preset == Preset::Github {
-        Some("GitHub publishes no endpoints or keys, so only a login tests them")
+        Some("GitHub publishes no endpoints or keys, so only a login can test them")
     } else if !keys.is_empty() {
-        Some("the keys are stored, so only a workload's token tests them")
+        Some("the keys are stored, so only a workload token can test them")
     } else {
         None
     }
@@ -266,7 +266,7 @@ pub fn check_settings(settings: &Settings) -> Result<(), Error> {
 fn check_secret(settings: &Settings, secret: &str, is_stored: bool) -> Result<(), Error> {
     match (settings.client_id.is_empty(), secret.is_empty()) {
         (false, true) if !is_stored => invalid("the client secret is missing"),
-        (true, false) => invalid("a client secret needs its client id"),
+        (true, false) => invalid("a client secret requires a client id"),
         _ if secret.len() > SECRET_BYTES_MAX
             || !secret
                 .bytes()
@@ -329,7 +329,8 @@ fn edits(settings: &Settings) -> Result<Vec<AttributeEdit>, Error> {
             .all(|byte| byte.is_ascii_alphanumeric() || b"._-".contains(&byte))
     {
         return invalid(
-            "the name of a provider begins with a letter or a digit, and may also have `.`, `_` and `-`",
+            "the name of an identity provider must begin with a letter or a digit, and may also contain `.`, `_` and \
+             `-`",
         );
     }
     let one = |text: &str| Vec::from_iter((!text.is_empty()).then(|| text.to_owned()));

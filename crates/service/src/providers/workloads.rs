@@ -37,7 +37,7 @@ impl Providers<'_> {
     ) -> Result<String, GrantError> {
         let mut refusal = OauthError::new(
             OauthErrorCode::InvalidClient,
-            "The client has no workload with the iss and the sub of this token, or its provider is disabled.",
+            "The client has no workload with the iss and sub of this token, or its identity provider is disabled.",
         );
         let workloads = self.workloads(&self.service.node.read()?, service)?;
         // Clusters of Kubernetes can have the same issuer and different keys.
@@ -54,7 +54,7 @@ impl Providers<'_> {
             else {
                 return Ok(workload.id());
             };
-            refusal = why.for_client("The token of the workload");
+            refusal = why.for_client("The workload token");
         }
         Err(refusal.into())
     }

@@ -67,7 +67,11 @@ impl Deliveries<'_> {
     ) -> Result<Vec<(ObjectId, Receipt)>, ServiceError> {
         let permissions = self.service.permissions();
         permissions
-            .authorize(caller, Action::ReadHistory(None), "reading receipts")
+            .authorize(
+                caller,
+                Action::ReadHistory(None),
+                "reading the deprovisioning status",
+            )
             .await?;
         let mut open = Vec::new();
         for (_, id) in self.latest_departures(caller).await? {

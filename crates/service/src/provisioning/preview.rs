@@ -50,7 +50,7 @@ impl Deliveries<'_> {
     ) -> Result<AtRevision<Preview>, Error> {
         let (_, id) = self.find(caller, app, protocol).await?;
         let view = self.view(id)?.ok_or_else(|| no_receiver(protocol))?;
-        let invalid = || Error::Invalid("the page token is not of this list".to_owned());
+        let invalid = || Error::Invalid("the page token does not belong to this list".to_owned());
         let after = Some(after).filter(|it| !it.is_empty());
         let preview = match protocol {
             Protocol::Scim => {

@@ -28,7 +28,7 @@ const WAIT_MAX: Duration = Duration::from_secs(2);
 const PAUSE: Duration = Duration::from_millis(1);
 /// Maximum number of apps that are searched for those that are open to everybody.
 const APPS_MAX: usize = 1_000;
-const NO_ANSWER: &str = "it has not answered yet";
+const NO_ANSWER: &str = "it has not responded yet";
 const HIDDEN: &str = "it has reported an existing account for this user, but does not show it; \
                       deactivate the account there, and mark the app as done";
 
@@ -129,7 +129,11 @@ impl Deliveries<'_> {
         self.service.read_barrier_if_leader_answers(caller).await?;
         self.service
             .permissions()
-            .authorize(caller, Action::ReadHistory(None), "reading receipts")
+            .authorize(
+                caller,
+                Action::ReadHistory(None),
+                "reading the deprovisioning status",
+            )
             .await?;
         let until = Instant::now() + wait.min(WAIT_MAX);
         let (account, mut receipt, checklist) = loop {
@@ -177,7 +181,11 @@ impl Deliveries<'_> {
         let principal = self
             .service
             .permissions()
-            .authorize(caller, Action::ReadHistory(None), "ticking off apps")
+            .authorize(
+                caller,
+                Action::ReadHistory(None),
+                "marking offboarding tasks as done",
+            )
             .await?;
         let receipt = self
             .receipt(caller, account, Duration::ZERO, false)
@@ -191,14 +199,14 @@ impl Deliveries<'_> {
         drop(view);
         if !receipt.has_left {
             return Err(Error::Invalid(format!(
-                "{} is no person who is disabled, expired or deleted",
+                "{} is not a disabled, expired or deleted user",
                 person.login_name()
             )));
         }
         let mut lines = receipt.confirmations.iter().chain(&receipt.by_hand);
         if !lines.any(|line| line.app_id == app.id) {
             return Err(Error::Invalid(format!(
-                "the receipt of {} has no line for {}",
+                "the deprovisioning status of {} has no entry for {}",
                 person.login_name(),
                 app.login_name()
             )));
@@ -306,7 +314,8 @@ impl Deliveries<'_> {
             }
             let advice = match (line.has_login, app.text(LOGOUT_NOTICE_ADDRESS).is_empty()) {
                 (true, true) => {
-                    "the user has logged in there; deactivate the account in the app, and end its sessions and tokens"
+                    "the user has logged in there; deactivate the account in the app, and revoke its sessions and \
+                     tokens"
                 }
                 (true, false) => {
                     "the user has logged in there, and the app receives a back-channel logout; deactivate the account in the app"
@@ -378,7 +387,7 @@ impl ReceiverView {
             return Ok(None);
         } else if progress.lost_after < revision && revision <= progress.lost_until {
             Answer::Open(
-                "changes of that time were skipped, or no longer in the history".to_owned(),
+                "changes from that time were skipped, or were no longer in the history".to_owned(),
             )
         } else if revision <= progress.cursor {
             Answer::Confirmed(String::new())
@@ -441,7 +450,7 @@ impl ReceiverView {
             "an earlier request may still arrive there, so this is checked again within a minute"
                 .clone_into(&mut remark);
         } else if is_out && copy.id.is_empty() {
-            "it has no active user with this name or address".clone_into(&mut remark);
+            "it has no active user with this name or email address".clone_into(&mut remark);
         }
         Ok(Some(match status {
             None | Some(Deprovisioning::Confirmed) => Answer::Confirmed(remark),

@@ -170,11 +170,11 @@ impl Deliveries<'_> {
             ..
         } = &view.receiver;
         if secrets.is_empty() {
-            return Ok(Err("the receiver has no secret; set one"));
+            return Ok(Err("the SCIM target or webhook has no secret; set one"));
         }
         let SsoAvailability::Ready(issuer) = self.service.sso().availability()? else {
             return Ok(Err(
-                "this server lacks the cluster secret, which decrypts the receiver's secret",
+                "this server does not have the cluster secret, which decrypts the SCIM or webhook secret",
             ));
         };
         let ends = [Time(u64::MAX), secret_set.after(OVERLAP_MS)];

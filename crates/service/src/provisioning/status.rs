@@ -104,30 +104,31 @@ impl Status {
     #[must_use]
     pub fn explanation(&self) -> String {
         match self.state {
-            State::Paused(Pause::Operator) => "an operator has paused the deliveries".to_owned(),
-            State::Paused(Pause::Restored) => {
-                "deliveries are paused, because the cluster was restored".to_owned()
-            }
+            State::Paused(Pause::Operator) => "paused by an admin".to_owned(),
+            State::Paused(Pause::Restored) => "paused because the cluster was restored".to_owned(),
             State::Paused(Pause::Gone) => {
-                "deliveries are paused, because the receiver answered 410 Gone".to_owned()
+                "paused because the endpoint returned 410 Gone".to_owned()
             }
             State::Disabled => "the app is disabled".to_owned(),
-            State::NoSecret => "the receiver has no secret yet".to_owned(),
+            State::NoSecret => "no secret is set yet".to_owned(),
             State::Failing => self.progress.error.clone(),
             State::Held if self.progress.held_creations > 0 => format!(
-                "{} creations and {} deactivations wait for an operator's approval",
+                "{} creations and {} deactivations are awaiting admin approval",
                 self.progress.held_creations, self.progress.held
             ),
             State::Held => format!(
-                "{} deactivations wait for an operator's approval",
+                "{} deactivations are awaiting admin approval",
                 self.progress.held
             ),
-            State::Comparing => "all persons and groups are being compared".to_owned(),
-            State::Behind => format!("changes of {} s ago still wait", self.lag_ms / 1_000),
+            State::Comparing => "all users and groups are being compared".to_owned(),
+            State::Behind => format!(
+                "changes from {} s ago are still pending",
+                self.lag_ms / 1_000
+            ),
             State::Current if self.failed > 0 => {
-                format!("it has all changes but {} that have failed", self.failed)
+                format!("up to date, except for {} failed changes", self.failed)
             }
-            State::Current => "it has all changes".to_owned(),
+            State::Current => "up to date".to_owned(),
         }
     }
 }
@@ -145,7 +146,7 @@ impl Deliveries<'_> {
             .authorize(
                 caller,
                 quorid_directory::Action::Operate,
-                "reading deliveries",
+                "reading the provisioning status",
             )
             .await?;
         let view = self.service.node.read()?;

@@ -29,7 +29,7 @@ impl ClusterCertificates<'_> {
                     begins: admin.issued,
                     expires: admin.expires,
                     fix: format!(
-                        "quorid admin recover {name}, on a server; or revoke it if nobody needs it"
+                        "quorid admin recover {name}, on a server; or revoke it if it is no longer needed"
                     ),
                 });
             }
@@ -39,7 +39,7 @@ impl ClusterCertificates<'_> {
                 item: format!("the public certificate for {}", public.host),
                 begins: public.received,
                 expires: public.expires,
-                fix: "quorid acme show, which says why it was not renewed".to_owned(),
+                fix: "quorid acme show, which explains why it was not renewed".to_owned(),
             });
         }
         for key in view

@@ -109,7 +109,7 @@ pub(super) async fn list(visit: &Visit) -> Result<Reply, ServiceError> {
         ]);
     }
     let lead = match rows.len() {
-        APPS_MAX => format!("The first {APPS_MAX}. The command quorid app list lists all of them."),
+        APPS_MAX => format!("Showing the first {APPS_MAX}. To list all, run quorid app list."),
         _ => String::new(),
     };
     let head = &["Name", "Type", "Client ID", "Assigned to", "Status"];
@@ -248,7 +248,7 @@ fn settings(
         SsoAvailability::Ready(sso) => sso,
         SsoAvailability::Off => return Ok((how_to_set_up(), None)),
         SsoAvailability::SecretMissing => {
-            let lead = "This server is still waiting for the keys of single sign-on. Reload the page in a moment.";
+            let lead = "This server is still waiting for the single sign-on keys. Reload the page in a moment.";
             return Ok((section.lead(lead), None));
         }
     };

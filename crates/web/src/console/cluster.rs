@@ -37,7 +37,7 @@ pub(super) async fn show(visit: &Visit) -> Result<Reply, ServiceError> {
     }
     let minutes = web.metrics.last_hour(web.service.revision());
     let lead = format!(
-        "Each bar is one minute. Changes are counted for the whole directory, look-ups only for {}.",
+        "Each bar is one minute. Changes are counted for the whole directory, lookups only for {}.",
         web.name
     );
     let hour = PageSection {
@@ -64,7 +64,7 @@ pub(super) async fn show(visit: &Visit) -> Result<Reply, ServiceError> {
 
 fn success_message(what: &str) -> &'static str {
     match what {
-        "leads" => "Another server leads now.",
+        "leads" => "Another server is now the leader.",
         "removed" => "The server was removed from the cluster.",
         _ => "",
     }
@@ -195,7 +195,7 @@ fn first_end(status: &ServerStatus) -> Time {
 fn free_space_lines(status: &ServerStatus) -> Vec<String> {
     let low = status
         .disk_is_low
-        .then(|| "too little: free some space".to_owned());
+        .then(|| "low: free up some space".to_owned());
     [mebibytes(status.disk_free_bytes)]
         .into_iter()
         .chain(low)
@@ -243,7 +243,7 @@ fn differences(all: &ClusterStatusReport) -> Option<String> {
     let advising = advising.filter(|it| !it.advised_timing.is_empty());
     if let Some(status) = advising.max_by_key(|it| it.round_trip_ms) {
         lines.push(format!(
-            "A round trip between the servers takes up to {} ms, too long for their time-outs. Set timing = \"{}\" on \
+            "A round trip between the servers takes up to {} ms, too long for their timeouts. Set timing = \"{}\" on \
              all of them.",
             status.round_trip_ms(),
             status.advised_timing,
@@ -351,7 +351,7 @@ pub(super) fn elections(visit: &Visit) -> Reply {
         ]
     });
     let lead = format!(
-        "Changes of the leader that {} has seen since it started, the latest first.",
+        "Leader changes that {} has seen since it started, newest first.",
         visit.web.name
     );
     let table = HtmlTable::new(&["Time", "Term", "Event"], "", rows);

@@ -96,7 +96,7 @@ async fn logins(visit: &Visit) -> Result<Option<PageSection>, ServiceError> {
     let mut section = PageSection::new("Logins");
     if !hourly.missing_servers.is_empty() {
         section = section.lead(format!(
-            "The logins at {} are missing.",
+            "Logins from {} are missing.",
             hourly.missing_servers.join(", ")
         ));
     }

@@ -88,7 +88,7 @@ pub(super) async fn page(visit: &Visit) -> Result<Page, ServiceError> {
         let groups = groups(&reading, &[role]).await?;
         let rows = groups.iter().take(GROUPS_MAX).map(|group| {
             let remove = ButtonForm {
-                name: "Take the role away",
+                name: "Remove role",
                 about: format!("from {}", group.name()),
                 to: Url::Roles.into(),
                 hidden: vec![
@@ -103,11 +103,11 @@ pub(super) async fn page(visit: &Visit) -> Result<Page, ServiceError> {
                 ),
             ]
         });
-        let table = HtmlTable::new(&["Group", "Action"], "No group gives this role.", rows);
+        let table = HtmlTable::new(&["Group", "Action"], "No group grants this role.", rows);
         let mut lead = description(role).to_owned();
         if groups.len() > GROUPS_MAX {
             lead += &format!(
-                " The table has the first {GROUPS_MAX} of {} groups.",
+                " Showing the first {GROUPS_MAX} of {} groups.",
                 groups.len()
             );
         }
@@ -118,7 +118,7 @@ pub(super) async fn page(visit: &Visit) -> Result<Page, ServiceError> {
                 .half(),
         );
     }
-    Ok(page.section(PageSection::new("Give a role to a group").form(form(visit))))
+    Ok(page.section(PageSection::new("Assign a role to a group").form(form(visit))))
 }
 
 fn form(visit: &Visit) -> PageForm {
@@ -138,7 +138,7 @@ fn form(visit: &Visit) -> PageForm {
                 ..HtmlFormField::new("group", "Group", visit.form.get("group"))
             },
         ],
-        submit: "Give the role",
+        submit: "Assign role",
         ..PageForm::default()
     }
 }

@@ -163,7 +163,7 @@ pub(super) async fn new(visit: &Visit) -> Result<Reply, Error> {
     {
         return Ok(Reply::Page(page.error(
             StatusCode::CONFLICT,
-            "A provider has this name already. Choose another one.",
+            "An identity provider with this name already exists. Choose another name.",
         )));
     }
     Ok(save(visit, draft)

@@ -27,7 +27,7 @@ use crate::{
 
 /// The choices for `scim_user_name`.
 pub(super) const USER_NAMES: [(&str, &str); 3] = [
-    ("", "not set: as the preset or the app's subject says"),
+    ("", "not set: determined by the preset or the app's subject"),
     ("login_name", "the username"),
     ("mail", "the email address"),
 ];
@@ -178,7 +178,7 @@ fn bind_options(form: &mut BoundFields<'_>, options: &mut ScimOptions) {
         .input(FormInputType::choice(USER_NAMES));
     form.flag("no_groups", "Send users only", &mut options.no_groups);
     form.flag("adopt", "Adopt existing users", &mut options.adopt)
-        .help("Takes over the app's active users and its groups that have equal names.");
+        .help("Takes over the app's active users and groups with matching names.");
     form.flag("delete", "Delete after a purge", &mut options.delete)
         .help("Otherwise, users at the app are only deactivated.");
     form.flag(
@@ -186,7 +186,7 @@ fn bind_options(form: &mut BoundFields<'_>, options: &mut ScimOptions) {
         "Hold mass creation",
         &mut options.brake_creation,
     )
-    .help("After the first run, many new users at once wait for an approval.");
+    .help("After the first run, creating many users at once requires approval.");
 }
 
 fn bind_oauth(form: &mut BoundFields<'_>, options: &mut ScimOptions) {
@@ -408,9 +408,9 @@ fn action_table(status: &Status) -> HtmlTable {
             true,
             link("Replace the secret", Url::ReceiverSecret(app)),
             if is_scim {
-                "Sets another token."
+                "Sets a new token."
             } else {
-                "The old secret signs too for a day."
+                "For one day, webhooks are also signed with the old secret."
             },
         ),
         (

@@ -122,7 +122,7 @@ pub(crate) fn of_last_hour(minutes: &[OneMinuteServerStatistics]) -> Vec<BarChar
         BarChart::new("Changes", "per second", &values(|it| it.changes)),
         BarChart::new("Look-ups", "per second", &values(|it| it.look_ups)),
         BarChart::new(
-            "Look-up time, 99th percentile",
+            "Lookup time, 99th percentile",
             "ms",
             &values(|it| it.look_up_ms.unwrap_or(0.0)),
         ),

@@ -103,7 +103,7 @@ pub(crate) fn set_cookies(
     let long_next = utf8_percent_encode(&departure.long_next, SEPARATORS).to_string();
     if long_next.len() > PARTS_MAX * PART_BYTES {
         let why = format!(
-            "the app's request has more than {} bytes",
+            "the app's request is larger than {} bytes",
             PARTS_MAX * PART_BYTES
         );
         return Err(ProtocolError::Invalid(why).into());

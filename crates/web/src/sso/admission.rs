@@ -11,8 +11,8 @@ use crate::{html::page::Page, url::Url};
 /// The error for the app.
 pub(super) fn error(refusal: LoginRefusal) -> OauthError {
     let text = match refusal {
-        LoginRefusal::App(_) => "The person may not open this app.",
-        LoginRefusal::Api(_) => "The person has no access to this API.",
+        LoginRefusal::App(_) => "The user has no access to this app.",
+        LoginRefusal::Api(_) => "The user has no access to this API.",
     };
     OauthError::new(OauthErrorCode::AccessDenied, text)
 }
@@ -36,7 +36,7 @@ pub(super) fn report(
         ),
         LoginRefusal::App(Refusal::NoSubject) => (
             "refusal-no-mail",
-            format!("{name}, because it has no mail address"),
+            format!("{name}, because it has no email address"),
         ),
         LoginRefusal::App(_) => ("refusal-app", name.clone()),
     };

@@ -205,7 +205,7 @@ pub(super) async fn consent(request: &SsoHttpRequest) -> Result<BrowserReply, Se
             request,
             &pending,
             OauthErrorCode::AccessDenied,
-            "The person refused access.",
+            "The user denied access.",
         ),
     };
     Ok(reply.after_form())
@@ -296,7 +296,7 @@ pub(super) async fn accepted_visitor(
         Some(visitor) if is_expected(request.keys().await?, pending, app, &visitor) => {
             match unmet {
                 None => Ok(visitor),
-                Some(_) if is_silent => Err(fails("The person must add a second factor.")),
+                Some(_) if is_silent => Err(fails("The user must set up MFA.")),
                 Some((_, demanding)) => Err(second_factor_needed(
                     request,
                     pending,
@@ -309,12 +309,12 @@ pub(super) async fn accepted_visitor(
         // login page again would not help.
         Some(visitor) if visitor.logged_in_ms() >= pending.received_at_ms => {
             Err(fails(if pending.request.saml.is_some() {
-                "The person who logged in is not the one that the app's request names."
+                "The user who logged in does not match the user in the app's request."
             } else {
-                "The person who logged in is not the one that the id_token_hint names."
+                "The user who logged in does not match the id_token_hint."
             }))
         }
-        Some(_) | None if is_silent => Err(fails("The person must log in.")),
+        Some(_) | None if is_silent => Err(fails("The user must log in.")),
         Some(_) | None => Err(BrowserReply::To(login::path(request, pending, was_silent))),
     })
 }
@@ -409,7 +409,7 @@ fn second_factor_needed(
         ));
     let error = OauthError::new(
         OauthErrorCode::UnmetAuthenticationRequirements,
-        "The person has no confirmed second factor.",
+        "The user has no confirmed MFA method.",
     );
     Ok(with_exits(page, request, pending, app, &error))
 }
@@ -487,7 +487,7 @@ async fn proceed(
         return Ok(if is_silent {
             fails(
                 OauthErrorCode::ConsentRequired,
-                "The person must allow access.",
+                "The user must allow access.",
             )
         } else {
             consent::page(request, pending, app, &apis, &visitor)
@@ -545,7 +545,7 @@ fn unmet_level(
             &Unmet::Context(asked.levels.join(", ")),
         );
     }
-    let text = "The login meets none of the requested levels.";
+    let text = "The login meets none of the requested authentication levels.";
     let audit = request.service().audit();
     audit.client_refused(&request.caller, "issue_token", &asked.client_id, &text);
     failure(

@@ -57,15 +57,15 @@ pub(super) fn oauth_error(error: &GrantError) -> Result<OauthError, &ServiceErro
         GrantError::DamagedCode => (OauthErrorCode::InvalidGrant, "The code is not valid."),
         GrantError::Code(_) => (
             OauthErrorCode::InvalidGrant,
-            "The code was used before, the person has logged out, or may not open this app.",
+            "The code was already used, or the user has logged out or has no access to this app.",
         ),
         GrantError::RefreshToken(_) => (
             OauthErrorCode::InvalidGrant,
-            "The refresh token is not valid any more: the person has logged out, or may not open this app.",
+            "The refresh token is no longer valid: the user has logged out or has no access to this app.",
         ),
         GrantError::Scopes => (
             OauthErrorCode::InvalidScope,
-            "The app asks for more than the person has allowed.",
+            "The app requested more scopes than the user granted.",
         ),
         GrantError::InvalidDeviceCode => (
             OauthErrorCode::InvalidGrant,
@@ -73,20 +73,17 @@ pub(super) fn oauth_error(error: &GrantError) -> Result<OauthError, &ServiceErro
         ),
         GrantError::DeviceCode(_) => (
             OauthErrorCode::ExpiredToken,
-            "The code has expired or was used. Ask for another one.",
+            "The code has expired or was already used. Request a new one.",
         ),
         GrantError::Pending => (
             OauthErrorCode::AuthorizationPending,
-            "Nobody has allowed the login yet.",
+            "The user has not approved the login yet.",
         ),
         GrantError::TooSoon => (
             OauthErrorCode::SlowDown,
             "Wait five seconds between requests.",
         ),
-        GrantError::Denied => (
-            OauthErrorCode::AccessDenied,
-            "The person has refused the login.",
-        ),
+        GrantError::Denied => (OauthErrorCode::AccessDenied, "The user denied the login."),
     };
     Ok(OauthError::new(code, text))
 }

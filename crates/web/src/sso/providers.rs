@@ -145,7 +145,8 @@ async fn finish(
 fn unknown_attempt(request: &SsoHttpRequest) -> Page {
     let language = request.language(None);
     let cause = format!(
-        "No cookie of this browser has the state of the answer. A login must begin at {}, in the same browser, and end within 30 minutes.",
+        "The state in the response matches no cookie in this browser. A login must start at {}, in the same browser, \
+         and finish within 30 minutes.",
         request.sso.issuer
     );
     let page = Page::translated(language, "problem-title-login")

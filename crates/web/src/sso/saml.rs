@@ -34,7 +34,7 @@ pub(super) async fn metadata(request: &SsoHttpRequest) -> Result<Response, Servi
         app = find_app(request, &name)?;
         if app.is_none() {
             return Ok(
-                (StatusCode::NOT_FOUND, "No enabled SAML app has this id.\n").into_response(),
+                (StatusCode::NOT_FOUND, "No enabled SAML app has this ID.\n").into_response(),
             );
         }
     }
@@ -82,7 +82,7 @@ fn document(kind: &'static str, text: Option<String>) -> Response {
         Some(text) => ([(header::CONTENT_TYPE, kind)], text).into_response(),
         None => (
             StatusCode::NOT_FOUND,
-            "There is no such key for SAML. `quorid sso show` lists them.\n",
+            "There is no such SAML key. `quorid sso show` lists the keys.\n",
         )
             .into_response(),
     }
@@ -99,7 +99,7 @@ pub(super) async fn begin(request: &SsoHttpRequest) -> Result<BrowserReply, Serv
         Err(why) => {
             return Ok(refused(
                 request,
-                &format!("the SAMLRequest is refused: {why}"),
+                &format!("the SAMLRequest is rejected: {why}"),
             ));
         }
     };
@@ -113,7 +113,8 @@ pub(super) async fn begin(request: &SsoHttpRequest) -> Result<BrowserReply, Serv
         }
         let entity: String = asked.issuer.chars().take(SHOWN_MAX).collect();
         let why = format!(
-            "no enabled app has the entity id `{entity}`; an operator adds one by `quorid app add NAME --metadata FILE`"
+            "no enabled app has the entity ID `{entity}`; an admin can add one with `quorid app add NAME --metadata \
+             FILE`"
         );
         return Ok(refused(request, &why));
     };
@@ -123,7 +124,7 @@ pub(super) async fn begin(request: &SsoHttpRequest) -> Result<BrowserReply, Serv
             let name = &app.login_name;
             audit(request, &app, &why);
             let why = format!(
-                "{why}; an operator stores the indexes by `quorid app modify {name} --metadata FILE`"
+                "{why}; an admin can store the indexes with `quorid app modify {name} --metadata FILE`"
             );
             return Ok(refused(request, &why));
         }
@@ -139,7 +140,7 @@ pub(super) async fn begin(request: &SsoHttpRequest) -> Result<BrowserReply, Serv
     }
     let relay_state = request.parameter("RelayState");
     if relay_state.len() > STATE_BYTES_MAX {
-        let why = format!("the RelayState has more than {STATE_BYTES_MAX} bytes");
+        let why = format!("the RelayState is longer than {STATE_BYTES_MAX} bytes");
         return Ok(refused(request, &why));
     }
     log_in(request, &app, &asked, consumer, relay_state).await
@@ -285,7 +286,7 @@ pub(super) fn denied(
     why: &str,
 ) -> BrowserReply {
     // python3-saml shows the message instead of the status.
-    let text = "NoPassive: nobody can be logged in without a question.";
+    let text = "NoPassive: the user cannot be logged in without interaction.";
     if is_passive(asked)
         && let Ok(xml) =
             request
@@ -332,7 +333,7 @@ pub(super) fn unmet(
         let command = format!("quorid app modify {name} --saml-strict=false");
         advice = advice.setting("To ignore this part of its requests", command);
     } else {
-        advice = advice.lead("The user has no sign-in method for this level, or has not used it.");
+        advice = advice.lead("The user has no login method for this level, or has not used it.");
     }
     let language = request.language(None);
     let form = PageForm {

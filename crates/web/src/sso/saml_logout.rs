@@ -71,7 +71,7 @@ async fn begin(request: &SsoHttpRequest) -> Result<BrowserReply, ServiceError> {
     };
     let (service, keys) = (request.service(), request.keys().await?);
     let Some(app) = service.sso().saml_app(&asked.issuer)? else {
-        return reject("", &"no enabled app has its Issuer as entity id");
+        return reject("", &"no enabled app has its Issuer as entity ID");
     };
     let relay_state = request.parameter("RelayState");
     if relay_state.len() > STATE_BYTES_MAX {

@@ -50,10 +50,10 @@ async fn a_manager_invites_everybody_but_no_account_with_a_role_and_cancels() {
     // The button of a row also has the login name, for screen readers.
     let page = page.map(|it| it.replacen(">Cancel<span", ">Cancel</button><span", 1));
     let page = browser.press(at, &page, "Cancel", &[]).await;
-    assert_has(&page, "1 cancelled.");
+    assert_has(&page, "1 canceled.");
     let page = browser.open(at, &format!("{PAGE}?do=cancel")).await;
     let page = browser.press(at, &page, "Cancel invitations", &[]).await;
-    assert_has(&page, "28 cancelled.");
+    assert_has(&page, "28 canceled.");
     assert_has(&page, "No pending invitations");
 }
 

@@ -96,7 +96,7 @@ async fn a_provider_does_not_become_an_app() {
     directory.printed("service create wiki --set provider_issuer=https://id.example.org");
     let (_, errors) = directory.errors(&format!("{WIKI} --group staff"));
     assert!(
-        errors.contains("a provider cannot also be an app"),
+        errors.contains("an identity provider cannot also be an app"),
         "{errors}"
     );
     assert!(!directory.printed("group show staff").contains("opens"));

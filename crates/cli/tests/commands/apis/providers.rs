@@ -46,7 +46,7 @@ async fn a_provider_keeps_the_settings_that_a_later_command_leaves_out() {
         directory
             .errors("modify github hub")
             .1
-            .contains("keeps its name")
+            .contains("cannot be renamed")
     );
     let moved = "provider add github --issuer http://127.0.0.1:7";
     assert!(directory.errors(moved).1.contains("secret is missing"));
@@ -77,11 +77,11 @@ async fn a_mistake_names_its_cause_and_changes_nothing() {
         ("provider unlink github ana", "has no link"),
         (
             "app add reports --calls billing --workload ci:repo:shop",
-            "no provider `ci`",
+            "no identity provider `ci`",
         ),
         (
             "app add reports --calls billing --workload ci",
-            "a provider and a subject",
+            "an identity provider and a subject",
         ),
     ] {
         let (_, errors) = directory.errors(command);

@@ -165,7 +165,7 @@ async fn a_file_cannot_add_a_contradiction() {
     let public_with_key = format!("public = true\nattributes = {{ client_key = '{key}' }}");
     for (keys, part) in [
         (public_with_key.as_str(), "cannot be public"),
-        ("everybody = true\ngroups = ['staff']", "not to both"),
+        ("everybody = true\ngroups = ['staff']", "groups, not both"),
         (
             "registration = true\nconsent = false",
             "always asks for consent",

@@ -63,7 +63,7 @@ async fn a_removed_line_revokes_only_in_a_whole_file_and_is_named_otherwise() {
 
     let (exit, errors) = directory.try_text(&whole.replace("groups = [\"staff\"]\n", ""), &[]);
     assert!(
-        exit == Some(2) && errors.contains("who gets in"),
+        exit == Some(2) && errors.contains("who has access"),
         "{errors}"
     );
 }
@@ -146,7 +146,7 @@ async fn a_whole_file_that_takes_everything_or_the_last_operator_needs_force() {
     let before = directory.all_changes();
     for (text, part) in [
         (whole("managed_by = 'git'"), "objects would be deleted"),
-        (with(""), "no account would be an operator"),
+        (with(""), "no admin account would remain"),
     ] {
         for options in [&["--prune"][..], &["--prune", "--dry-run"]] {
             let (exit, errors) = directory.try_text(&text, options);
@@ -159,7 +159,7 @@ async fn a_whole_file_that_takes_everything_or_the_last_operator_needs_force() {
     let file = directory.write_file("quorid.toml", &with("'ben'"));
     let own = directory.run_as("ana", PASSWORD, &["apply", &file]);
     let errors = String::from_utf8_lossy(&own.stderr);
-    assert!(errors.contains("`ana` applies the file"), "{errors}");
+    assert!(errors.contains("`ana` is applying the file"), "{errors}");
     assert_eq!(directory.all_changes(), before);
 
     assert_eq!(

@@ -59,8 +59,8 @@ async fn a_dry_run_lists_the_affected_persons_and_changes_nothing() {
     }
     assert_eq!(
         warnings(&directory, "factor require --group staff --dry-run"),
-        "warning: 1 person must add a second factor at the next login in a browser: ben\n\
-         warning: 2 persons must use a token for LDAP, SCIM and the API, where the password alone is refused: ana, ben\n"
+        "warning: 1 user must set up MFA at the next browser login: ben\n\
+         warning: 2 users must use a token for LDAP, SCIM and the API, where a password alone is rejected: ana, ben\n"
     );
     assert_eq!(directory.succeed(&["changes"]), before);
 

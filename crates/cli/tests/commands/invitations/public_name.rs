@@ -209,9 +209,9 @@ fn wrong_options_are_refused_before_anything_is_written() {
         ),
         (
             format!("{mail} id@example.org --mail-tls none"),
-            "only for a relay on this machine",
+            "only for a relay on this host",
         ),
-        (format!("{mail} id"), "not a mail address"),
+        (format!("{mail} id"), "not an email address"),
         (
             format!("{mail} id@example.org --mail-user id --mail-password-file none"),
             "cannot read none",

@@ -28,7 +28,7 @@ async fn single_records_are_rejected_and_leavers_are_disabled_all_the_same() {
         "{}",
         ended.text
     );
-    for part in ["its name is taken", "its id is there twice"] {
+    for part in ["its name is taken", "its ID appears twice"] {
         assert!(ended.text.contains(part), "{part}: {}", ended.text);
     }
     for (name, gets_in) in [

@@ -133,7 +133,7 @@ async fn compare(directory: &CliTestCluster, realm: &Realm, ended: &Ended, vault
             assert!(holder.is_none_or(|(_, user)| !user.is_disabled), "{name}");
             // Without --delete, a person whom the export lacks stays, and the report says so.
             assert!(
-                holder.is_some() || ended.text.contains("no longer has this person"),
+                holder.is_some() || ended.text.contains("no longer has this user"),
                 "{name}"
             );
             holder

@@ -134,7 +134,7 @@ async fn a_new_name_counts_whom_it_locks_out_and_invites_only_them_again() {
     assert_eq!(directory.json_of("sso show")["issuer"], ISSUER);
     let (exit, warnings) = directory.errors_of(rename);
     assert!(
-        exit == Some(0) && warnings.contains("locks out 3 persons: ana, ben, cleo"),
+        exit == Some(0) && warnings.contains("locks out 3 users: ana, ben, cleo"),
         "{warnings}"
     );
     assert!(

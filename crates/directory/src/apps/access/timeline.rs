@@ -182,7 +182,7 @@ impl<'a, V: StateView> Timeline<'a, V> {
     pub fn at(&self, revision: Revision, time: Time) -> Moment<'_, V> {
         assert!(
             revision >= self.start,
-            "the index lacks the changes after {revision}"
+            "the index is missing the changes after {revision}"
         );
         Moment {
             timeline: self,

@@ -36,10 +36,10 @@ pub struct ValidGrant {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidGrant {
     /// The grant is in a final state, or the token is none.
-    #[error("its access has ended")]
+    #[error("it was revoked or is no longer valid")]
     Ended,
     /// The grant was not used in time, or its session has timed out.
-    #[error("it has timed out, or its session has")]
+    #[error("it or its session has timed out")]
     TimedOut,
     /// The grant is of an earlier login epoch.
     #[error("the keys were replaced since the login")]

@@ -51,7 +51,8 @@ pub enum InvalidRule {
     Filter(#[from] InvalidSearchFilter),
     /// The filter has a condition that managers do not decide alone.
     #[error(
-        "`{0}` cannot be in a rule: a rule takes only attributes of persons that managers alone set, such as department and title"
+        "`{0}` cannot be in a rule: rules accept only user attributes that only managers can set, such as department \
+         and title"
     )]
     Attribute(String),
     /// A value is not in the form in which accounts store it.
@@ -137,10 +138,7 @@ impl MemberRule {
                     ));
                 }
                 if syntax.is_reference() && referenced(&value).is_none() {
-                    return Err(InvalidRule::Value(
-                        schema.name(attribute),
-                        "the id of an account",
-                    ));
+                    return Err(InvalidRule::Value(schema.name(attribute), "an account ID"));
                 }
                 Self::Equal(attribute, text)
             }

@@ -56,7 +56,7 @@ impl SearchFilter {
 pub enum InvalidSearchFilter {
     /// The text of the search filter is too long.
     #[error(
-        "the filter has {bytes} bytes; it may have {} at most",
+        "the filter has {bytes} bytes; the maximum is {}",
         SearchFilter::BYTES_MAX
     )]
     TooLong {
@@ -74,14 +74,14 @@ pub enum InvalidSearchFilter {
     },
     /// The search filter has too many conditions.
     #[error(
-        "the filter has more than {} conditions; search for some of them at a time",
+        "the filter has more than {} conditions; split it into several searches",
         SearchFilter::TERMS_MAX
     )]
     TooMany,
     /// Syntax error in a search filter: the parser expected something else at this position.
     #[error(
-        "at position {position} of the filter there must be {expected}; \
-         for example: department=\"Field Sales\" and not title=*"
+        "at position {position} of the filter, expected {expected}; for example: department=\"Field Sales\" and not \
+         title=*"
     )]
     Syntax {
         /// Byte position in the search filter's text, counted from 1.
@@ -169,7 +169,7 @@ impl<'t> SearchFilterParser<'t> {
             .unwrap_or(rest.len());
         let name = &rest[..length];
         if name.is_empty() {
-            return Err(self.unexpected("the name of an attribute"));
+            return Err(self.unexpected("an attribute name"));
         }
         self.at += length;
         if name == "last_login" && self.peek() == Some('>') {
@@ -213,7 +213,7 @@ impl<'t> SearchFilterParser<'t> {
             Some((unix_ms(&format!("{day}T00:00:00Z"))?, rest))
         });
         let (day, rest) =
-            parsed.ok_or_else(|| self.unexpected("`>=` and a day such as 2026-10-01"))?;
+            parsed.ok_or_else(|| self.unexpected("`>=` and a date such as 2026-10-01"))?;
         self.at = self.text.len() - rest.len();
         Ok(SearchFilter::LoggedInSince(Time(day)))
     }
@@ -226,7 +226,7 @@ impl<'t> SearchFilterParser<'t> {
         let ends = |c: char| c.is_whitespace() || "()\"".contains(c);
         let word = &rest[..rest.find(ends).unwrap_or(rest.len())];
         let pattern = match word.strip_suffix('*') {
-            _ if word.is_empty() => return Err(self.unexpected("a value, `*` or a quoted text")),
+            _ if word.is_empty() => return Err(self.unexpected("a value, `*` or a quoted string")),
             Some("") => SearchFilterOperand::Any,
             Some(begin) if !begin.contains('*') => SearchFilterOperand::Begins(begin.to_owned()),
             None if !word.contains('*') => SearchFilterOperand::Equal(word.to_owned()),

@@ -315,21 +315,21 @@ fn messages_name_the_bound_the_place_and_a_remedy() {
     for (error, expected) in [
         (
             login_name("a b"),
-            "the login name has U+0020 at position 2, which is a space; \
+            "the username has U+0020 at position 2, which is a space; \
              use letters, digits, and `.`, `_`, `-`, `'` or `@`",
         ),
         (
             real_name("a\u{1B}"),
-            "the real name has U+001B at position 2, which is a control character; \
+            "the full name has U+001B at position 2, which is a control character; \
              use letters, digits, spaces and visible marks",
         ),
         (
             login_name(""),
-            "the login name is empty; give 1 to 64 characters",
+            "the username is empty; it must be 1 to 64 characters long",
         ),
         (
             login_name(&"x".repeat(65)),
-            "the login name has 65 characters; it may have 64 at most: shorten it",
+            "the username has 65 characters; the maximum is 64",
         ),
     ] {
         assert_eq!(error.expect_err("invalid").to_string(), expected);

@@ -64,7 +64,7 @@ impl Section {
         match self {
             Self::Name => "Name",
             Self::Contact => "Contact",
-            Self::Organisation => "Organisation",
+            Self::Organisation => "Organization",
             Self::Login => "Login",
             Self::Saml => "SAML",
             Self::Api => "API",

@@ -15,9 +15,9 @@ use crate::{
     provisioning::{Feature, UserName},
 };
 
-const API_ADDRESS: &str = "an address such as https://billing.example.org, without `#` and `*`";
+const API_ADDRESS: &str = "a URI such as https://billing.example.org, without `#` or `*`";
 const SCOPE: &str = "a name such as billing:read, without spaces, `=`, `\"` and `\\`";
-const OWN_SCOPE: &str = "a name that is not a scope of OpenID Connect, such as billing:read";
+const OWN_SCOPE: &str = "a name that is not an OpenID Connect scope, such as billing:read";
 const GRANT: &str = "an API and its scope, or an app and its role, such as billing:read";
 const CLAIM: &str = "a claim and an attribute, such as badge=employee_number";
 const OWN_CLAIM: &str = "a claim whose name has no meaning in tokens yet, such as badge or mail";
@@ -31,9 +31,9 @@ const SCIM_FEATURE: &str = "groups, patch, put, read, external_id_filter, name_f
     user_paths, group_path, pathless_patch, member_filter or member_list";
 const ACR_LEVEL: &str = "a name, `=`, and pwd, mfa or phr, optionally with the maximum age of the login in seconds, \
     such as gold=mfa:300. The name must not be a built-in one";
-const CLIENT_ID: &str = "a client id of ASCII characters without spaces";
-const PUBLIC_KEY: &str = "a public key of RSA (2,048 to 8,192 bits) or P-256 in PEM form, \
-    as `openssl pkey -in key.pem -pubout` prints it";
+const CLIENT_ID: &str = "a client ID of ASCII characters without spaces";
+const PUBLIC_KEY: &str = "an RSA (2,048 to 8,192 bits) or P-256 public key in PEM format, as printed by `openssl \
+    pkey -in key.pem -pubout`";
 const NOT_PRIVATE: &str =
     "the public key, never the private one: `openssl pkey -in key.pem -pubout` prints it";
 
@@ -252,7 +252,7 @@ impl OauthSyntax {
             }
             Self::SamlConsumer => {
                 let (index, address) = text.split_once('=').unwrap_or_default();
-                let expected = "an index and a consumer, such as 1=https://wiki.example.org/acs";
+                let expected = "an index and an ACS URL, such as 1=https://wiki.example.org/acs";
                 let index: u16 = index.parse().or(Err(ValueError::Shape { expected }))?;
                 Ok(format!(
                     "{index}={}",
@@ -299,7 +299,7 @@ impl OauthSyntax {
                 let address = AttributeSyntax::WebAddress.normal(text)?;
                 shape(
                     address.starts_with("https://"),
-                    "an address that begins with https://",
+                    "a URL that begins with https://",
                 )?;
                 Ok(address)
             }

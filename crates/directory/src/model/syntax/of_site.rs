@@ -7,16 +7,16 @@ use super::{AttributeSyntax, ValueError, all, shape, within};
 use crate::model::{id::ObjectId, name::LoginName, value::AttributeValue};
 
 const FLAG: &str = "true or false";
-const TIME: &str = "a time in UTC such as 2026-12-31T18:00:00Z, or a day such as 2026-12-31";
+const TIME: &str = "a time in UTC such as 2026-12-31T18:00:00Z, or a date such as 2026-12-31";
 const PATH: &str = "an absolute path such as /home/ana, without `:`";
 const GECOS: &str = "printable ASCII without `:`";
-const MAIL: &str = "a mail address such as ana@example.org";
+const MAIL: &str = "an email address such as ana@example.org";
 const PHONE: &str = "a telephone number such as +351 21 000 0000";
 /// Texts that stand between a telephone number and its extension.
 const EXTENSION_MARKS: [&str; 6] = ["extension", "ext.", "ext=", "ext", "x", "#"];
 const LANGUAGE: &str = "a language tag such as pt-BR";
 const ZONE: &str = "a time zone such as Europe/Lisbon";
-const REFERENCE: &str = "the login name or the id of an account";
+const REFERENCE: &str = "the username or ID of an account";
 const SSH_KEY: &str = "a public key such as `ssh-ed25519 AAAA... ana@laptop`, without options";
 
 /// Parses a mail address: a Mailbox of RFC 5321 without quoted strings and address literals, but with the letters of

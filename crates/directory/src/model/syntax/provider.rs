@@ -13,10 +13,11 @@ const QUIRKS: [&str; 5] = [
 ];
 const CLAIM_VALUE: &str = "a claim and its value, such as email_domain=example.org";
 const LINKING_CLAIM: &str = "a claim and a SCIM client, such as oid=entra-scim";
-const LASTING_CLAIM: &str =
-    "a claim that people cannot choose, such as sub; a name or a mail address never links accounts";
-const PROVIDER_CLAIM: &str = "a provider, a claim and its value, such as gitlab:groups=acme/web";
-const WORKLOAD: &str = "a provider and a subject, such as k8s:system:serviceaccount:shop:billing";
+const LASTING_CLAIM: &str = "a claim that users cannot choose, such as sub; accounts are never linked by name or email address";
+const PROVIDER_CLAIM: &str =
+    "an identity provider, a claim and its value, such as gitlab:groups=acme/web";
+const WORKLOAD: &str =
+    "an identity provider and a subject, such as k8s:system:serviceaccount:shop:billing";
 const EXACT_SUBJECT: &str = "one exact subject, without `*`";
 
 /// Claims that people can change at their provider, or that pass to somebody else.
@@ -75,7 +76,7 @@ pub(super) fn workload(text: &str) -> Result<String, ValueError> {
 pub(super) fn link(text: &str) -> Result<String, ValueError> {
     shape(
         Link::parse(text).is_some(),
-        "nothing: people link their accounts by a login",
+        "no value: users link their accounts by logging in",
     )?;
     Ok(text.to_owned())
 }

@@ -6,8 +6,8 @@
 use super::{AttributeSyntax, ValueError, all, shape, within};
 
 const REDIRECT_URI: &str =
-    "a complete address such as https://app.example.org/callback, without `#` and `*`";
-const WEB_ADDRESS: &str = "an address such as https://app.example.org/, without `#` and `*`";
+    "an absolute URI such as https://app.example.org/callback, without `#` or `*`";
+const WEB_ADDRESS: &str = "a URL such as https://app.example.org/, without `#` or `*`";
 
 /// URI schemes that are refused in app addresses, because a browser would run a program or open a
 /// file.

@@ -64,7 +64,7 @@ pub(super) fn translate(source: &Client, has_logins: bool, record: &mut Record) 
     patterns.dedup();
     if !patterns.is_empty() {
         let text = format!(
-            "needs exact addresses for `{}`; those that it tries are listed for you to accept",
+            "needs exact URIs for `{}`; the URIs it requests are listed for you to accept",
             patterns.join("`, `")
         );
         record.advise(text, "app show", "");

@@ -105,7 +105,7 @@ impl Mappers<'_, '_> {
                 .iter()
                 .try_for_each(|origin| self.claim("allowed-origins", &json!([origin]).to_string())),
             "oidc-hardcoded-role-mapper" => self.fixed_role(config),
-            "oidc-sha256-pairwise-sub-mapper" => Err("each person has the id as `sub`".to_owned()),
+            "oidc-sha256-pairwise-sub-mapper" => Err("`sub` is always the user's ID".to_owned()),
             "oidc-acr-mapper" | "oidc-sub-mapper" | "oidc-organization-membership-mapper" => Ok(()),
             _ if !PLACES.iter().any(|place| config.has(place)) => Ok(()),
             "oidc-full-name-mapper" => self.usual("profile", "name"),
@@ -134,10 +134,10 @@ impl Mappers<'_, '_> {
                 match (config.text("user.session.note"), claim) {
                     ("clientHost" | "clientAddress" | "AUTH_TIME", _) | (_, "client_id") => Ok(()),
                     ("clientId" | "client_id", _) => self.claim(claim, "{machine}"),
-                    (note, _) => Err(format!("no session has the note `{note}`")),
+                    (note, _) => Err(format!("the session note `{note}` is not supported")),
                 }
             }
-            _ => Err(format!("its kind `{kind}` is not supported")),
+            _ => Err(format!("its type `{kind}` is not supported")),
         }
     }
 
@@ -155,7 +155,7 @@ impl Mappers<'_, '_> {
             }
             "saml-hardcode-role-mapper" => return self.fixed_role(config),
             "saml-organization-membership-mapper" => Vec::new(),
-            _ => return Err(format!("its kind `{kind}` is not supported")),
+            _ => return Err(format!("its type `{kind}` is not supported")),
         };
         let name = without_equals(config.text("attribute.name"))?;
         templates
@@ -200,7 +200,7 @@ impl Mappers<'_, '_> {
         match attribute {
             "id" => Ok(Some("{sub}".to_owned())),
             "enabled" | "createdTimestamp" | "federationLink" => {
-                Err(format!("people have no `{attribute}` here"))
+                Err(format!("users have no `{attribute}` in Quorid"))
             }
             _ => Ok(self
                 .context
@@ -231,7 +231,7 @@ impl Mappers<'_, '_> {
         }
         if owner.is_empty() && claim.contains("${client_id}") {
             return Err(
-                "only `NAME.${client_id}.roles` can have the roles of each client".to_owned(),
+                "only `NAME.${client_id}.roles` can contain each client's roles".to_owned(),
             );
         }
         let claim = claim.replace("${client_id}", &owner.replace('.', "\\."));
@@ -251,9 +251,9 @@ impl Mappers<'_, '_> {
             return Ok(());
         };
         if config.has("id.token.claim") && audience != self.source.client_id {
-            self.client
-                .record
-                .note(format!("has the audience `{audience}` in no ID token"));
+            self.client.record.note(format!(
+                "does not get the audience `{audience}` in ID tokens"
+            ));
         }
         if audience.starts_with(['[', '{']) {
             return Err("its audience begins with a bracket".to_owned());
@@ -301,7 +301,7 @@ fn check_name(name: &str) -> Result<String, String> {
     };
     let sample = format!("{}=1", without_equals(&name)?);
     let parsed = AttributeSyntax::Oauth(OauthSyntax::MappedClaim).parse(&sample);
-    parsed.map_err(|_| format!("no mapper sets `{name}` here"))?;
+    parsed.map_err(|_| format!("mappers cannot set `{name}` in Quorid"))?;
     Ok(name)
 }
 
@@ -325,14 +325,14 @@ fn constant(config: Config<'_>) -> Result<String, String> {
 
 fn without_braces(value: &str) -> Result<&str, String> {
     if value.contains(['{', '}']) {
-        return Err("its value has braces".to_owned());
+        return Err("its value contains braces".to_owned());
     }
     Ok(value)
 }
 
 fn without_equals(name: &str) -> Result<&str, String> {
     if name.contains('=') {
-        return Err("its name has `=`".to_owned());
+        return Err("its name contains `=`".to_owned());
     }
     Ok(name)
 }

@@ -338,8 +338,8 @@ impl Sender<'_> {
                 Lookup::Unreadable => true,
             };
             if has_names {
-                let why = "the account of another user has this username or email address there; \
-                           change or delete that account, or purge that user";
+                let why = "another user's account in the app has this username or email address; change or delete \
+                    that account, or purge that user";
                 return Err(Failure::new(Blame::Object, why));
             }
         }
@@ -362,15 +362,16 @@ impl Sender<'_> {
         {
             return failure;
         }
-        let why = "it has answered the creation with the account of another user; check that account there";
+        let why = "it responded to the creation with another user's account; check that account in the app";
         Failure::new(Blame::Object, why)
     }
 
     fn advice(&self) -> &'static str {
         if self.remote.options.adopts {
-            "; what is inactive there or somebody else's is not adopted, so rename or delete it there"
+            "; a match that is inactive or belongs to someone else is not adopted, so rename or delete it in the app"
         } else {
-            "; to take over what has this name there, set scim_adopts, which works if its searches find it"
+            "; to adopt the existing entry with this name, set scim_adopts, which works if a search of the app finds \
+             it"
         }
     }
 }

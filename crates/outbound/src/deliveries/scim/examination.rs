@@ -78,12 +78,12 @@ pub(in crate::deliveries) async fn examine(
             ),
             (
                 refuses_group_patch,
-                "it has no PATCH for groups",
+                "it does not support PATCH for groups",
                 "--add scim_lacks=patch",
             ),
             (
                 hides_users && !stated.lacks.contains(Feature::Read),
-                "it shows none of the users that it was sent",
+                "it returns none of the users that were provisioned to it",
                 "--add scim_lacks=read --add scim_lacks=patch",
             ),
         ] {

@@ -107,7 +107,7 @@ impl Sender<'_> {
             Wanted::Person(person) if person.user_name.is_empty() => {
                 return Err(Failure::new(
                     Blame::Object,
-                    "the account has no mail address, which is its user name there",
+                    "the user has no email address, which the app uses as the username",
                 )
                 .into());
             }

@@ -48,11 +48,12 @@ impl Remote {
             }
             Lookup::Absent => Err(Failure::new(
                 Blame::Object,
-                "it no longer has the group; a comparison creates it again",
+                "the group no longer exists in the app; a comparison recreates it",
             )),
             Lookup::Found(_) if failure.is(StatusCode::NOT_FOUND) => {
                 let mut failure = failure;
-                failure.text += "; if it has no PATCH for groups, add patch to scim_lacks";
+                failure.text +=
+                    "; if it does not support PATCH for groups, add patch to scim_lacks";
                 Err(failure)
             }
             Lookup::Found(_) | Lookup::Unreadable => Err(failure),
@@ -139,7 +140,7 @@ impl Remote {
                 self.remove_by_value(group, Some(&shown), users).await
             }
             (Some(mut failure), _) if is_gone => {
-                failure.text += "; if it takes the members to remove as values, add member_filter to scim_lacks";
+                failure.text += "; if it expects the members to remove as values, add member_filter to scim_lacks";
                 Err(failure)
             }
             (failure, _) => Err(failure.unwrap_or_else(stays_member)),
@@ -250,7 +251,7 @@ impl Remote {
         if self.options.lacks.contains(Feature::Patch) {
             return Err(Failure::new(
                 Blame::Object,
-                "scim_lacks has patch, and the group cannot be read",
+                "scim_lacks includes patch, and the group cannot be read",
             )
             .with_status(StatusCode::METHOD_NOT_ALLOWED));
         }
@@ -290,6 +291,6 @@ fn stays_member() -> Failure {
 }
 
 pub(super) fn no_put() -> Failure {
-    let why = "it takes no PATCH for this, and a PUT of the group could remove members that it does not show";
+    let why = "it does not accept PATCH for this, and a PUT of the group could remove members that it does not show";
     Failure::new(Blame::Object, why).with_status(StatusCode::METHOD_NOT_ALLOWED)
 }

@@ -202,23 +202,22 @@ impl Sender<'_> {
 
 fn still_active(user: &Resource, names: &[String]) -> Failure {
     let which = if names.iter().any(|name| user.has_name(Kind::User, name)) {
-        "of this name".to_owned()
+        "with this name".to_owned()
     } else if names.iter().any(|name| user.has_address(name)) {
-        format!("`{}` with this address", user.label())
+        format!("`{}` with this email address", user.label())
     } else {
         format!(
-            "`{}`, found under an earlier name or address,",
+            "`{}`, found under a previous name or email address,",
             user.label()
         )
     };
     let why = format!(
-        "it has an active user {which} that it did not get from here; deactivate that one there"
+        "it has an active user {which} that Quorid did not provision; deactivate that user in the app"
     );
     Failure::new(Blame::Object, why)
 }
 
 fn unseen() -> Failure {
-    let why = "it had an account for this user, and neither shows it nor proves that it is gone; \
-               check it there";
+    let why = "it had an account for this user, but neither shows it nor confirms that it is gone; check in the app";
     Failure::new(Blame::Object, why)
 }

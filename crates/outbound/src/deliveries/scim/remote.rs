@@ -188,7 +188,7 @@ impl Remote {
             Ok(body) => serde_json::from_slice(&body)
                 .ok()
                 .filter(Value::is_object)
-                .ok_or_else(|| no_scim("is no JSON object")),
+                .ok_or_else(|| no_scim("is not a JSON object")),
             Err(Error::TooLarge) if path.starts_with("/Groups/") => Ok(Value::Null),
             Err(error) => Err(Failure::new(Blame::Unclear, error.to_string())),
         }
@@ -229,6 +229,6 @@ pub(super) fn encode(text: &str) -> String {
 pub(super) fn no_scim(what: &str) -> Failure {
     Failure::new(
         Blame::Unclear,
-        format!("its answer {what}; check that the address is the base URL of SCIM"),
+        format!("its response {what}; check that the URL is the SCIM base URL"),
     )
 }

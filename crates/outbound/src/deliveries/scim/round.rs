@@ -338,7 +338,7 @@ impl<'a> Sender<'a> {
                     copy,
                     Err(Failure::new(
                         Blame::Object,
-                        "the receiver does not have the user yet",
+                        "the SCIM target does not have the user yet",
                     )),
                 );
             }
@@ -512,7 +512,7 @@ fn identified(step: &Step) -> RemoteCopy {
 fn too_slow() -> Failure {
     Failure::new(
         Blame::Interrupted,
-        "it had not answered when a more urgent change came",
+        "the request was interrupted by a more urgent change",
     )
 }
 

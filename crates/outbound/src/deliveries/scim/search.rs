@@ -304,7 +304,7 @@ impl Remote {
         if !listing.is_whole {
             return Err(Failure::new(
                 Blame::Object,
-                "no search tells whether it has this name, and it does not show its whole list",
+                "it cannot be searched for this name, and it does not return a complete list",
             ));
         }
         Ok(found)
@@ -340,7 +340,7 @@ impl Remote {
         }
         let resources = Vec::from_iter(entries(listed).iter().cloned().filter_map(Resource::new));
         if resources.is_empty() && total > Some(0) && path.contains("?filter=") {
-            return Err(no_scim("counts resources, but shows none with an id"));
+            return Err(no_scim("counts resources, but contains none with an id"));
         }
         self.shows_in_lists |= !resources.is_empty() && path.starts_with(Kind::User.path());
         Ok(Page {

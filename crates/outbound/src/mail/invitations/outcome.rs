@@ -50,7 +50,7 @@ impl Outcomes {
                 text,
             } if blames_recipient(*status, text) => {
                 if self.is_doubtful(*status, text) {
-                    let why = format!("many recipients in a row were refused: {text}");
+                    let why = format!("many recipients in a row were rejected: {text}");
                     return DeliveryOutcome::Deferred(reason(&why, code));
                 }
                 DeliveryOutcome::Refused(why)

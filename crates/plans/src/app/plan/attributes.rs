@@ -118,8 +118,9 @@ impl Stored<'_> {
             {
                 let name = &spec.name;
                 spec.warnings.push(format!(
-                    "`{name}` keeps its keys, though they differ from its document's; to replace them, run \
-                     `quorid account modify {name} --clear client_key --clear client_keys_address` and this command again"
+                    "`{name}` keeps its keys, although they differ from those in its metadata document; to replace \
+                     them, run `quorid account modify {name} --clear client_key --clear client_keys_address` and \
+                     then this command again"
                 ));
             }
         }

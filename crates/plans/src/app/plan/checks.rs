@@ -12,7 +12,7 @@ use quorid_directory::{
 
 use crate::{Error, Result, app::spec::CheckedSpec, names::usual_name};
 
-const REDIRECT_HINT: &str = "--redirect-uri, as the app's documentation names it";
+const REDIRECT_HINT: &str = "--redirect-uri, with the value from the app's documentation";
 
 /// Checks the change of a service from `before` to `after`. Returns a warning for each stored
 /// option that the change makes ineffective.
@@ -65,7 +65,7 @@ fn check_groups(spec: &CheckedSpec, after: &DirectoryObject) -> Result {
     let is_audience = App::parse(after).is_audience();
     for role in spec.roles.iter().flatten().map(|grant| &grant.name) {
         if !is_audience {
-            let why = format!("`{name}` needs a redirect URI or an API address to have roles");
+            let why = format!("`{name}` needs a redirect URI or an API URL to have roles");
             return Err(Error::invalid(why).hint(REDIRECT_HINT));
         }
         let value = grant_value(name, role);
@@ -78,7 +78,7 @@ fn check_groups(spec: &CheckedSpec, after: &DirectoryObject) -> Result {
         }
     }
     if spec.has_groups() && !is_audience {
-        let why = format!("`{name}` is a machine, which no group opens");
+        let why = format!("`{name}` is an M2M app, so groups cannot be given access to it");
         let hint = format!("quorid group add GROUP {name} makes it a member");
         return Err(Error::invalid(why).hint(hint));
     }
@@ -114,9 +114,7 @@ fn check_registration(
 fn hints(violation: &Violation, name: &str, old: &App<'_>, new: &App<'_>) -> Vec<String> {
     let one = |hint: &str| vec![hint.to_owned()];
     match violation {
-        Violation::ScopesWithoutApi => {
-            one("--api with its address; a client gets scopes from groups")
-        }
+        Violation::ScopesWithoutApi => one("--api with its URL; a client gets scopes from groups"),
         Violation::SamlOption(_) => one("--metadata FILE, or --saml-entity ID"),
         Violation::OauthOption(_) | Violation::SwitchedToSaml => {
             one("another name for one of them")
@@ -128,9 +126,8 @@ fn hints(violation: &Violation, name: &str, old: &App<'_>, new: &App<'_>) -> Vec
         Violation::NoKind => {
             let mut hints = vec![
                 REDIRECT_HINT.to_owned(),
-                "--preset and --url, for the programs that `quorid app add --help` lists"
-                    .to_owned(),
-                "--api for an API, or --calls for a machine".to_owned(),
+                "--preset and --url, for the apps that `quorid app add --help` lists".to_owned(),
+                "--api for an API, or --calls for an M2M app".to_owned(),
             ];
             if old.is_client {
                 hints.push(format!("quorid app remove {name}"));

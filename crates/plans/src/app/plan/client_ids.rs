@@ -24,7 +24,7 @@ pub(super) async fn check(
     client: &Client,
 ) -> Result {
     let taken = |id: &str, other: &Account| {
-        let why = format!("`{id}` is a client id of the app `{}`", other.login_name);
+        let why = format!("`{id}` is a client ID of the app `{}`", other.login_name);
         Err(Error::invalid(why).hint(format!("quorid app show {}", other.login_name)))
     };
     for alias in spec.values(CLIENT_ALIAS) {

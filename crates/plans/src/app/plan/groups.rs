@@ -84,7 +84,7 @@ impl GroupChanges {
         let changes_access = changes.opens_to_all || !changes.opened.is_empty();
         if spec.everybody && spec.has_groups() && changes_access {
             return Err(Error::invalid(
-                "an app is open to everybody or to groups, not to both",
+                "an app can be assigned to everyone or to groups, not both",
             ));
         }
         changes.compare_grants(spec, stored, access, &named);
@@ -180,7 +180,7 @@ impl GroupChanges {
                 let group = &group.group_name;
                 let app = &spec.name;
                 self.warnings.push(format!(
-                    "the group `{group}` has grants={value} already, which now holds for `{app}`"
+                    "the group `{group}` already has grants={value}, which now applies to `{app}`"
                 ));
             }
         }

@@ -150,11 +150,7 @@ fn missing_attributes(
              friendly_name,
              is_required,
          }| {
-            let verb = if *is_required {
-                "requires"
-            } else {
-                "would like"
-            };
+            let verb = if *is_required { "requires" } else { "requests" };
             let shown = if friendly_name.is_empty() || friendly_name == name {
                 name.clone()
             } else {
@@ -170,7 +166,7 @@ fn missing_attributes(
                     spec.name
                 )
             };
-            format!("the app {verb} the attribute {shown}, and will not get it without {advice}")
+            format!("the app {verb} the attribute {shown}, but will not get it without {advice}")
         },
     );
     distinct(warnings.collect())

@@ -46,7 +46,7 @@ impl AppSpec {
         }
         if self.tenant.is_some() {
             return Err(
-                Error::invalid("a tenant belongs to a preset for SAML").hint("--preset aws")
+                Error::invalid("a tenant can only be used with a SAML preset").hint("--preset aws"),
             );
         }
         if let Some(file) = self.metadata.take() {

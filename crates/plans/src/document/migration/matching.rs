@@ -106,7 +106,7 @@ impl<'a> Matcher<'a> {
             state: State::Refused(error),
         };
         if !self.seen.insert((kind, record.source_id.clone())) {
-            return refused(Error::input("its id is in the export twice"));
+            return refused(Error::input("its ID appears twice in the export"));
         }
         let directory = self.directory;
         let namesake = directory.get(kind, &record.name);

@@ -151,7 +151,7 @@ impl Migration<'_> {
         }
         if has_expired {
             warnings.push(format!(
-                "needs a new secret, because its own has expired: quorid app secret {name}"
+                "needs a new secret, because the original has expired: quorid app secret {name}"
             ));
         } else if !PresentedToken::can_be_chosen(text) {
             let least = PresentedToken::CHOSEN_CHARS_MIN;
@@ -160,7 +160,8 @@ impl Migration<'_> {
             warnings.push(if is_kept {
                 format!("has a secret that can be guessed; replace it soon: quorid app secret {name}")
             } else {
-                format!("needs a new secret, because its own has fewer than {least} characters: quorid app secret {name}; or --short-secrets keeps it")
+                format!("needs a new secret, because the original has fewer than {least} characters: quorid app \
+                    secret {name}; or keep it with --short-secrets")
             });
         }
         end_s.map_or(0, |end_s| end_s.saturating_sub(now_s))

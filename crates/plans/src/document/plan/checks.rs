@@ -95,7 +95,10 @@ pub(super) async fn references(
                         .any(|value| value.starts_with(&format!("{provider}:")))
                 });
             if !is_stored && !exists(Kind::Service, provider) {
-                return Err(Error::input(format!("there is no provider `{provider}`")).after(place));
+                return Err(
+                    Error::input(format!("there is no identity provider `{provider}`"))
+                        .after(place),
+                );
             }
         }
         members
@@ -109,10 +112,10 @@ pub(super) async fn references(
             .flatten()
             .find(|name| exists(Kind::Service, name))
         {
-            return Err(
-                Error::input(format!("`{name}` is no person; list it in member_services"))
-                    .after(place),
-            );
+            return Err(Error::input(format!(
+                "`{name}` is not a user; list it in member_services"
+            ))
+            .after(place));
         }
         let referenced =
             of_syntax(AttributeSyntax::Reference).filter(|name| !exists(Kind::Service, name));

@@ -23,12 +23,12 @@ impl Plan<'_> {
         if let Some(caller) = caller.filter(|name| before.contains(*name) && !after.contains(*name))
         {
             dangers.push(format!(
-                "`{caller}` applies the file, and would no longer be an operator"
+                "`{caller}` is applying the file, and would no longer be an admin"
             ));
         } else if !before.is_subset(&after) && !self.has_enabled(&after, client).await? {
             let lost = Vec::from_iter(before.difference(&after).map(String::as_str));
             dangers.push(format!(
-                "no account would be an operator, without {}",
+                "no admin account would remain without {}",
                 lost.join(", ")
             ));
         }
@@ -56,7 +56,7 @@ impl Plan<'_> {
             .sum();
         let (lost, all) = (removed + of_deleted, self.compared_members + of_deleted);
         if brakes(lost as u64, all as u64) {
-            losses.push(format!("{lost} of {all} memberships would end"));
+            losses.push(format!("{lost} of {all} memberships would be removed"));
         }
         losses
     }

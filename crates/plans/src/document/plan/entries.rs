@@ -105,9 +105,10 @@ pub(super) async fn read(
                 .is_some_and(|settings| settings.name == key(&entry.value.name))
         });
         if stored.is_none() && wanted.object.stored(directory).is_some() {
-            return Err(
-                Error::input("a service that is no provider has this name").after(&entry.place)
-            );
+            return Err(Error::input(
+                "a service account that is not an identity provider already has this name",
+            )
+            .after(&entry.place));
         }
         set_permissions(&entry.value, schema, &mut wanted.object)?;
         wanted.provider =
@@ -149,7 +150,7 @@ pub(super) async fn read(
             .is_some_and(|secret| !PresentedToken::can_be_chosen(secret.reveal()))
         {
             let why = format!(
-                "its secret needs {} to 512 random ASCII characters, without spaces",
+                "its secret must be {} to 512 random ASCII characters, without spaces",
                 PresentedToken::CHOSEN_CHARS_MIN
             );
             return Err(Error::input(why)

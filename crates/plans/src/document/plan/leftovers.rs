@@ -104,7 +104,7 @@ impl Leftovers {
                 .filter(|(_, stored)| !directory.values(stored, ROLE).is_empty());
             self.remarks.extend(privileged.map(|(_, group)| {
                 format!(
-                    "the group `{}` has a role, and is not in the file",
+                    "the group `{}` has a role, but is not in the file",
                     group.name
                 )
             }));
@@ -112,7 +112,7 @@ impl Leftovers {
             let changed = site::omitted_settings(document, &settings);
             self.remarks.extend(changed.map(|setting| {
                 format!(
-                    "the setting {} is changed, and is not in the file",
+                    "the setting {} was changed, but is not in the file",
                     setting.name
                 )
             }));

@@ -20,7 +20,8 @@ use crate::{
     source_spec::non_default,
 };
 
-const WITHOUT_KEYS: &str = "without `recipients`, backups are encrypted for the key of `quorid init` again, if a server has one, and else not at all";
+const WITHOUT_KEYS: &str = "without `recipients`, backups are encrypted with the key from `quorid init` again if a \
+    server has one, and are otherwise not encrypted";
 
 /// Compares mail and backups. A whole directory without a table has none of its settings.
 pub(in crate::document) async fn mail_and_backups(

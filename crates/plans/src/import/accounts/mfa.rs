@@ -52,7 +52,7 @@ impl AccountImporter {
         }
         if line.has_lost_factor {
             let group = group.ok_or_else(|| {
-                let why = "the group for users who need a second factor is left out";
+                let why = "the group for users who require MFA is left out";
                 Error::new(ErrorKind::InvalidLine, why)
             })?;
             let Some(id) = line.id else {
@@ -121,13 +121,14 @@ impl AccountImporter {
             found => found?,
         };
         if !group.attributes.contains(&flag) {
-            return Err(Error::input(format!(
-                "the group `{SHARED_GROUP}` does not need a second factor"
-            ))
-            .hint(format!(
-                "quorid group modify '{SHARED_GROUP}' --set {}=true",
-                flag.name
-            )));
+            return Err(
+                Error::input(format!("the group `{SHARED_GROUP}` does not require MFA")).hint(
+                    format!(
+                        "quorid group modify '{SHARED_GROUP}' --set {}=true",
+                        flag.name
+                    ),
+                ),
+            );
         }
         *exists = true;
         Ok(())

@@ -18,7 +18,7 @@ impl Planner {
     pub fn read_file(&mut self, reader: &mut AccountImportFileReader<'_, impl BufRead>) -> Result {
         if reader.others.is_some() {
             return Err(
-                Error::invalid("only CSV and JSON files can be synchronised")
+                Error::invalid("only CSV and JSON files can be synchronized")
                     .hint("quorid migrate"),
             );
         }
@@ -41,7 +41,7 @@ impl Planner {
         }
         if self.rows.is_empty() {
             return Err(Error::input(
-                "the file lists nobody: has the export failed?",
+                "the file lists no users: did the export fail?",
             ));
         }
         Ok(())

@@ -143,7 +143,8 @@ pub(super) fn keep_references(
     }
 }
 
-pub(super) const SERVICE_ROW: &str = "it names a service, and only persons are synchronised";
+pub(super) const SERVICE_ROW: &str =
+    "it refers to a service account, and only users are synchronized";
 
 /// Whether somebody already has a way to log in to an account.
 pub(super) fn has_credentials(schema: &Schema, account: &Account) -> bool {

@@ -126,9 +126,9 @@ impl Planner {
         if self.writer.source.mode != Mode::Migration || replaced <= threshold(claimed) {
             return Ok(());
         }
-        let why = format!("{replaced} users have other ids than in the last migration");
+        let why = format!("{replaced} users have different IDs than in the last migration");
         Err(Error::input(why)
-            .hint("if this is another or a rebuilt server, give it a new name with --source"))
+            .hint("if this is a different or rebuilt server, give it a new name with --source"))
     }
 
     /// Rejects the rows that would give a role through a rule. Returns the names of the dynamic
@@ -269,7 +269,7 @@ impl Planner {
                 "users are missing, and may be behind a referral".to_owned()
             }
             None if count <= threshold => return Ok(()),
-            None => format!("{count} persons would be disabled or leave a group"),
+            None => format!("{count} users would be disabled or leave a group"),
         };
         exits.retain(|exit| !exit.needs_approval);
         if exits.len() > threshold.max(approved) {
@@ -288,7 +288,7 @@ impl Planner {
         };
         Err(
             Error::input(format!("{what}: is the {input} complete?")).hint(format!(
-                "read the list of --dry-run, then add --approve {count}"
+                "review the list from --dry-run, then add --approve {count}"
             )),
         )
     }

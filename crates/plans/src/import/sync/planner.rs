@@ -272,7 +272,7 @@ impl Planner {
             if restriction.is_none() {
                 self.terminations.remove(&earlier);
             }
-            return Err(self.reject_duplicate(earlier, "person"));
+            return Err(self.reject_duplicate(earlier, "user"));
         }
         if let Some(restriction) = restriction
             && self.is_loss(&found.account, &restriction)
@@ -315,7 +315,7 @@ impl Planner {
             let what = if record.has_derived_name {
                 "derived username; give one of them a username"
             } else {
-                "login name"
+                "username"
             };
             return Err(self.reject_duplicate(earlier, what));
         }

@@ -117,7 +117,7 @@ impl RealmPlanner {
         let claim = Conflicts::claim(&user);
         let name = user.account.login_name.clone();
         let content = if user.subject.is_empty() {
-            Err("it has no id, so the file was not written by `kc.sh export`")
+            Err("it has no ID, so the file was not written by `kc.sh export`")
         } else if self.subjects.insert(content_hash(&user.subject)) {
             let snapshot = &self.planner.snapshot;
             let index = snapshot.by_subject.get(user.subject.trim());
@@ -127,7 +127,7 @@ impl RealmPlanner {
                 .map(|account| text(rules.columns.schema, &account.attributes, MIGRATED_STATE));
             Ok(user.into_line(rules, stored))
         } else {
-            Err("its id is there twice, and the first user with it counts")
+            Err("its ID appears twice, and only the first user with it is used")
         };
         self.planner.add(ParsedImportLine {
             number: position.line,

@@ -226,10 +226,10 @@ impl Status {
         let fix = "use `quorid modify --clear expires`";
         match &self.end {
             Some(end) if stored < *end => Some(format!(
-                "the account expires at {time} as before, because this source did not set that end; {fix}"
+                "the account still expires at {time}, because this source did not set that expiry; {fix}"
             )),
             None if bar == Some(AccountBar::Expired) => Some(format!(
-                "the account stays expired since {time}, because the row has no end date field; {fix}"
+                "the account expired at {time} and stays expired, because the row has no end date field; {fix}"
             )),
             Some(_) | None => None,
         }

@@ -150,7 +150,7 @@ async fn an_app_with_a_mistake_is_not_created() {
     let wrong_address = GITEA.replace("https", "javascript");
     for (form, expected, text) in [
         (without_address.as_str(), "422", "at least one redirect URI"),
-        (&wrong_address, "422", "a complete address"),
+        (&wrong_address, "422", "an absolute URI"),
         (
             &format!("{GITEA}&groups=writers%0Areaders"),
             "404",
@@ -356,13 +356,9 @@ async fn access_for_all_users_is_an_explicit_choice() {
 async fn a_preset_takes_no_name_or_address_that_a_shell_would_interpret() {
     let (server, cookie, seal) = start().await;
     for (name, address, expected) in [
-        ("git", "https://git.example.org/$(id)", "more than a host"),
-        ("git", "", "needs the address"),
-        (
-            "g$t",
-            "https://git.example.org",
-            "cannot be the name of an app",
-        ),
+        ("git", "https://git.example.org/$(id)", "only a host"),
+        ("git", "", "needs the URL of the app"),
+        ("g$t", "https://git.example.org", "is not a valid app name"),
     ] {
         let form = format!(
             "seal={seal}&password=sesame&preset=gitea&a-login_name={name}&a-app_address={address}"
@@ -557,7 +553,7 @@ async fn the_console_gives_no_app_the_client_id_of_another() {
     assert_eq!(status(&alias("shop").await), "303");
     let refused = create("shop").await;
     assert!(
-        status(&refused) == "422" && refused.contains("is a client id of the app “notes”"),
+        status(&refused) == "422" && refused.contains("is a client ID of the app “notes”"),
         "{refused}"
     );
 }

@@ -108,7 +108,7 @@ async fn each_list_and_count_has_one_type_of_account() {
     for query in ["", "?q=-", "?sort=state", "?state=no-password"] {
         let users = console.get(&format!("/accounts{query}")).await;
         assert_eq!(named(&users), ["ben-okri"], "{query}");
-        assert!(users.contains("2 in all"), "{users}");
+        assert!(users.contains("2 total"), "{users}");
         let services = console.get(&format!("/service-accounts{query}")).await;
         assert_eq!(named(&services), ["backup-job"], "{query}");
     }
@@ -126,7 +126,7 @@ async fn each_list_and_count_has_one_type_of_account() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_deletion_returns_to_the_list_of_the_account_and_updates_the_count() {
     let console = Console::start().await;
-    assert!(console.get("/accounts").await.contains("2 in all"));
+    assert!(console.get("/accounts").await.contains("2 total"));
     for (name, list) in [("backup-job", "service-accounts"), ("ben-okri", "accounts")] {
         let mut accounts = console.accounts().await.into_iter();
         let account = accounts.find(|account| account.login_name == name);
@@ -137,7 +137,7 @@ async fn a_deletion_returns_to_the_list_of_the_account_and_updates_the_count() {
             format!("/console/{list}?done=deleted")
         );
     }
-    assert!(console.get("/accounts").await.contains("1 in all"));
+    assert!(console.get("/accounts").await.contains("1 total"));
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -180,7 +180,7 @@ async fn a_preview_skips_the_account_of_the_admin() {
         let preview = console.post("/accounts/selection", &form).await;
         assert!(preview.contains("1 user will be"), "{preview}");
         assert!(preview.contains("Your own account"), "{preview}");
-        assert!(!preview.contains("are not known"), "{preview}");
+        assert!(!preview.contains("could not be determined"), "{preview}");
         let form = format!("{form}&list=q%3Dana");
         let rejected = console.post("/accounts/selection", &form).await;
         assert!(rejected.contains("only your own account"), "{rejected}");

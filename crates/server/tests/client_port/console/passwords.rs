@@ -124,7 +124,7 @@ async fn programs_are_warned_of_a_password_with_a_name_and_refused_with_nist() {
                 LdapResultCode::Success
             };
             assert!(
-                result.code == code && result.message.contains("login name"),
+                result.code == code && result.message.contains("username"),
                 "{result:?}"
             );
         }
@@ -141,7 +141,7 @@ async fn programs_are_warned_of_a_password_with_a_name_and_refused_with_nist() {
             let text = answer.body["detail"]
                 .as_str()
                 .unwrap_or_else(|| &answer.headers["warning"]);
-            assert!(text.contains("login name"), "{answer:?}");
+            assert!(text.contains("username"), "{answer:?}");
         }
     }
 }

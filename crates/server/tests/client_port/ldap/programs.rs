@@ -297,6 +297,6 @@ async fn a_password_that_is_the_name_of_its_person_gets_a_warning() {
         };
         let result = operator.ask(LdapOp::ExtendedRequest(request.into())).await;
         assert_eq!(result.code, LdapResultCode::Success, "{password}");
-        assert!(result.message.contains("person's name"), "{password}");
+        assert!(result.message.contains("user's name"), "{password}");
     }
 }

@@ -19,14 +19,14 @@ async fn a_wrong_app_or_address_gets_a_page_that_tells_operators_what_to_change(
         .await
         .code();
     for (sent, difference) in [
-        ("https://git.example.org/callback/", "a slash at the end"),
+        ("https://git.example.org/callback/", "a trailing slash"),
         (
             "https://git.example.org:8443/callback",
             "port 8443, but no port is registered",
         ),
         (
             "https://git.example.org/Callback",
-            "Only upper and lower case differ",
+            "The URIs differ only in case",
         ),
         ("http://git.example.org/callback", "The app sent http://"),
         (

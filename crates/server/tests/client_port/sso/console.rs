@@ -318,33 +318,24 @@ async fn a_role_is_given_to_a_new_group_and_taken_away() {
     let (mut opal, _) = staff(&testbed, "opal", "operator").await;
     let mut ana = testbed.browser_of_ana().await;
     let roles = open(&mut opal, "/console/roles").await;
-    assert!(
-        !roles.contains("Take the role away"),
-        "the last operators keep it"
-    );
+    assert!(!roles.contains("Remove role"), "the last operators keep it");
 
     let fields = [("role", "operator"), ("group", "Empty")];
-    opal.press(&roles, "Give the role", &fields).await;
+    opal.press(&roles, "Assign role", &fields).await;
     let two = open(&mut opal, "/console/roles").await;
     let own = path_of(&mut opal, "groups", "operator").await;
     let own = [("remove", own.trim_start_matches("/console/groups/"))];
-    assert_eq!(
-        opal.press(&two, "Take the role away", &own).await.page().0,
-        422
-    );
-    assert_eq!(
-        opal.press(&two, "Take the role away", &[]).await.page().0,
-        200
-    );
+    assert_eq!(opal.press(&two, "Remove role", &own).await.page().0, 422);
+    assert_eq!(opal.press(&two, "Remove role", &[]).await.page().0, 200);
 
     let fields = [("role", "user_manager"), ("group", "Personnel")];
-    let (_, group) = opal.press(&roles, "Give the role", &fields).await.page();
+    let (_, group) = opal.press(&roles, "Assign role", &fields).await.page();
     opal.press(&group, "Add", &[("add", "ana")]).await;
     assert_eq!(ana.open("/console/changes").await.page().0, 200);
 
     let roles = open(&mut opal, "/console/roles").await;
     assert!(section(&roles, "User manager").contains("Personnel"));
-    opal.press(&roles, "Take the role away", &[]).await;
+    opal.press(&roles, "Remove role", &[]).await;
     assert_eq!(ana.open("/console/changes").await.page().0, 403);
 }
 

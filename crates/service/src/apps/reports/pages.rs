@@ -154,7 +154,9 @@ fn end(view: &ReadView, request: &Request, now: Time) -> Result<Point, Error> {
             revision: view.revision()?,
             time: now,
         }),
-        (None, None, Some(_)) => Err(Error::Invalid("a revision needs its time".to_owned())),
+        (None, None, Some(_)) => Err(Error::Invalid(
+            "a revision must be given with its time".to_owned(),
+        )),
         (None, Some(time), _) if time.day() > now.day() => {
             Err(Error::Invalid(format!("{time} is in the future")))
         }
@@ -194,10 +196,10 @@ fn last_change_before(view: &ReadView, time: Time) -> Result<Option<Revision>, F
 fn before_history(view: &ReadView, time: Time) -> Result<Error, Fault> {
     Ok(Error::Unknown(match view.oldest_changes(1)?.first() {
         Some(oldest) => format!(
-            "{time} is before the history, which begins at {}",
+            "{time} is before the start of the history at {}",
             oldest.time
         ),
-        None => format!("{time} is before the history, which is empty"),
+        None => format!("{time} is before the start of the history, which is empty"),
     }))
 }
 
@@ -210,7 +212,7 @@ fn index(view: &ReadView, after: Revision) -> Result<Index, Error> {
     })?;
     if index.bytes() > INDEX_BYTES_MAX {
         return Err(Error::Unknown(
-            "too much has changed since then for one report; ask for a later time".to_owned(),
+            "too much has changed since then for one report; choose a later time".to_owned(),
         ));
     }
     Ok(index)
@@ -226,11 +228,11 @@ fn explain(obstacle: Obstacle, revision: Revision) -> Error {
             Error::Invalid(format!("`{name}` is neither an app nor an API"))
         }
         Obstacle::Purged { kind, id, deleted } => Error::Unknown(format!(
-            "the {kind} {id} was purged, so its part in the access before its deletion at {deleted} is not known"
+            "the {kind} {id} was purged, so its effect on access before its deletion at {deleted} is not known"
         )),
         Obstacle::MembersUnknown { group, deleted } => Error::Unknown(format!(
-            "the members that the group `{group}` had before its deletion at {deleted} are not known: it was older than the \
-             history, and can no longer be restored"
+            "the members of the group `{group}` before its deletion at {deleted} are not known: it was older than \
+             the history, and can no longer be restored"
         )),
     }
 }

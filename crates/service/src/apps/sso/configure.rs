@@ -58,14 +58,15 @@ pub struct SsoUpdate {
 pub enum SsoUpdateError {
     /// Single sign-on is not set up yet, and the request has no issuer URL.
     #[error(
-        "single sign-on is not set up; give the address under which browsers reach all servers, such as https://id.example.org"
+        "single sign-on is not set up; specify the public URL at which browsers reach all servers, such as \
+         https://id.example.org"
     )]
     NoIssuer,
     /// The request has another issuer URL but does not confirm the replacement, after which all
     /// apps must be reconfigured.
     #[error(
-        "the issuer is {issuer}; if it changes, all apps must be configured anew, and passkeys do not work at another host; \
-         if you want that, replace it explicitly"
+        "the issuer is {issuer}; if it changes, all apps must be reconfigured, and passkeys do not work on another \
+         domain; to change it anyway, replace it explicitly"
     )]
     IssuerIsSet {
         /// Issuer URL that is configured now.
@@ -76,7 +77,7 @@ pub enum SsoUpdateError {
     NoApp,
     /// The icons of all apps would exceed their limit.
     #[error(
-        "the icons of all apps may have {} KiB together; use a smaller file, or remove another icon",
+        "all app icons together are limited to {} KiB; use a smaller file, or remove another icon",
         LoginPageAppearance::ALL_ICONS_BYTES_MAX / 1024
     )]
     IconsTooLarge,
@@ -89,7 +90,7 @@ pub enum SsoUpdateError {
         why: String,
     },
     /// Every attempt to store the configuration conflicted with a concurrent change.
-    #[error("others changed the configuration at the same time; try again")]
+    #[error("someone else changed the configuration at the same time; try again")]
     ChangedMeanwhile,
     /// The request failed for a reason that is not specific to single sign-on.
     #[error(transparent)]

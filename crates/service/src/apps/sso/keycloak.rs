@@ -75,7 +75,7 @@ impl Requested {
     pub(super) fn check_length(&self) -> Result<(), GrantError> {
         let most = OauthAppGrant::SCOPES_BYTES_MAX;
         if joined(self.identity, &self.optional).len() > most {
-            let text = format!("The scopes have more than {most} bytes.");
+            let text = format!("The scopes exceed {most} bytes.");
             return Err(OauthError::new(OauthErrorCode::InvalidScope, &text).into());
         }
         Ok(())

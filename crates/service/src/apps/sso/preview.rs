@@ -161,9 +161,9 @@ fn explain(why: Refusal, account: &str, app: &SsoApp) -> Preview {
         Refusal::Barred(_) => barred(account),
         Refusal::ClientDisabled => barred(app),
         Refusal::Flow(FlowRefusal::NoApp) => {
-            format!("nobody logs in to {app}: it has no redirect URI")
+            format!("users cannot log in to {app}: it has no redirect URI")
         }
-        _ => format!("the account {account} may not open {app}: {why}"),
+        _ => format!("the account {account} has no access to {app}: {why}"),
     })
 }
 
@@ -210,10 +210,7 @@ fn requirements(view: &ReadView, access: &Access) -> Result<Vec<String>, GrantEr
     let account = access.profile.account();
     let mut sentences = Vec::new();
     for (requirement, sentence) in [
-        (
-            LoginRequirement::SecondFactor,
-            "The login needs a second factor.",
-        ),
+        (LoginRequirement::SecondFactor, "The login requires MFA."),
         (LoginRequirement::FreshLogin, "The login must be recent."),
     ] {
         if requirement.is_set_by(access.receiver())

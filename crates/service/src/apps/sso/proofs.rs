@@ -45,7 +45,7 @@ impl Sso<'_> {
             (Some(_), None) => {
                 return refuse(
                     OauthErrorCode::InvalidToken,
-                    "The access token is bound to a key. Send it by the scheme DPoP.",
+                    "The access token is bound to a key. Send it with the DPoP scheme.",
                 );
             }
             (Some(key), Some(proof)) => (key, proof),

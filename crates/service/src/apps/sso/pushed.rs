@@ -25,12 +25,12 @@ impl Sso<'_> {
             return Err(invalid("Pushed requests need feature level 14.").into());
         }
         if sent.pushed_uri().is_some() {
-            return Err(invalid("A pushed request has no request_uri.").into());
+            return Err(invalid("A pushed request must not have a request_uri.").into());
         }
         let app = &client.app;
         let mut request = sent.check(&app.registration).map_err(|error| match error {
             OauthAuthorizationError::Page(fault) => {
-                invalid(&format!("The request is refused: {fault}."))
+                invalid(&format!("The request was rejected: {fault}."))
             }
             OauthAuthorizationError::Redirect { error, .. } => error,
         })?;
@@ -41,7 +41,7 @@ impl Sso<'_> {
                 .replace(proved.clone())
                 .is_some_and(|named| named != *proved)
         {
-            let text = "The dpop_jkt is not the key of the DPoP proof.";
+            let text = "The dpop_jkt does not match the key of the DPoP proof.";
             return Err(OauthError::new(OauthErrorCode::InvalidDpopProof, text).into());
         }
         let pushed = PushedRequest {

@@ -45,7 +45,7 @@ impl Sso<'_> {
     pub async fn current_site(self, caller: &Caller) -> Result<AtRevision<Site>, ServiceError> {
         self.service
             .permissions()
-            .authorize_operator(caller, "reading the settings for mail and backups")
+            .authorize_operator(caller, "reading the email and backup settings")
             .await?;
         self.service.read_barrier(caller).await?;
         let site = self.site()?.unwrap_or_default();

@@ -42,7 +42,7 @@ impl Factors<'_> {
         browser: &BrowserStateAtLogin,
     ) -> Result<NewBrowserSession, SecondFactorError> {
         if !link.may_rename_itself && edits.iter().any(|edit| edit.attribute == LOGIN_NAME) {
-            let what = "changing one's own login name";
+            let what = "changing your own username";
             return Err(ServiceError::from(AccessDenied::OperatorNeeded { what }).into());
         }
         let state = self.open_step(SecondFactorStep::FirstPasskey, challenge)?;

@@ -83,7 +83,7 @@ impl Factors<'_> {
             ImportTarget::Existing(selector) => ImportedAccount::Existing(selector),
             ImportTarget::New(new) if new.kind != ObjectKind::Person => {
                 return Err(ImportError::Invalid(
-                    "only persons have second factors and links".to_owned(),
+                    "only users can have MFA methods and linked accounts".to_owned(),
                 ));
             }
             ImportTarget::New(new) => ImportedAccount::New {
@@ -135,8 +135,9 @@ impl Factors<'_> {
                 .find(&ObjectSelector::LoginName(name.clone()))?
                 .ok()
                 .filter(is_provider);
-            let provider = provider
-                .ok_or_else(|| ImportError::Invalid(format!("there is no provider `{name}`")))?;
+            let provider = provider.ok_or_else(|| {
+                ImportError::Invalid(format!("there is no identity provider `{name}`"))
+            })?;
             if subject.is_empty() {
                 credentials.unlinked.push(provider.id);
             } else if credentials.links.len() < LINKS_MAX
@@ -150,7 +151,7 @@ impl Factors<'_> {
                     .push(Link::new(&provider, &subject, &label));
             } else {
                 return Err(ImportError::Invalid(format!(
-                    "a person has one link to each of up to {LINKS_MAX} providers"
+                    "a user can be linked to at most {LINKS_MAX} identity providers, once to each"
                 )));
             }
         }
@@ -183,7 +184,7 @@ impl Factors<'_> {
             };
             if view.level()? < level {
                 return Err(ImportError::Invalid(format!(
-                    "chosen client secrets need feature level {level}"
+                    "custom client secrets need feature level {level}"
                 )));
             }
             let app = view

@@ -57,8 +57,8 @@ labelled! {
         PasswordAndCode: "password_and_code", "password and code";
         PasswordAndRecoveryCode: "password_and_recovery_code", "password and recovery code";
         RememberedDevice: "remembered_device", "password on a remembered device";
-        Provider: "provider", "provider";
-        ProviderAndFactor: "provider_and_factor", "provider and second factor";
+        Provider: "provider", "identity provider";
+        ProviderAndFactor: "provider_and_factor", "identity provider and MFA";
         Token: "token", "token";
         ClientSecret: "client_secret", "client secret";
         Session: "session", "session";
@@ -75,20 +75,20 @@ labelled! {
         NotYetValid: "not_yet_valid", "account not valid yet";
         Locked: "locked", "account locked after wrong passwords";
         Throttled: "throttled", "not checked, after too many failures";
-        SecondFactorNeeded: "second_factor_needed", "second factor needed";
+        SecondFactorNeeded: "second_factor_needed", "MFA required";
         WrongCode: "wrong_code", "wrong code";
-        CodesLocked: "codes_locked", "codes locked after wrong ones";
+        CodesLocked: "codes_locked", "too many wrong codes";
         FactorReused: "factor_reused", "code or signature used before";
         UnknownPasskey: "unknown_passkey", "unknown or removed passkey";
-        PasskeyRefused: "passkey_refused", "invalid response of the passkey";
+        PasskeyRefused: "passkey_refused", "invalid passkey response";
         WrongToken: "wrong_token", "wrong token";
         TokenExpired: "token_expired", "token expired";
-        NotAdmitted: "not_admitted", "lacks a claim that the provider needs";
-        NotInGroup: "not_in_group", "in no group that opens the app";
-        NoMailAddress: "no_mail_address", "app needs a mail address";
-        NotVouched: "not_vouched", "account created or taken without a login";
+        NotAdmitted: "not_admitted", "missing a claim that the identity provider requires";
+        NotInGroup: "not_in_group", "not in a group with access to the app";
+        NoMailAddress: "no_mail_address", "app requires an email address";
+        NotVouched: "not_vouched", "account created or claimed without a login";
         NoApiAccess: "no_api_access", "no access to the app's API";
-        NameUnconfirmed: "name_unconfirmed", "app needs a confirmed login name";
+        NameUnconfirmed: "name_unconfirmed", "app requires a confirmed username";
         AppClosed: "app_closed", "app disabled, or without this flow";
     }
 }

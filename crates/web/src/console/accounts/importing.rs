@@ -254,8 +254,8 @@ async fn preview(visit: &Visit, upload: UploadedImportFile) -> Result<Reply, Ser
         state: Mutex::new(state),
     };
     if !visit.web.imports.keep(visit.visitor.account.id, import) {
-        let why = "Nothing was changed: your last import is still running, or this server has too many imports of \
-                   others. Try again later.";
+        let why = "Nothing was changed: your last import is still running, or this server is busy with other users' \
+            imports. Try again later.";
         return refuse(StatusCode::SERVICE_UNAVAILABLE, why);
     }
     Ok(if is_planned {

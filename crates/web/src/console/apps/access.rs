@@ -59,7 +59,7 @@ pub(super) async fn groups(
             "All users have access to this app. Once you add a group, only its members do."
         }
         (OpenTo::Everybody, _) => {
-            "No group is required beside the scopes. Once you add one, only its members get tokens."
+            "Only a scope is required. Once you add a group, only its members get tokens."
         }
         (_, 0) => "No user has access, because no group is assigned.",
         _ if !is_app => "Only members of these groups get tokens for the API.",

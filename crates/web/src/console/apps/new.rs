@@ -368,7 +368,7 @@ async fn write(visit: &Visit, kind: Kind) -> Result<Reply, Refusal> {
         let join = ChangeRequest::adding_member(ObjectSelector::GroupId(group), named.clone());
         if let Err(error) = visit.service().objects().modify(&visit.caller, join).await {
             warnings.push(format!(
-                "the machine has not joined all its groups: {error}"
+                "the M2M app was not added to all its groups: {error}"
             ));
         }
     }

@@ -38,8 +38,8 @@ const DAY_MS: u64 = 24 * 60 * 60 * 1_000;
 const FIELDS: [&str; 6] = ["account", "app", "group", "show", "since", "at"];
 const FILTERS: [(&str, &str); 7] = [
     ("", "all access"),
-    ("refused", "denied access too"),
-    ("renewals", "renewals too"),
+    ("refused", "including denied access"),
+    ("renewals", "including renewals"),
     ("privileged", "privileged accounts"),
     ("30", "unused for 30 days"),
     ("90", "unused for 90 days"),
@@ -124,9 +124,9 @@ fn question(visit: &Visit, page_size: u32) -> Result<Question, &'static str> {
                 only_privileged: filter == Some("privileged"),
             }))
         }
-        (Some(_), Some(_)) => {
-            Err("A period has no such filter: choose all access, renewals or privileged accounts.")
-        }
+        (Some(_), Some(_)) => Err(
+            "This filter does not apply to a period: choose all access, renewals or privileged accounts.",
+        ),
         (None, Some("renewals")) => {
             Err("Renewals need a period: enter a time under Changes since.")
         }
@@ -273,7 +273,10 @@ pub(crate) async fn effects(
             section.lead("Nobody would gain or lose an app, an API or a role.")
         }
         Ok(items) => PageSection { items, ..section },
-        Err(error) => section.lead(format!("They are not known: {}.", error.message)),
+        Err(error) => section.lead(format!(
+            "The effects could not be determined: {}.",
+            error.message
+        )),
     }
 }
 

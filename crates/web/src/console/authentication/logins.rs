@@ -50,7 +50,7 @@ pub(crate) async fn page(visit: &Visit) -> Result<Page, ServiceError> {
     );
     if !logins.missing_servers.is_empty() {
         lead += &format!(
-            " Those of {} are missing.",
+            " Logins from {} are missing.",
             logins.missing_servers.join(", ")
         );
     }

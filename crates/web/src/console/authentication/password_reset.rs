@@ -45,7 +45,7 @@ async fn send(web: &Web, caller: &Caller, language: Language, named: &str) {
     let Some(_place) = mail.place() else {
         warn!(
             event = "mail_failed",
-            "no mail was sent: too many wait for the mail server"
+            "no email was sent, because too many are waiting for the mail server"
         );
         return;
     };

@@ -129,7 +129,7 @@ fn to(named: &ObjectSelector) -> String {
 }
 
 fn form(visit: &Visit, to: &str) -> PageForm {
-    let scopes = vec![("read", "read"), ("write", "read and change")];
+    let scopes = vec![("read", "read"), ("write", "read and write")];
     let lifetimes = LIFETIMES.iter().map(|(value, name, _)| (*value, *name));
     let given = |name| visit.form.get(name).to_owned();
     PageForm {

@@ -63,8 +63,8 @@ pub(crate) async fn change(
         Ok(_) if change == WebConsoleClusterAction::Remove && member.id == cluster.this => {
             let others = cluster.servers.iter().filter(|it| it.id != cluster.this);
             let removed = Page::new("Removed")
-                .with_success("The server that shows this page was removed from the cluster, and stops. Continue at one of the \
-                       others.");
+                .with_success("The server that shows this page was removed from the cluster and is shutting down. \
+                    Continue on another server.");
             let removed = others.fold(removed, |page, other| {
                 let server = &other.server;
                 page.link(&server.name, Url::Console.at(&server.client_address))
@@ -96,7 +96,7 @@ fn question(
         WebConsoleClusterAction::Lead => {
             let lead = "The leader hands over at once. Changes wait for a few milliseconds, and none is lost.";
             (
-                format!("Let {name} lead?"),
+                format!("Make {name} the leader?"),
                 Url::LeadServer(name),
                 "Make leader",
                 lead.to_owned(),
@@ -166,7 +166,7 @@ pub(crate) fn invite(visit: &Visit) -> Result<Reply, ServiceError> {
         help:
             Some("Name of a lost server, or of one that will be removed. Leave it empty to add a server."
                 .to_owned()),
-        ..HtmlFormField::new("replace", "Replaces the server", lost)
+        ..HtmlFormField::new("replace", "Server to replace", lost)
     };
     let page = Page::new("Invite a server").link("All servers", Url::Cluster);
     if is_form {
@@ -174,7 +174,7 @@ pub(crate) fn invite(visit: &Visit) -> Result<Reply, ServiceError> {
         if let Err(bad) = check_name(name) {
             name_field.error = Some(problem::sentence(&bad.to_string()));
         } else if cluster.named(name).is_some() && name != lost {
-            name_field.error = Some(format!("The cluster has a server named {name} already."));
+            name_field.error = Some(format!("The cluster already has a server named {name}."));
         }
         if !lost.is_empty() && cluster.named(lost).is_none() {
             lost_field.error = Some("No server of the cluster has that name.".to_owned());

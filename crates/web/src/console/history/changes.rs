@@ -292,7 +292,7 @@ fn of_object(
             TokenPurpose::SecondFactor(SecondFactorKind::RecoveryCode) => {
                 format!("Recovery codes {done}")
             }
-            TokenPurpose::ProviderSecret => format!("Secret at the provider {done}"),
+            TokenPurpose::ProviderSecret => format!("Identity provider secret {done}"),
             TokenPurpose::Program
             | TokenPurpose::RememberedDevice
             | TokenPurpose::Session

@@ -332,9 +332,9 @@ fn boxes(row: &SchemaAttribute) -> Option<Vec<(&'static str, &'static str)>> {
         );
     }
     let label = |flow| match flow {
-        Flow::AuthorizationCode => "Login in a browser",
+        Flow::AuthorizationCode => "Browser login",
         Flow::RefreshToken => "Refresh tokens",
-        Flow::DeviceCode => "Login of a device",
+        Flow::DeviceCode => "Device login",
         Flow::ClientCredentials => "Client credentials, without a user",
         Flow::TokenExchange => "Token exchange",
     };

@@ -55,7 +55,7 @@ const STAFF_LABELS: [(&str, &str); 4] = [
 const LEGENDS: [(&str, &str); 5] = [
     ("Name", "desk-name"),
     ("Contact", "desk-contact"),
-    ("Organisation", "desk-organisation"),
+    ("Organization", "desk-organisation"),
     ("Access", "desk-access"),
     ("Other", "desk-other"),
 ];

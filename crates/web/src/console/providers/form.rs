@@ -74,7 +74,7 @@ impl Draft {
                 "The URL before /.well-known/openid-configuration.",
             ),
             Preset::Google | Preset::Gitlab | Preset::Github => {
-                ("Issuer", "Change this only for a server of your own.")
+                ("Issuer", "Change this only for a self-hosted server.")
             }
         };
         let admitted = match preset {

@@ -175,7 +175,7 @@ async fn test(visit: &Visit, app: ObjectId, protocol: Protocol) -> Result<Reply,
         ),
         Ok(findings) => refuse(
             page,
-            &Error::Invalid(format!("the test has failed: {}", findings.error)),
+            &Error::Invalid(format!("the test failed: {}", findings.error)),
         ),
         Err(error) => {
             let (status, text) = problem::of_plan(&error.into())?;
@@ -210,7 +210,7 @@ async fn try_control(
             .get("number")
             .trim()
             .parse()
-            .map_err(|_| Error::Invalid("the revision is no number".to_owned()))
+            .map_err(|_| Error::Invalid("the revision must be a number".to_owned()))
     };
     let control = match visit.form.get(ACTION).parse() {
         Ok(Action::Pause) => Control::Pause,

@@ -59,7 +59,8 @@ pub(crate) fn show(visit: &Visit) -> Result<Page, ServiceError> {
         SsoAvailability::Off => fields(visit, &LoginPageAppearance::default()),
         // The stored values are not available, and saving an empty form would erase them.
         SsoAvailability::SecretMissing => {
-            let why = "This server does not have the secret of single sign-on yet. Try again in a moment, or at another server.";
+            let why = "This server does not have the single sign-on secret yet. Try again in a moment, or on another \
+                server.";
             return Ok(page.error(StatusCode::SERVICE_UNAVAILABLE, why));
         }
     };
@@ -144,7 +145,7 @@ fn fields(visit: &Visit, stored: &LoginPageAppearance) -> Vec<HtmlFormField> {
         field("name", "Site name", &stored.name),
         HtmlFormField {
             input: FormInputType::Color,
-            ..field("color", "Colour of buttons and links", color)
+            ..field("color", "Color of buttons and links", color)
         },
         HtmlFormField {
             input: FormInputType::File,

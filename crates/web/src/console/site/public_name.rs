@@ -76,7 +76,7 @@ async fn overview(visit: &Visit, present: &str, client: &Client) -> quorid_plans
     if !items.is_empty() {
         let section = PageSection {
             items,
-            ..PageSection::new("Affected users").lead("Do this once the new domain is to stay.")
+            ..PageSection::new("Affected users").lead("Do this once the new domain is final.")
         };
         page = page.section(section.form(PageForm {
             to: Url::PublicName.into(),
@@ -207,6 +207,6 @@ async fn invite(visit: &Visit, present: &str, client: &Client) -> quorid_plans::
         ));
     }
     Ok(again()
-        .with_success(&format!("Invitations on their way: {}.", invited + resent))
+        .with_success(&format!("Invitations being sent: {}.", invited + resent))
         .with_warnings(&left))
 }

@@ -215,7 +215,7 @@ pub(crate) async fn remove(visit: &Visit, name: &str) -> Result<Reply, ServiceEr
     let name = settings.name.as_str();
     let mut section = PageSection::default()
         .item("Its users and groups stay.")
-        .item("Its holds stay, so the users that it has disabled remain disabled.");
+        .item("Users that it has disabled remain disabled.");
     section = if settings.ldap.is_some() {
         section
             .item("Syncs stop, so users who leave the directory are no longer disabled here.")

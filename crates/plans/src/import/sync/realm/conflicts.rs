@@ -132,16 +132,15 @@ fn missing(planner: &Planner, holder: Option<Holder>) -> Option<usize> {
 
 fn advice(planner: &Planner, conflict: &Conflict) -> String {
     if missing(planner, conflict.name_holder).is_some() {
-        return "its name is taken by a person whom Keycloak no longer has; --delete replaces that \
-                account"
+        return "its name is taken by a user who no longer exists in Keycloak; --delete replaces that account"
             .to_owned();
     }
     let Claim {
         subject, username, ..
     } = &conflict.claim;
     format!(
-        "its name is taken; rename one of them, or delete the account here and free its name. Only \
-         if they are the same person: quorid modify '{username}' --set 'former_subject={subject}'"
+        "its name is taken; rename one of them, or delete the account here and free its name. Only if they are the \
+         same user: quorid modify '{username}' --set 'former_subject={subject}'"
     )
 }
 

@@ -52,8 +52,7 @@ impl RealmPlan {
                     Err(error) => return Err(error.into()),
                 }
             } else {
-                "Keycloak no longer has this person, who can still log in here; --delete deletes \
-                 the account"
+                "Keycloak no longer has this user, who can still log in here; --delete deletes the account"
                     .to_owned()
             };
             report.left_out(NO_LINE, &name, why)?;

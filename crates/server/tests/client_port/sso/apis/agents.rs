@@ -62,7 +62,7 @@ async fn an_agent_needs_consent_at_each_login_which_shows_where_the_access_goes(
     for _ in 0..2 {
         let (_, page) = browser.open(&agent.authorization(&login)).await.page();
         assert!(
-            page.contains("The access goes to") && page.contains("git.example.org"),
+            page.contains("Access is granted to") && page.contains("git.example.org"),
             "{page}"
         );
         let code = browser.press(&page, "Allow", &[]).await.code();

@@ -82,7 +82,7 @@ async fn no_two_servers_accept_one_assertion() {
     assert!(
         request(&apis, 0, &same_id).await["error_description"]
             .to_string()
-            .contains("used before")
+            .contains("already used")
     );
 }
 

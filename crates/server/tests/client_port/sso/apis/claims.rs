@@ -155,8 +155,13 @@ async fn the_preview_says_why_there_are_no_tokens() {
     apis.replace_of_group("readers", "opens_app", &["cli"])
         .await;
     for (app, account, resource, part) in [
-        ("cli", "ben", "", "none of the groups"),
-        ("gitea", "ben", BILLING, "no group of the account grants"),
+        ("cli", "ben", "", "not in any group that has access"),
+        (
+            "gitea",
+            "ben",
+            BILLING,
+            "none of the account's groups grants",
+        ),
         ("gitea", "gone", "", "gone is disabled"),
         ("gitea", "ana", "https://other.example.org", "no API"),
         ("billing", "ana", "", "no redirect URI"),
@@ -174,7 +179,7 @@ async fn the_preview_says_why_there_are_no_tokens() {
     apis.set("billing", "needs_second_factor", "true").await;
     assert_eq!(
         preview(&apis, "cli", "ana", "").await.requirements,
-        ["The login needs a second factor."]
+        ["The login requires MFA."]
     );
 }
 

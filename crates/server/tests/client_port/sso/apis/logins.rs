@@ -108,7 +108,7 @@ async fn a_person_without_a_grant_logs_in_but_gets_no_token_for_the_api() {
         .await
         .page();
     assert!(
-        status == 403 && page.contains("no group of the account grants"),
+        status == 403 && page.contains("none of the account's groups grants"),
         "{page}"
     );
     let silent = apis.cli.authorization(&[named[0], ("prompt", "none")]);
@@ -371,7 +371,7 @@ async fn a_password_for_a_machine_gives_none_of_its_scopes() {
     let login = apis.cli.authorization(&[("resource", BILLING)]);
     let (status, page) = apis.browser().log_in(&login, "reports").await.page();
     assert!(
-        status == 403 && page.contains("only by its client secret"),
+        status == 403 && page.contains("only with its client secret"),
         "{page}"
     );
 }

@@ -68,7 +68,7 @@ async fn a_recovery_code_works_once_and_until_new_ones_are_made() {
 
     let overview = assert_page(own.open(FACTORS).await, 200, "<bdi>9</bdi>");
     let (_, renewed) = own
-        .press(&overview, "Make new recovery codes", &[])
+        .press(&overview, "Generate new recovery codes", &[])
         .await
         .page();
     assert_page(
@@ -104,7 +104,7 @@ async fn a_passkey_that_verifies_its_user_replaces_the_password_at_any_server() 
             .await
     };
     let phished = device.assert("https://id.example.com", &options);
-    assert_page(send(phished).await, 403, "an address other than");
+    assert_page(send(phished).await, 403, "a URL other than");
     let mut stranger = TestAuthenticator::new([2; 32]);
     let (_, enrolment) = own.open("/console/factors/passkey").await.page();
     stranger.register(ISSUER, &passkey_options(&enrolment));

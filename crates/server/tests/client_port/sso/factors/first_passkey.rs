@@ -293,7 +293,9 @@ async fn recovery_codes_end_an_admins_warning_only_with_a_password() {
         .create_group("admins", Some("operator"), "nia")
         .await;
     let page = assert_page(browser.open(FACTORS).await, 200, NO_PASSWORD);
-    let codes = browser.press(&page, "Make new recovery codes", &[]).await;
+    let codes = browser
+        .press(&page, "Generate new recovery codes", &[])
+        .await;
     assert_page(codes, 200, NO_PASSWORD);
     assert_page(browser.open("/console").await, 200, LISTED);
     assert_page(browser.open("/console/account").await, 200, NO_PASSWORD);

@@ -82,7 +82,7 @@ async fn the_password_alone_gives_no_step_up_however_factors_are_added() {
     add_passkey(&mut browser, &mut TestAuthenticator::new([1; 32])).await;
     assert_no_step_up(&testbed, &mut browser).await;
 
-    for button in ["Make new recovery codes", "Remove", "Remove"] {
+    for button in ["Generate new recovery codes", "Remove", "Remove"] {
         let (_, page) = browser.open(FACTORS).await.page();
         assert_eq!(browser.press(&page, button, &[]).await.page().0, 200);
         assert_no_step_up(&testbed, &mut browser).await;

@@ -57,7 +57,7 @@ async fn a_wrong_token_or_person_gets_a_page_with_the_cause_and_no_account() {
         (
             json!({ "email_verified": false }),
             403,
-            "no verified mail address",
+            "no verified email address",
         ),
         (
             json!({ "email": "ben@<b>.example" }),
@@ -98,7 +98,7 @@ async fn a_wrong_token_or_person_gets_a_page_with_the_cause_and_no_account() {
     assert_page(
         site.log_in(&person("ben")).await,
         424,
-        "refused the client id or its secret",
+        "rejected the client id or its secret",
     );
     assert_eq!(site.account("ben").await, None);
     let lines = audit
@@ -144,7 +144,7 @@ async fn a_callback_works_once_in_its_own_browser_and_for_its_own_provider() {
             .open(&callback.replace("/acme?", "/other?"))
             .await,
         424,
-        "began at another provider",
+        "began at a different identity provider",
     );
     assert_page(
         browser
@@ -160,7 +160,7 @@ async fn a_callback_works_once_in_its_own_browser_and_for_its_own_provider() {
             .open(&format!("{callback}&error=access_denied"))
             .await,
         403,
-        "cancelled",
+        "canceled",
     );
     assert_eq!(site.account("ben").await, None);
 
@@ -174,7 +174,7 @@ async fn a_callback_works_once_in_its_own_browser_and_for_its_own_provider() {
     // With a copy of the cookie, the spent code only leads to the provider, and only once.
     let again = thief.open(&callback).await.app();
     let spent = format!("/login/callback/acme?code=spent&state={}", again["state"]);
-    assert_page(thief.open(&spent).await, 424, "refused the code");
+    assert_page(thief.open(&spent).await, 424, "rejected the code");
     assert_eq!(thief.cookie, None);
 }
 

@@ -75,7 +75,7 @@ async fn no_claim_gives_a_role() {
     let refused = set(&site, "admins", "follows_claim", "acme:groups=admins")
         .await
         .expect_err("privileged");
-    assert!(refused.message().contains("has a role"), "{refused}");
+    assert!(refused.message().contains("grants a role"), "{refused}");
     site.create_group("later", None, "ana").await;
     set(&site, "later", "follows_claim", "acme:groups=admins")
         .await

@@ -49,7 +49,7 @@ async fn an_equal_mail_address_or_name_never_links() {
     assert_page(
         site.log_in(&person("Root")).await,
         424,
-        "login name for a person",
+        "valid username for a user",
     );
     site.change(|it| it.creates = false).await;
     assert_page(site.log_in(&person("lima")).await, 403, NOT_LINKED);
@@ -203,7 +203,7 @@ async fn a_password_link_links_a_newcomer_once_and_nobody_else() {
             .open(&site.approve(at_provider, &person("eve")))
             .await,
         403,
-        "may not do this",
+        "is not allowed to do this",
     );
     assert_eq!(site.values("ana", "provider_link").await, [""; 0]);
 }
@@ -355,7 +355,7 @@ async fn the_pages_of_a_bound_account_say_why_it_gets_no_password_and_no_keys() 
     assert_page(
         browser.press(&page, "Save", &key).await,
         403,
-        "confirmed login name",
+        "confirmed username",
     );
     site.set("ubuntu", "confirmed_login_name", "ubuntu").await;
     let (_, page) = browser.open("/console/account/edit").await.page();

@@ -17,23 +17,26 @@ async fn settings_that_cannot_work_are_refused_and_store_nothing() {
     };
     type Change = fn(&mut ProviderSettings);
     let changes: [(Change, &str); 9] = [
-        (|it| it.issuer.push('/'), "use exactly its spelling"),
+        (|it| it.issuer.push('/'), "use its exact spelling"),
         (
             |it| it.issuer = "http://idp.example".to_owned(),
             "must begin with https://",
         ),
         (
             |it| it.issuer.push_str("/.well-known/openid-configuration"),
-            "the address before",
+            "the part of the URL before",
         ),
         (|it| it.admits.clear(), "needs a restriction"),
         (
             |it| it.admits = vec!["example.org".to_owned()],
             "provider_admits: ",
         ),
-        (|it| it.links_by = "email=okta".to_owned(), "never links"),
+        (|it| it.links_by = "email=okta".to_owned(), "never linked"),
         (|it| it.preset = "entra".to_owned(), "one tenant"),
-        (|it| it.name = "a/b".to_owned(), "the name of a provider"),
+        (
+            |it| it.name = "a/b".to_owned(),
+            "the name of an identity provider",
+        ),
         (|it| it.name = "ana".to_owned(), "already belongs"),
     ];
     for (change, cause) in changes {
@@ -55,7 +58,7 @@ async fn settings_that_cannot_work_are_refused_and_store_nothing() {
             .await
             .expect_err("down")
             .message()
-            .contains("has failed")
+            .contains(" failed: ")
     );
     assert_eq!(site.account("acme").await, None);
 }

@@ -77,7 +77,7 @@ async fn only_the_exact_subject_gets_tokens_and_may_repeat_its_own() {
     for (client_id, token, cause) in [
         ("other", token.clone(), "no workload with"),
         ("gitea", token.clone(), "no workload with"),
-        ("", token, "sends its client_id"),
+        ("", token, "must also send its client_id"),
         (
             "reports",
             changed(json!({ "sub": SUBJECT.to_lowercase() })),

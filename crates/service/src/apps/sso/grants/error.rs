@@ -13,7 +13,7 @@ pub enum GrantError {
     #[error(transparent)]
     Protocol(#[from] OauthError),
     /// No enabled client has the client id.
-    #[error("no enabled app, API or machine has this client id")]
+    #[error("no enabled app, API or M2M app has this client id")]
     UnknownClient,
     /// The client secret is not one of this client.
     #[error("the client secret is wrong or was revoked")]
@@ -22,16 +22,16 @@ pub enum GrantError {
         app: String,
     },
     /// The client assertion is valid, but not new.
-    #[error("the client_assertion was used before; sign a new one with another jti")]
+    #[error("the client_assertion was already used; sign a new one with another jti")]
     ReplayedAssertion,
     /// The client, its API or its token needs a proof of possession.
     #[error("the request needs a DPoP proof")]
     NoProof,
     /// The code or the refresh token is bound to another key than the request has proved.
-    #[error("the grant is bound to another key than that of the DPoP proof")]
+    #[error("the grant is bound to a different key than the DPoP proof")]
     OtherKey,
     /// A pushed request is valid, but not new.
-    #[error("the request_uri has expired or was used before; push the request again")]
+    #[error("the request_uri has expired or was already used; push the request again")]
     UsedRequest,
     /// The client may not use the grant type.
     #[error(transparent)]
@@ -40,11 +40,11 @@ pub enum GrantError {
     #[error("the client has no API `{0}` in its calls_api")]
     UnknownTarget(String),
     /// The request fits none or several of the client's APIs.
-    #[error("a token is for one API; name it by the parameter resource")]
+    #[error("a token is for one API; specify it with the resource parameter")]
     NoTarget,
     /// The request names another API than its login did.
     #[error(
-        "the login was not for this API, or the person has no access to it; begin another one with it as a resource"
+        "the login was not for this API, or the user has no access to it; start a new login with the API as a resource"
     )]
     OtherTarget,
     /// The API does not have a requested scope.
@@ -54,57 +54,57 @@ pub enum GrantError {
     #[error("the request names the API `{0}`, but none of its scopes")]
     NoScopeOf(String),
     /// A login would give the app neither data nor an API.
-    #[error("the request has no known scope. Add openid to the scopes of the app")]
+    #[error("the request has no known scope. Add openid to the app's scopes")]
     NoKnownScope,
     /// The machine, or the subject of an exchange, has no access to the API.
-    #[error("the API is refused: {0}")]
+    #[error("access to the API is denied: {0}")]
     Api(#[from] Refusal),
     /// The token that an API wants to exchange is not good for that.
-    #[error("the subject_token is refused: {0}")]
+    #[error("the subject_token was rejected: {0}")]
     SubjectToken(GrantRefusal),
     /// An exchange would give more than its subject token has.
-    #[error("an exchange gives only scopes that the subject_token has under the same name")]
+    #[error("a token exchange grants only scopes that the subject_token has under the same name")]
     Widened,
     /// No record stands for the token, so nothing can end it alone.
     #[error(
-        "a machine's token ends with its secret or key, and an exchanged one with the original"
+        "an M2M token is revoked only with its secret or key, and an exchanged token only with the original"
     )]
     NotRevocable,
     /// A client wants to revoke the valid token of another one (RFC 7009, section 2.1).
     #[error("the token was issued to another client")]
     OtherClient,
     /// The token is for an API alone, not for the userinfo endpoint.
-    #[error("the access token is for an API, and lacks the scope openid")]
+    #[error("the access token is for an API, and does not have the openid scope")]
     NoOpenid,
     /// The access token is signed, but its access has ended.
-    #[error("the person has logged out, or may not open this app any more")]
+    #[error("the user has logged out, or no longer has access to this app")]
     AccessEnded,
     /// An id within the authorization code cannot be read.
-    #[error("the authorization code is damaged")]
+    #[error("the authorization code is malformed")]
     DamagedCode,
     /// The authorization code is valid, but leads to no grant.
-    #[error("the authorization code is refused: {0}")]
+    #[error("the authorization code was rejected: {0}")]
     Code(GrantRefusal),
     /// The refresh token leads to no grant.
-    #[error("the refresh token is refused: {0}")]
+    #[error("the refresh token was rejected: {0}")]
     RefreshToken(GrantRefusal),
     /// The app asks for no scope, or for one that the person has not allowed.
-    #[error("the scopes are not among those of the grant")]
+    #[error("the requested scopes are not part of the grant")]
     Scopes,
     /// The device code cannot be decrypted, or was issued to another app.
     #[error("the device code is not valid")]
     InvalidDeviceCode,
     /// The device code is valid, but leads to no grant.
-    #[error("the device code is refused: {0}")]
+    #[error("the device code was rejected: {0}")]
     DeviceCode(GrantRefusal),
     /// Nobody has approved or refused the device's login yet.
-    #[error("the login of the device is pending")]
+    #[error("the device login is pending")]
     Pending,
     /// The device polls more often than allowed.
-    #[error("the device polls too often")]
+    #[error("the device is polling too often")]
     TooSoon,
     /// A person has refused the device's login.
-    #[error("the person has refused the login of the device")]
+    #[error("the user denied the device login")]
     Denied,
     /// The server could not execute the request.
     #[error(transparent)]
@@ -118,7 +118,7 @@ pub enum GrantRefusal {
     #[error("it is malformed")]
     Malformed,
     /// The text is no access token of this issuer, or has expired.
-    #[error("it is no valid access token, or has expired")]
+    #[error("it is not a valid access token, or has expired")]
     Invalid,
     /// The token is for another API.
     #[error("it is addressed to another audience")]
@@ -127,7 +127,7 @@ pub enum GrantRefusal {
     #[error("it is bound to a key, so a public app cannot introspect it")]
     Bound,
     /// The token is the result of too many exchanges.
-    #[error("it was exchanged too often")]
+    #[error("it was exchanged too many times")]
     TooManyActors,
     /// The person has no access to the grant's API.
     #[error(transparent)]
@@ -136,10 +136,10 @@ pub enum GrantRefusal {
     #[error(transparent)]
     Grant(#[from] InvalidGrant),
     /// The access that an access token gave has ended.
-    #[error("its access has ended")]
+    #[error("its access was revoked or has expired")]
     Ended,
     /// The grant has `offline_access`, and the person no longer may have that scope.
-    #[error("the person has lost the role for offline access")]
+    #[error("the user no longer has the role for offline access")]
     NotOffline,
     /// The grant belongs to another app.
     #[error("it belongs to another app")]
@@ -148,13 +148,13 @@ pub enum GrantRefusal {
     #[error("its secret is wrong or was replaced")]
     WrongSecret,
     /// The code was redeemed before, and the time for a retry is over.
-    #[error("it was used before")]
+    #[error("it was already used")]
     Reused,
     /// The code is from before its app began to need PKCE.
     #[error("its login had no code_challenge")]
     NoChallenge,
     /// The login of the device is over.
-    #[error("it has expired or is used up")]
+    #[error("it has expired or was already used")]
     Expired,
     /// The rules have refused the command.
     #[error(transparent)]

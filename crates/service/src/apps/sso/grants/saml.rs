@@ -27,7 +27,7 @@ use crate::{
 #[derive(Debug, thiserror::Error)]
 pub enum SamlError {
     /// No operator has made a key yet.
-    #[error("there is no key for SAML yet; an operator adds one by `quorid sso saml-key add`")]
+    #[error("there is no SAML key yet; an admin can add one with `quorid sso saml-key add`")]
     NoKey,
     /// A value of the account cannot be sent.
     #[error("{0}; change it in the account or the group")]

@@ -98,12 +98,12 @@ pub(super) fn missing_choice(columns: &[ImportColumn]) -> Option<String> {
     if !names.is_empty() {
         let limits = |it: &ImportColumn| it.is_undecided && may_limit_logins(&it.name);
         let advice = if columns.iter().any(limits) {
-            ": a column may say who must not log in"
+            ": a column may indicate who must not log in"
         } else {
             ", or ignore them"
         };
         Some(format!(
-            "Columns not recognised: {}. Choose their fields below{advice}.",
+            "Columns not recognized: {}. Choose their fields below{advice}.",
             names.join(", ")
         ))
     } else if !fills("login_name") {
@@ -177,7 +177,7 @@ fn label(schema: &Schema, name: &str) -> String {
 fn help(column: &ImportColumn) -> String {
     let example = (!column.example.is_empty()).then(|| format!("For example: {}", column.example));
     let warning = (column.automatic.is_none() && may_limit_logins(&column.name)).then(|| {
-        "It may say who must not log in: then choose Active, Disabled or Expires.".to_owned()
+        "This column may indicate who must not log in. If so, choose Active, Disabled or Expires.".to_owned()
     });
     let parts: Vec<_> = warning.into_iter().chain(example).collect();
     parts.join(" ")

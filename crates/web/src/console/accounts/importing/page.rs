@@ -56,7 +56,7 @@ fn form() -> PageSection {
             },
             HtmlFormField {
                 legend: Some(
-                    "Optional: for CSV, the next page asks if it does not recognise a column",
+                    "Optional: for CSV, the next page asks if it does not recognize a column",
                 ),
                 ..lines(
                     "map",
@@ -227,10 +227,7 @@ fn groups_field(groups: &[(String, usize)]) -> Option<HtmlFormField> {
     names.extend((count > SHOWN_MAX).then(|| format!("and {} more", count - SHOWN_MAX)));
     (count > 0).then(|| HtmlFormField {
         input: FormInputType::Checkbox { is_checked: true },
-        help: Some(format!(
-            "With their numbers of members: {}",
-            names.join(", ")
-        )),
+        help: Some(format!("Member counts: {}", names.join(", "))),
         ..HtmlFormField::new(
             CREATE_GROUPS,
             "Also create the groups that do not exist yet",

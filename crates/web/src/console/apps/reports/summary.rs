@@ -20,7 +20,7 @@ pub(super) async fn section(visit: &Visit) -> Result<PageSection, ServiceError> 
     let reading = visit.reading().await?;
     let mut clients = apps::clients(&reading).await?;
     let lead = if clients.len() == APPS_MAX {
-        format!("The first {APPS_MAX} applications. Use the filter to find others.")
+        format!("Showing the first {APPS_MAX} applications. Use the filter to find others.")
     } else {
         String::new()
     };

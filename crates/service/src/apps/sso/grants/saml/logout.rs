@@ -100,7 +100,7 @@ impl Sso<'_> {
             .iter()
             .any(|key| key.verifies(message.as_bytes(), signature))
         {
-            return Ok(Err("its signature is not that of the app's keys"));
+            return Ok(Err("its signature does not match any of the app's keys"));
         }
         if let Err(why) = request.check(&sso.issuer.url(LOGOUT_PATH), self.service.clock.now().0) {
             return Ok(Err(why));
