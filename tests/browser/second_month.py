@@ -135,7 +135,7 @@ class Month:
         self.ana.shows("wiki")
         ben = self.reader.browser("ben again")
         ben.log_in("ben", PASSWORD)
-        for code, text in [(app.wrong_code(), "The code is wrong"), (app.next_code(), "Your apps")]:
+        for code, text in [(app.wrong_code(), "The code is wrong"), (app.next_code(), "My apps")]:
             ben.page.locator("input[name=code]").fill(code)
             ben.press("Continue")
             ben.shows(text)
@@ -172,7 +172,7 @@ class Month:
         self.ana.context.clear_cookies()
         self.ana.log_in("ana", PASSWORD)
         self.ana.click("button", "Use a passkey")
-        self.ana.shows("Your apps")
+        self.ana.shows("My apps")
 
         page = (TOP / "docs/operations/lost-passkey.md").read_text()
         link = re.search(r"https://\S+", self.shell(re.search(r"quorid factor reset olga.*", page)[0]))[0]

@@ -27,7 +27,7 @@ PASSWORD = "four words of ana"
 P99_MS, BYTES = 50, 100_000
 OTHER_PAGES = """
     access account accounts/new appearance apps apps/all apps/new backups deleted deliveries dormant factors import logins
-    mail providers public-name requests roles rules service-accounts sessions sources
+    mail offboardings providers public-name requests roles rules service-accounts sessions sources
 """
 
 

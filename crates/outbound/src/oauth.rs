@@ -335,8 +335,8 @@ mod tests {
         let mut fixture = Fixture::new("/token", answers).await;
         for expected in [
             outcome("one", &[BASIC, POST]),
-            outcome("it answered 503 Service Unavailable", &[POST]),
-            outcome("it answered 401 Unauthorized: invalid_client", &[POST]),
+            outcome("it returned 503 Service Unavailable", &[POST]),
+            outcome("it returned 401 Unauthorized: invalid_client", &[POST]),
             outcome("two", &[BASIC]),
         ] {
             assert_eq!(fixture.token().await, expected);
@@ -365,11 +365,11 @@ mod tests {
         let mut fixture = Fixture::new("/token", answers.into()).await;
         for expected in [
             outcome(
-                "it answered 400 Bad Request: invalid_scope: ...  ...",
+                "it returned 400 Bad Request: invalid_scope: ...  ...",
                 &[BASIC],
             ),
             outcome(
-                "it answered 400 Bad Request: invalid_client: ...",
+                "it returned 400 Bad Request: invalid_client: ...",
                 &[BASIC, POST],
             ),
         ] {

@@ -122,6 +122,8 @@ urls! {
         Appearance = "appearance",
         PublicName = "public-name",
         Dormant = "dormant",
+        /// The users who have left and have open tasks.
+        Offboardings = "offboardings",
         Mail = "mail",
         /// Form for the site's mail server.
         MailServer = "mail/server",

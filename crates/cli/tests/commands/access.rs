@@ -291,7 +291,7 @@ async fn dry_runs_say_who_would_gain_and_lose_what() {
         (
             &apply,
             &[
-                "ana would lose clerk at payroll",
+                "ana would lose clerk in payroll",
                 "ana would gain crm",
                 "ben would gain payroll, crm",
             ],

@@ -67,7 +67,7 @@ const CASES: [Case; 13] = [
         file: "app = [{ name = 'shop', redirect_uris = ['https://app.example/back'] }]",
         form: APP,
         fields: &[("a-login_name", "shop"), CALLBACK],
-        expected: Expected::Refusal("shop is a client ID of the app notes"),
+        expected: Expected::Refusal("shop is a client id of the app notes"),
     },
     Case {
         options: "app create bücher --redirect-uri https://app.example/back",

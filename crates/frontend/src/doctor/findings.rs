@@ -264,7 +264,7 @@ fn public_url(facts: &Facts) -> Finding {
         .filter_map(|server| server.probe.as_ref().err());
     let Some(error) = failed.into_iter().next() else {
         return Ok(format!(
-            "{host} is served at {}",
+            "the domain {host} is served at {}",
             facts.names(|server| server.probe.is_ok())
         ));
     };
@@ -281,7 +281,7 @@ fn public_url(facts: &Facts) -> Finding {
     } else if facts.uses_remote_proxy {
         problem(
             Status::Unknown,
-            format!("{host} depends on a proxy on another host"),
+            format!("the domain {host} depends on a proxy on another host"),
             "check that the proxy is redundant, and that it avoids a server that is not ready",
         )
     } else {
@@ -333,7 +333,7 @@ fn failover(facts: &Facts) -> Finding {
         }
         if dns == *floating {
             return Ok(format!(
-                "{host} points to the floating IP {floating}, and keepalived checks each reachable server"
+                "the domain {host} points to the floating IP {floating}, and keepalived checks each reachable server"
             ));
         }
     }
@@ -362,18 +362,18 @@ fn failover(facts: &Facts) -> Finding {
     {
         0 => problem(
             Status::Unknown,
-            format!("{host} points to {dns}, which may be a load balancer or NAT"),
+            format!("the domain {host} points to {dns}, which may be a load balancer or NAT"),
             "check that it fails over: stop each host in turn, and log in",
         ),
         1 => problem(
             Status::Warning,
-            format!("{host} points only to {named}, so logins stop if that host fails"),
+            format!("the domain {host} points only to {named}, so logins stop if that host fails"),
             fix,
         ),
         _ => problem(
             Status::Warning,
             format!(
-                "{host} has DNS records for {named}; browsers keep using a server that is cut off"
+                "the domain {host} has DNS records for {named}; browsers keep using a server that is cut off"
             ),
             fix,
         ),

@@ -1,6 +1,6 @@
 ### Model-written translation. No native speaker has reviewed it.
 
-home-title = Ihre Apps
+home-title = Meine Apps
 home-welcome = Willkommen, { $name }
 home-welcome-lead = Ihr Konto ist eingerichtet. Ihr Benutzername ist { $name }.
 home-no-apps = Für Sie gibt es noch keine Apps. Sie erscheinen hier, sobald Ihre Administration Ihnen Zugriff gibt. Bis dahin können Sie prüfen, ob Ihr Name und Ihre E-Mail-Adresse stimmen.

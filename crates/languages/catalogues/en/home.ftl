@@ -1,4 +1,4 @@
-home-title = Your apps
+home-title = My apps
 home-welcome = Welcome, { $name }
 home-welcome-lead = Your account is ready. Your username is { $name }.
 home-no-apps = There are no apps for you yet. They appear here as soon as your administrator gives you access. Meanwhile, you can check that your name and email address are right.

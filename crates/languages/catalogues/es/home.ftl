@@ -1,6 +1,6 @@
 ### Model-written translation. No native speaker has reviewed it.
 
-home-title = Tus aplicaciones
+home-title = Mis aplicaciones
 home-welcome = Te damos la bienvenida, { $name }
 home-welcome-lead = Tu cuenta está lista. Tu nombre de usuario es { $name }.
 home-no-apps = Aún no hay aplicaciones para ti. Aparecerán aquí en cuanto tu administrador te dé acceso. Mientras tanto, puedes comprobar que tu nombre y tu dirección de correo son correctos.

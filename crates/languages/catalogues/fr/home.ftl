@@ -1,6 +1,6 @@
 ### Model-written translation. No native speaker has reviewed it.
 
-home-title = Vos applications
+home-title = Mes applications
 home-welcome = Bienvenue, { $name }
 home-welcome-lead = Votre compte est prêt. Votre identifiant est { $name }.
 home-no-apps = Vous n’avez pas encore d’applications. Elles apparaîtront ici dès que votre administrateur vous y donnera accès. En attendant, vous pouvez vérifier votre nom et votre adresse e-mail.

@@ -1,6 +1,6 @@
 ### Model-written translation. No native speaker has reviewed it.
 
-home-title = Seus aplicativos
+home-title = Meus aplicativos
 home-welcome = Boas-vindas, { $name }
 home-welcome-lead = Sua conta está pronta. Seu nome de usuário é { $name }.
 home-no-apps = Ainda não há aplicativos para você. Eles aparecerão aqui assim que seu administrador liberar o acesso. Enquanto isso, confira se seu nome e seu e-mail estão corretos.

@@ -100,10 +100,19 @@ fn the_header_cannot_choose_a_weaker_check() {
             }),
             "algorithm `HS256`",
         ),
-        (token(&json!({"alg": "ES256"}), |_| vec![0; 64]), "no key"),
-        (by_key(json!({"alg": "RS256"})), "no key"),
-        (by_key(json!({"alg": "ES256", "kid": "other"})), "no key"),
-        (by_key(json!({"alg": "ES256", "crit": ["x"]})), "no key"),
+        (
+            token(&json!({"alg": "ES256"}), |_| vec![0; 64]),
+            "not signed by any key",
+        ),
+        (by_key(json!({"alg": "RS256"})), "not signed by any key"),
+        (
+            by_key(json!({"alg": "ES256", "kid": "other"})),
+            "not signed by any key",
+        ),
+        (
+            by_key(json!({"alg": "ES256", "crit": ["x"]})),
+            "not signed by any key",
+        ),
         (
             by_key(json!({"alg": "ES256", "typ": "logout+jwt"})),
             "another purpose",

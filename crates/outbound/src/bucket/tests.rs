@@ -95,7 +95,7 @@ async fn an_error_with_status_200_is_an_error() {
         .await
         .err()
         .unwrap();
-    assert_eq!(error.to_string(), "it answered 200 OK: InvalidPart");
+    assert_eq!(error.to_string(), "it returned 200 OK: InvalidPart");
 }
 
 #[tokio::test(start_paused = true)]
@@ -130,6 +130,6 @@ fn a_refusal_has_the_code_and_the_message_on_one_line() {
     let error = refusal(StatusCode::FORBIDDEN, body);
     assert_eq!(
         error.to_string(),
-        "it answered 403 Forbidden: QuotaExceeded: It is full"
+        "it returned 403 Forbidden: QuotaExceeded: It is full"
     );
 }

@@ -159,25 +159,25 @@ mod tests {
             (
                 400,
                 r#"{"detail": "no\nname"}"#,
-                "it answered 400 Bad Request: no name",
+                "it returned 400 Bad Request: no name",
                 Blame::Object,
             ),
             (
                 422,
                 r#"{"detail": [{"loc": "emails"}]}"#,
-                r#"it answered 422 Unprocessable Entity: [{"loc":"emails"}]"#,
+                r#"it returned 422 Unprocessable Entity: [{"loc":"emails"}]"#,
                 Blame::Object,
             ),
             (
                 403,
                 "sesame is too weak",
-                "it answered 403 Forbidden: ... is too weak",
+                "it returned 403 Forbidden: ... is too weak",
                 Blame::Unclear,
             ),
             (
                 502,
                 " <html>",
-                "it answered 502 Bad Gateway",
+                "it returned 502 Bad Gateway",
                 Blame::Unclear,
             ),
         ] {

@@ -151,7 +151,11 @@ fn path(mail: &GroupMail) -> String {
 
 /// The reason of a request stays on the page: anybody could mail a link that way, in the site's name.
 fn compose(language: Language, mail: &GroupMail, site: &str, link: &str) -> Email {
-    let values = [("site", site), ("group", &mail.group_name)];
+    let values = [
+        ("site", site),
+        ("group", &mail.group_name),
+        ("access", &mail.access),
+    ];
     let begin = |subject, lead, more: &[(&str, &str)]| {
         let values = [&values, more].concat();
         Email::new(language, &language.format(subject, &values))
@@ -260,6 +264,7 @@ mod tests {
         let mail = GroupMail {
             group: ObjectId::from_bytes([1; 16]),
             group_name: group.to_owned(),
+            access: group.to_owned(),
             topic,
             recipients: Vec::new(),
         };

@@ -59,6 +59,19 @@ pub struct Offer {
     pub duration_ms: Option<u64>,
 }
 
+impl Offer {
+    /// Names what is requested: the group's apps and the group, or only the group.
+    pub fn title(offer: Option<&Self>, group_name: &str) -> String {
+        let apps = offer.iter().flat_map(|offer| &offer.apps);
+        let apps = Vec::from_iter(apps.map(|app| app.registration.name.as_str()));
+        if apps.is_empty() {
+            group_name.to_owned()
+        } else {
+            format!("{} ({group_name})", apps.join(", "))
+        }
+    }
+}
+
 /// A page of a group's members, for somebody who may change them.
 #[derive(Debug)]
 pub struct Roster {

@@ -182,7 +182,7 @@ pub(super) fn avatar(visit: &Visit, app: &DirectoryObject) -> Avatar {
     Avatar::of_app(display_name(app), visit.web.app_icon(&app.id))
 }
 
-pub(super) fn display_name(app: &DirectoryObject) -> &str {
+pub(crate) fn display_name(app: &DirectoryObject) -> &str {
     match app.text(APP_NAME) {
         "" => app.name(),
         name => name,

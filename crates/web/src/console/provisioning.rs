@@ -1,6 +1,7 @@
 //! The pages *Deliveries*, on which operators add receivers, watch them and change them.
 
 pub(super) mod actions;
+pub(super) mod offboardings;
 pub(super) mod receipt;
 
 use quorid_directory::{ObjectId, ObjectKind, ObjectSelector, provisioning::Protocol};

@@ -165,6 +165,7 @@ routes! {
     Suggestions for Admitted { GET: suggestions::list(visit).await? }
     Import for Admitted { GET | POST: importing::route(visit).await? }
     Dormant for Admitted { GET | POST: dormant::answer(visit).await? }
+    Offboardings for Admitted { GET: provisioning::offboardings::page(visit).await? }
     Invitations for Admitted { GET | POST: invitations::route(visit).await? }
     Deleted for Admitted { GET: deleted::list(visit).await? }
     Restore for Admitted { POST: deleted::restore(visit).await? }

@@ -53,8 +53,8 @@ pub(crate) struct Page {
     pub(crate) lead: Option<String>,
     /// Message on a web console page about the result of an action, or about an error.
     pub(crate) notice: Option<WebPageNotice>,
-    /// A problem of the page's object, with a link to its details.
-    pub(crate) warning: Option<(String, PageLink)>,
+    /// Problems of the page's object, each with a link to its details.
+    pub(crate) problems: Vec<(String, PageLink)>,
     pub(crate) tabs: Vec<PageLink>,
     /// Key of the tab whose sections are shown.
     pub(crate) current_tab: Option<&'static str>,

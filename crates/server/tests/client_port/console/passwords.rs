@@ -84,9 +84,10 @@ async fn programs_are_warned_of_a_password_with_a_name_and_refused_with_nist() {
                     .map(|it| it.into_inner()),
             );
         }
-        for (answer, name) in answers
-            .into_iter()
-            .zip(["login", "login", "person's", "login"])
+        for (answer, name) in
+            answers
+                .into_iter()
+                .zip(["username", "username", "user's name", "username"])
         {
             if nist {
                 assert_eq!(refusal(answer).1, "WEAK_PASSWORD");

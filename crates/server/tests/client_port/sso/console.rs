@@ -10,7 +10,11 @@ use super::{
 use crate::support::accounts;
 
 /// Logs in a new person who has this role, and returns her start page.
-async fn staff(testbed: &SsoTestbed, name: &str, role: &str) -> (SsoTestBrowser, String) {
+pub(super) async fn staff(
+    testbed: &SsoTestbed,
+    name: &str,
+    role: &str,
+) -> (SsoTestBrowser, String) {
     testbed.create_person(name).await;
     testbed.create_group(role, Some(role), name).await;
     let mut browser = testbed.browser();
@@ -25,7 +29,7 @@ async fn open(browser: &mut SsoTestBrowser, path: &str) -> String {
 }
 
 /// Returns the path of an account's or a group's page. `kind` is `accounts` or `groups`.
-async fn path_of(browser: &mut SsoTestBrowser, kind: &str, name: &str) -> String {
+pub(super) async fn path_of(browser: &mut SsoTestBrowser, kind: &str, name: &str) -> String {
     let list = open(browser, &format!("/console/{kind}?q={name}")).await;
     let (before, _) = list.split_once(&format!("\"><bdi>{name}<")).expect("a row");
     before.rsplit('"').next().expect("a link").to_owned()
@@ -210,6 +214,26 @@ async fn an_offboarding_needs_attention_until_its_tasks_are_done() {
         testbed.set("ana", "disabled", disabled).await;
         assert_eq!(open(&mut mona, "/console").await.contains(task), is_open);
     }
+}
+
+#[tokio::test]
+async fn offboardings_that_the_dashboard_does_not_name_are_one_link_away() {
+    let testbed = SsoTestbed::start().await;
+    let (mut mona, _) = staff(&testbed, "mona", "user_manager").await;
+    let (mut hedy, _) = staff(&testbed, "hedy", "help_desk").await;
+    let names = ["carl", "dora", "emil", "fay"];
+    for name in names {
+        let home = open(&mut mona, "/console").await;
+        assert!(!home.contains("Earlier offboardings"), "{home}");
+        testbed.create_person(name).await;
+        testbed.set(name, "disabled", "true").await;
+    }
+
+    let home = open(&mut mona, "/console").await;
+    let (_, page) = mona.click(&home, "Show all").await.page();
+
+    assert!(names.iter().all(|name| page.contains(name)), "{page}");
+    assert_eq!(hedy.open("/console/offboardings").await.page().0, 403);
 }
 
 #[tokio::test]

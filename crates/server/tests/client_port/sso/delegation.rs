@@ -87,6 +87,20 @@ fn first_member(page: &str) -> String {
     between(page, "name=\"id\" value=\"", "\"").expect("a member")
 }
 
+#[tokio::test]
+async fn disabling_or_deleting_an_owner_warns_about_their_groups() {
+    let testbed = SsoTestbed::start().await;
+    delegate(&testbed).await;
+    let (mut mona, _) = super::console::staff(&testbed, "mona", "user_manager").await;
+    for (name, is_owner) in [("olga", true), ("ben", false)] {
+        let path = super::console::path_of(&mut mona, "accounts", name).await;
+        for action in ["disable", "delete"] {
+            let (_, page) = mona.open(&format!("{path}/{action}")).await.page();
+            assert_eq!(page.contains("owns writers"), is_owner, "{page}");
+        }
+    }
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn a_person_asks_the_owner_approves_and_the_review_renews_or_ends_it() {
     let (server, mut mails) = with_mail(MailTlsMode::Implicit).await;
@@ -102,7 +116,7 @@ async fn a_person_asks_the_owner_approves_and_the_review_renews_or_ends_it() {
         &mut mails,
         &[
             "To: busy@",
-            "requested access to writers",
+            "requested access to Gitea (writers)",
             "Access duration: ",
             &format!("{ISSUER}{REQUESTS}"),
         ],

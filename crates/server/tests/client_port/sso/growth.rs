@@ -35,6 +35,8 @@ const SEARCHES: [&str; 3] = [
 ];
 /// Reports about everybody: who has access, and who would lose an app that is open to all.
 const REPORTS: [&str; 2] = ["/console/report", "/console/apps/{id}/delete"];
+/// Reads the checklists of the last 100 departures, and this test adds departures as it goes.
+const OFFBOARDINGS: &str = "/console/offboardings";
 
 /// The fewest rows that each request has read. The leader's own tasks can only add to them.
 #[derive(Default)]
@@ -423,7 +425,7 @@ async fn only_searches_read_more_rows_in_a_larger_directory() {
         }
     }
     let [small, mut large] = costs;
-    for route in SEARCHES.into_iter().chain(REPORTS) {
+    for route in SEARCHES.into_iter().chain(REPORTS).chain([OFFBOARDINGS]) {
         large.0.remove(route).expect("a route");
     }
     assert!(

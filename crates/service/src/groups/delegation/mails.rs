@@ -7,7 +7,7 @@ use quorid_directory::{
 use quorid_state::ReadView;
 use quorid_storage::Fault;
 
-use super::{ShownRequest, due_members, show};
+use super::{Offer, ShownRequest, due_members, show};
 use crate::{Delegation, Recipient, ServiceError};
 
 /// Maximum number of owners who get one mail. An owning group may have everybody in it.
@@ -20,6 +20,8 @@ pub struct GroupMail {
     pub group: ObjectId,
     /// Name of the group.
     pub group_name: String,
+    /// The group with the apps that a request for it gives.
+    pub access: String,
     /// The occasion of the mail.
     pub topic: Topic,
     /// Each gets a mail of their own.
@@ -62,7 +64,7 @@ impl Delegation<'_> {
     }
 
     /// The mail for a notice; `None` if there is nothing to tell.
-    pub fn group_mail(self, notice: Notice) -> Result<Option<GroupMail>, Fault> {
+    pub fn group_mail(self, notice: Notice) -> Result<Option<GroupMail>, ServiceError> {
         let view = self.service.node.read()?;
         let id = match notice {
             Notice::Asked(key) | Notice::Answered(key) => key.group,
@@ -85,6 +87,7 @@ impl Delegation<'_> {
         Ok(Some(GroupMail {
             group: id,
             group_name: group.group_name().to_owned(),
+            access: Offer::title(self.offer(&id)?.as_ref(), group.group_name()),
             topic,
             recipients: accounts
                 .iter()

@@ -21,7 +21,7 @@ use crate::{
     console::{
         apps::{self, reports},
         authentication::{factor_reset, links, new_password},
-        groups::memberships,
+        groups::{memberships, review},
         model::{
             lists::columns::AccountState,
             subject::{self, Subject},
@@ -93,6 +93,7 @@ pub(crate) async fn page(visit: &Visit, subject: &Subject) -> Result<Page, Servi
     let groups = memberships::groups(visit, reading, account)?;
     page.add_tab("groups", language.text("frame-groups"), [groups]);
     let tasks = provisioning::receipt::read_for(&mut page, visit, account).await?;
+    let has_tasks = tasks.is_some();
     let map = access::section(visit, account).await?;
     let apps = tasks.into_iter().chain(map).chain(activity.apps);
     page.add_tab(APPS_TAB, language.text("frame-applications"), apps);
@@ -107,7 +108,7 @@ pub(crate) async fn page(visit: &Visit, subject: &Subject) -> Result<Page, Servi
             .push(PageLink::new(language.text("desk-activity"), history));
     }
     let tab = match visit.query.get("done") {
-        "disabled" if page.warning.is_some() => APPS_TAB,
+        "disabled" if has_tasks => APPS_TAB,
         _ => visit.tab(),
     };
     page.open_tab(&Url::Account(account.id).to_string(), tab);
@@ -254,7 +255,8 @@ pub(crate) async fn disable_page(
         is_danger: true,
         ..PageForm::default()
     };
-    let effects = reports::effects(&client, &draft, drafted).await;
+    let mut effects = reports::effects(&client, &draft, drafted).await;
+    effects.items.extend(review::lost_owners(visit, &[object])?);
     Ok(page
         .lead(language.text("desk-disable-lead"))
         .section(effects.form(form)))

@@ -51,7 +51,7 @@ async fn page(visit: &Visit, named: &ObjectSelector) -> Result<Page, ServiceErro
     let lead = "Apps and scripts log in with a token instead of a password.";
     let title = account.as_ref().map_or("", |account| account.login_name());
     let mut page = Page::new(format!("Tokens of {title}"))
-        .link("The account", to.trim_end_matches("/tokens"))
+        .link("Back", to.trim_end_matches("/tokens"))
         .section(PageSection::default().lead(lead).table(table));
     if may {
         page = page.section(PageSection::new("New token").form(form(visit, &to)));

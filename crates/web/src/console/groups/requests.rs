@@ -221,17 +221,6 @@ pub(crate) async fn page(visit: &Visit) -> Result<Page, ServiceError> {
     Ok(page.section(form::section(visit, is_pending)?))
 }
 
-/// Names what is requested: the group's apps and the group, or only the group.
-fn subject(group_name: &str, offer: Option<&Offer>) -> String {
-    let apps = offer.iter().flat_map(|offer| &offer.apps);
-    let apps = Vec::from_iter(apps.map(|app| app.registration.name.as_str()));
-    if apps.is_empty() {
-        group_name.to_owned()
-    } else {
-        format!("{} ({group_name})", apps.join(", "))
-    }
-}
-
 fn duration(language: Language, offer: &Offer) -> String {
     match offer.duration_ms {
         Some(ms) => language.duration(ms),
@@ -245,7 +234,7 @@ fn waiting_row(visit: &Visit, shown: &ShownRequest) -> Result<Vec<HtmlTableCell>
     Ok(vec![
         HtmlTableCell::lines(vec![shown.login_name.clone(), shown.real_name.clone()]),
         HtmlTableCell::link(
-            subject(&shown.group_name, offer.as_ref()),
+            Offer::title(offer.as_ref(), &shown.group_name),
             Url::Review(group).into(),
         ),
         HtmlTableCell::text(
@@ -273,7 +262,7 @@ fn own_row(visit: &Visit, shown: &ShownRequest) -> Result<Vec<HtmlTableCell>, Se
         .delegation()
         .offer(&shown.request.key.group)?;
     Ok(vec![
-        HtmlTableCell::text(subject(&shown.group_name, offer.as_ref())),
+        HtmlTableCell::text(Offer::title(offer.as_ref(), &shown.group_name)),
         HtmlTableCell::text(
             offer
                 .map(|offer| duration(visit.language, &offer))

@@ -2,7 +2,8 @@
 
 use http::StatusCode;
 use quorid_directory::{
-    GroupMemberEdits, LoginName, ObjectId, ObjectKind, ObjectSelector, Revision, TimedMembers,
+    DirectoryObject, GroupMemberEdits, LoginName, ObjectId, ObjectKind, ObjectSelector, Revision,
+    TimedMembers,
 };
 use quorid_service::{
     ChangeRequest, ServiceError,
@@ -21,6 +22,26 @@ use crate::{
     },
     url::Url,
 };
+
+/// Says which groups would lose an owner if these users were disabled or deleted.
+pub(crate) fn lost_owners(
+    visit: &Visit,
+    users: &[DirectoryObject],
+) -> Result<Vec<String>, ServiceError> {
+    let mut sentences = Vec::new();
+    for user in users {
+        let groups = visit.service().delegation().owned_groups(&user.id)?;
+        let names = Vec::from_iter(groups.iter().map(|group| group.name.as_str()));
+        if !names.is_empty() {
+            sentences.push(format!(
+                "{} owns {}. Make sure that another owner can approve requests.",
+                user.name(),
+                names.join(", ")
+            ));
+        }
+    }
+    Ok(sentences)
+}
 
 pub(crate) async fn route(visit: &Visit, id: ObjectId) -> Result<Reply, ServiceError> {
     let service = visit.service();

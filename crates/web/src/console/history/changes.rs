@@ -48,15 +48,14 @@ pub(crate) async fn history(visit: &Visit, named: &ObjectSelector) -> Result<Rep
             .of_object(&visit.caller, named, from, PAGE, ReadConsistency::Stale);
     let history = history.await?.value;
     let mut page = Page::new("Activity");
-    let (is_group, id) = match named {
-        ObjectSelector::AccountId(id) => (false, *id),
-        ObjectSelector::GroupId(id) => (true, *id),
+    let id = match named {
+        ObjectSelector::AccountId(id) | ObjectSelector::GroupId(id) => *id,
         ObjectSelector::LoginName(_) | ObjectSelector::GroupName(_) => {
             return Ok(Reply::To(Url::Console.into()));
         }
     };
     let to = path(named.kind(), id);
-    page = page.link(if is_group { "The group" } else { "The account" }, to);
+    page = page.link("Back", to);
     if let Some(next) = history.next {
         let text = |name, at: Option<Revision>| at.map(|at| format!("{name}={at}"));
         let query: Vec<_> = [text("own", next.own), text("mention", next.mention)]

@@ -24,7 +24,7 @@ use crate::{
         accounts::{account, invitations},
         apps::{self, reports},
         authentication::new_password,
-        groups::memberships,
+        groups::{memberships, review},
         self_service::profile,
         visit::Visit,
     },
@@ -359,9 +359,11 @@ pub(crate) async fn deletion_page(
         action: None,
         ..delete_section(visit, Language::ENGLISH, to, &object)
     };
-    Ok(page
-        .section(reports::effects(&client, &draft, drafted).await)
-        .section(button))
+    let mut effects = reports::effects(&client, &draft, drafted).await;
+    if object.kind == ObjectKind::Person {
+        effects.items.extend(review::lost_owners(visit, &[object])?);
+    }
+    Ok(page.section(effects).section(button))
 }
 
 pub(crate) async fn delete(visit: &Visit, named: &ObjectSelector) -> Result<Reply, ServiceError> {

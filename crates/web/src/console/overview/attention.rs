@@ -1,6 +1,6 @@
 //! The list *Needs attention*: failed checks of `quorid doctor`, offboarding tasks, requests and invitations.
 
-use quorid_directory::{ObjectKind, Role, has_second_factor};
+use quorid_directory::{Role, has_second_factor};
 use quorid_frontend::{
     doctor::{Check, Status, Topic},
     servers::FRESH,
@@ -9,16 +9,13 @@ use quorid_languages::Language;
 use quorid_service::ServiceError;
 
 use crate::{
-    console::{accounts::account, navigation, provisioning::receipt, visit::Visit},
+    console::{navigation, provisioning::offboardings, visit::Visit},
     html::{
         page::{PageLink, PageSection, Step, Tone},
         problem,
     },
     url::Url,
 };
-
-/// Maximum number of offboardings in the list. The next ones move up.
-const OFFBOARDINGS_MAX: usize = 3;
 
 /// Creates the list, and for an admin the list of the remaining setup steps.
 pub(super) async fn sections(
@@ -53,7 +50,11 @@ pub(super) async fn sections(
     }
     let steps = Vec::from_iter(with_status(Status::Todo, Tone::Plain));
     let passed = checks.iter().filter(|check| check.status == Status::Ok);
-    let lead = format!("{} of {} checks pass.", passed.count(), checks.len());
+    let lead = format!(
+        "{} of {} checks pass. Warnings and failures are under Needs attention.",
+        passed.count(),
+        checks.len()
+    );
     let setup = (!steps.is_empty()).then(|| PageSection {
         steps,
         ..PageSection::new("Finish setup").lead(lead)
@@ -66,23 +67,7 @@ async fn tasks(visit: &Visit, language: Language) -> Result<Vec<Step>, ServiceEr
     let service = visit.service();
     let mut steps = Vec::new();
     if visit.has(Role::UserManager) {
-        let open = service
-            .deliveries()
-            .open_offboardings(&visit.caller, OFFBOARDINGS_MAX)
-            .await?;
-        let reading = visit.reading().await?;
-        for (id, receipt) in &open {
-            let to = match reading.name_of(ObjectKind::Person, id)? {
-                Some(_) => account::apps_url(*id),
-                None => Url::Receipt(*id).into(),
-            };
-            steps.push(Step {
-                title: format!("Offboarding of {}", receipt.login_name),
-                text: receipt::open_tasks(language, receipt),
-                action: PageLink::new(language.text("desk-show-tasks"), to),
-                tone: Tone::Bad,
-            });
-        }
+        steps = offboardings::steps(visit).await?;
     }
     navigation::count_requests(visit).await;
     let requests = visit
@@ -121,6 +106,7 @@ async fn tasks(visit: &Visit, language: Language) -> Result<Vec<Step>, ServiceEr
         steps.extend((count > 0).then(|| Step {
             title: language.text(title).to_owned(),
             text: language.plural(text, count, &[]),
+            fix: None,
             action: PageLink::new(language.text(action), url),
             tone,
         }));
@@ -129,15 +115,12 @@ async fn tasks(visit: &Visit, language: Language) -> Result<Vec<Step>, ServiceEr
 }
 
 fn step(visit: &Visit, check: &Check, tone: Tone) -> Step {
-    let mut text = problem::sentence(&check.summary);
-    let action = action(visit, check).unwrap_or_else(|| {
-        text += &format!(" Fix: {}", check.fix);
-        PageLink::new("Show servers", Url::Cluster)
-    });
+    let action = action(visit, check);
     Step {
         title: check.topic.title().to_owned(),
-        text,
-        action,
+        text: problem::sentence(&check.summary),
+        fix: action.is_none().then(|| check.fix.clone()),
+        action: action.unwrap_or_else(|| PageLink::new("Show servers", Url::Cluster)),
         tone,
     }
 }

@@ -12,7 +12,7 @@ use strum::{Display, EnumString};
 
 use super::{actions::refuse, label};
 use crate::{
-    console::{Reply, accounts::account::apps_url, model::subject, visit::Visit},
+    console::{Reply, accounts::account::apps_url, apps, model::subject, visit::Visit},
     html::{
         forms::ACTION,
         page::{ButtonForm, HtmlTable, HtmlTableCell, Page, PageForm, PageLink, PageSection, Tone},
@@ -45,14 +45,16 @@ pub(crate) async fn read_for(
     let receipt = read(visit, account.id).await?;
     if receipt.open_tasks() > 0 {
         let link = PageLink::new(visit.language.text("desk-show-tasks"), apps_url(account.id));
-        page.warning = Some((open_tasks(visit.language, &receipt), link));
+        page.problems
+            .push((open_tasks(visit.language, &receipt), link));
     }
     let has_lines = !receipt.confirmations.is_empty() || !receipt.by_hand.is_empty();
     let lead = format!(
         "The user was last changed at {}.",
         visit.time(account.changed.time)
     );
-    Ok(has_lines.then(|| section(visit, account.id, &receipt).lead(lead)))
+    let section = section(visit, account.id, &receipt).await?;
+    Ok(has_lines.then(|| section.lead(lead)))
 }
 
 pub(crate) fn open_tasks(language: Language, receipt: &Receipt) -> String {
@@ -92,7 +94,7 @@ pub(crate) async fn page(visit: &Visit, account: ObjectId) -> Result<Reply, Serv
     }
     let receipt = read(visit, account).await?;
     let page = Page::new(format!("Offboarding of {}", receipt.login_name))
-        .section(section(visit, account, &receipt));
+        .section(section(visit, account, &receipt).await?);
     Ok(match refusal {
         Some(error) => refuse(page, &error),
         None => Reply::Page(page),
@@ -110,14 +112,21 @@ async fn read(visit: &Visit, account: ObjectId) -> Result<Receipt, ServiceError>
         .value)
 }
 
-fn section(visit: &Visit, account: ObjectId, receipt: &Receipt) -> PageSection {
+async fn section(
+    visit: &Visit,
+    account: ObjectId,
+    receipt: &Receipt,
+) -> Result<PageSection, ServiceError> {
     let has_actions = receipt.has_left && visit.has(Role::UserManager);
-    let lines = receipt.confirmations.iter().chain(&receipt.by_hand);
-    let rows = lines.map(|line| {
-        let mut row = row(visit, line);
-        row.extend(has_actions.then(|| HtmlTableCell::button(button(account, line))));
-        row
-    });
+    let reading = visit.reading().await?;
+    let mut rows = Vec::new();
+    for line in receipt.confirmations.iter().chain(&receipt.by_hand) {
+        let app = reading.find(&ObjectSelector::AccountId(line.app_id))?;
+        let name = app.as_ref().map_or(line.app.as_str(), apps::display_name);
+        let mut row = row(visit, name, line);
+        row.extend(has_actions.then(|| HtmlTableCell::button(button(account, name, line))));
+        rows.push(row);
+    }
     let head: &[_] = if has_actions {
         &["App", "Method", "Status", "Details", "Action"]
     } else {
@@ -128,20 +137,24 @@ fn section(visit: &Visit, account: ObjectId, receipt: &Receipt) -> PageSection {
     } else {
         "Provisioning status"
     })
-    .table(HtmlTable::new(head, "No application is affected.", rows));
+    .table(HtmlTable::new(
+        head,
+        "No application is affected.",
+        rows.into_iter(),
+    ));
     if !has_actions || receipt.confirmations.is_empty() {
-        return section;
+        return Ok(section);
     }
-    section.form(PageForm {
+    Ok(section.form(PageForm {
         to: Url::Receipt(account).into(),
         hidden: vec![(ACTION, Action::Ask.to_string())],
         submit: "Ask the apps again",
         is_quiet: true,
         ..PageForm::default()
-    })
+    }))
 }
 
-fn row(visit: &Visit, line: &Confirmation) -> Vec<HtmlTableCell> {
+fn row(visit: &Visit, app: &str, line: &Confirmation) -> Vec<HtmlTableCell> {
     let obstacle = line.answer.obstacle().unwrap_or_default().to_owned();
     let (badge, details) = match (&line.answer, &line.tick) {
         (Answer::Confirmed(remark), _) => (Tone::Good.badge("confirmed"), remark.clone()),
@@ -165,7 +178,7 @@ fn row(visit: &Visit, line: &Confirmation) -> Vec<HtmlTableCell> {
         _ => (Tone::Bad.badge("not confirmed"), obstacle),
     };
     vec![
-        HtmlTableCell::text(&line.app),
+        HtmlTableCell::text(app),
         HtmlTableCell::text(line.protocol.map_or("Manual", label)),
         HtmlTableCell::badge(badge),
         HtmlTableCell::text(if details.is_empty() {
@@ -176,7 +189,7 @@ fn row(visit: &Visit, line: &Confirmation) -> Vec<HtmlTableCell> {
     ]
 }
 
-fn button(account: ObjectId, line: &Confirmation) -> Option<ButtonForm> {
+fn button(account: ObjectId, app: &str, line: &Confirmation) -> Option<ButtonForm> {
     let (name, action) = if line.tick.is_some() {
         ("Reopen", Action::Undo)
     } else {
@@ -184,7 +197,7 @@ fn button(account: ObjectId, line: &Confirmation) -> Option<ButtonForm> {
     };
     line.answer.obstacle().map(|_| ButtonForm {
         name,
-        about: line.app.clone(),
+        about: app.to_owned(),
         to: Url::Receipt(account).into(),
         hidden: vec![
             (ACTION, action.to_string()),

@@ -44,6 +44,8 @@ pub(crate) struct HtmlTableCell {
     pub(crate) column: &'static str,
     pub(crate) avatar: Option<Avatar>,
     pub(crate) lines: Vec<String>,
+    /// Whether a line that does not fit ends in an ellipsis instead of wrapping.
+    pub(crate) is_clipped: bool,
     /// State that is shown before the lines.
     pub(crate) badge: Option<Badge>,
     /// URL to which the text of the table cell links. `None` if the text is no link.

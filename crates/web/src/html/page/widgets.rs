@@ -114,6 +114,8 @@ pub(crate) struct Card {
 pub(crate) struct Step {
     pub(crate) title: String,
     pub(crate) text: String,
+    /// Instructions for the command line, if no page completes the task.
+    pub(crate) fix: Option<String>,
     pub(crate) action: PageLink,
     pub(crate) tone: Tone,
 }

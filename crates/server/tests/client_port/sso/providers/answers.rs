@@ -77,7 +77,7 @@ async fn a_wrong_token_or_person_gets_a_page_with_the_cause_and_no_account() {
     for (algorithm, cause) in [
         ("none", "algorithm “none”"),
         ("HS256", "algorithm “HS256”"),
-        ("RS256", "No key"),
+        ("RS256", "not signed by any key"),
     ] {
         site.acme.state().header = Some(json!({ "alg": algorithm }));
         assert_page(site.log_in(&person("ben")).await, 424, cause);
@@ -203,7 +203,11 @@ async fn new_keys_are_fetched_at_once_but_only_once_a_minute() {
     site.acme.state().key = 1;
     assert_is(site.log_in(&person("ben")).await, "ben");
     site.acme.state().key = 2;
-    assert_page(site.log_in(&person("ben")).await, 424, "No key");
+    assert_page(
+        site.log_in(&person("ben")).await,
+        424,
+        "not signed by any key",
+    );
     assert_eq!(site.acme.state().key_fetches, fetches + 1);
     site.pass_s(60);
     assert_is(site.log_in(&person("ben")).await, "ben");

@@ -99,7 +99,11 @@ async fn only_the_exact_subject_gets_tokens_and_may_repeat_its_own() {
             "only aud",
         ),
         ("reports", changed(json!({ "exp": null })), "no exp"),
-        ("reports", mock::sign(9, None, &claims(&site)), "no key"),
+        (
+            "reports",
+            mock::sign(9, None, &claims(&site)),
+            "not signed by any key",
+        ),
         (
             "reports",
             mock::sign(0, Some(json!({ "alg": "none" })), &claims(&site)),

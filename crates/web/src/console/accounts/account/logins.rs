@@ -36,7 +36,8 @@ pub(super) async fn section(
         ];
         let to = Url::Account(account.id).with_query(format_args!("{TAB}={SECURITY_TAB}"));
         let link = PageLink::new(language.text("desk-show-logins"), to);
-        page.warning = Some((language.format("desk-last-login-failed", &values), link));
+        page.problems
+            .push((language.format("desk-last-login-failed", &values), link));
     }
     let kept = language.duration(RecentLogins::KEPT_MS);
     let mut lead = language.plural(

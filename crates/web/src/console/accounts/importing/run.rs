@@ -175,7 +175,7 @@ mod tests {
         import.until_end_of(run).await;
         let phase = import.state.lock().phase.clone();
         assert!(
-            matches!(&phase, WebConsoleImportPhase::Stopped(why) if why.contains("fault")),
+            matches!(&phase, WebConsoleImportPhase::Stopped(why) if why.contains("Internal error")),
             "{phase:?}"
         );
     }

@@ -6,7 +6,7 @@ use quorid_service::{
     delegation::{GroupSummary, Offer},
 };
 
-use super::{DESCRIPTION_CHARS_MAX, duration, subject};
+use super::{DESCRIPTION_CHARS_MAX, duration};
 use crate::{
     console::visit::Visit,
     html::{
@@ -38,7 +38,7 @@ pub(super) fn app_page(
         form.hidden.push(("group", group.id.to_string()));
         section = section.fact(
             language.text("home-access"),
-            subject(&group.name, Some(offer)),
+            Offer::title(Some(offer), &group.name),
         );
         if !group.description.is_empty() {
             section = section.fact(language.text("owners-description"), &group.description);
@@ -86,7 +86,7 @@ fn group_field(visit: &Visit, choices: &[(GroupSummary, Offer)]) -> HtmlFormFiel
     let language = visit.language;
     let options = choices.iter().map(|(group, offer)| {
         let mut parts = vec![
-            subject(&group.name, Some(offer)),
+            Offer::title(Some(offer), &group.name),
             duration(language, offer),
             shortened(&group.description, DESCRIPTION_CHARS_MAX),
         ];

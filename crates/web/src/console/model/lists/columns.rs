@@ -146,7 +146,10 @@ impl ListColumn {
             (Self::Mfa, _) if has_second_factor(object) => {
                 HtmlTableCell::badge(Tone::Good.badge(language.text("desk-on")))
             }
-            _ => HtmlTableCell::lines(self.lines(reading, object)?),
+            _ => HtmlTableCell {
+                is_clipped: self == Self::Mail,
+                ..HtmlTableCell::lines(self.lines(reading, object)?)
+            },
         })
     }
 

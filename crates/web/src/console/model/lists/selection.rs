@@ -20,6 +20,7 @@ use crate::{
         Reply,
         accounts::invitations,
         apps::reports,
+        groups::review,
         model::{fields, subject::find_group},
         visit::Visit,
     },
@@ -165,7 +166,10 @@ pub(crate) async fn act(visit: &Visit, kind: ListKind) -> Result<Reply, ServiceE
         let draft = Draft::default();
         let drafted =
             draft_action(&client.drafting(&draft), action, group.as_ref(), &accounts).await;
-        let effects = reports::effects(&client, &draft, drafted).await;
+        let mut effects = reports::effects(&client, &draft, drafted).await;
+        if matches!(action, SelectionAction::Disable | SelectionAction::Delete) {
+            effects.items.extend(review::lost_owners(visit, &accounts)?);
+        }
         let mut confirmation = confirmation(form, &query, action, &accounts);
         if !own.is_empty() {
             confirmation = confirmation.fact("Skipped", "Your own account");
