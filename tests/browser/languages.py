@@ -32,7 +32,7 @@ SITE, APP, REAL_NAME = "Lumen Health", "<b>Wiki</b>", "=1+1"
 # Names and values that no language changes.
 NAMES = re.compile(
     rf"{SITE}|{APP}|\b(?:person\d|closed|Chrome|Linux|UTC|https?://[\w.:/]+|localhost|[B-Z]{{4}}-[B-Z]{{4}})\b"
-    r"|\b(?:colleague\d|colleague@example\.org|helpers|help_desk|wiki|nobody)\b"
+    r"|\b(?:colleague\d|colleague@example\.org|helpers|wiki|nobody)\b"
     "|Deutsch|English|Español|Français|Português"
 )
 # Attributes that people see or hear.

@@ -76,7 +76,8 @@ def fill(program, said, accounts):
     run("group", "create", "all")
     for start in range(0, accounts, 1_000):
         run("group", "add", "all", *names[start : start + 1_000])
-    run("app", "add", "wiki", "--redirect-uri", "https://wiki.example.org/callback", "--group", "all")
+    run("sso", "init", "https://" + said["servers"][0]["client_address"])
+    run("app", "create", "wiki", "--redirect-uri", "https://wiki.example.org/callback", "--group", "all")
 
 
 class Console:

@@ -32,6 +32,14 @@ impl Draft {
     /// Maximum encoded size of the changes that a server previews.
     pub const BYTES_MAX: usize = 192 * 1024;
 
+    /// Creates a draft whose preview stops counting once more than this many accounts are affected.
+    #[must_use]
+    pub fn counting_up_to(accounts: u32) -> Self {
+        let draft = Self::default();
+        draft.lock().request.accounts_max = accounts;
+        draft
+    }
+
     /// Whether no change was collected.
     pub fn is_empty(&self) -> bool {
         self.lock().bytes == 0
@@ -50,6 +58,7 @@ impl Draft {
             changes: vec![ValidateRequest {
                 request: Some(change),
             }],
+            ..PreviewAccessRequest::default()
         };
         let mut collected = self.lock();
         collected.bytes += further.encoded_len();

@@ -1,5 +1,7 @@
 //! gRPC service `quorid.v1.Reports`: who has access, had it, or would get it.
 
+use std::num::NonZeroU32;
+
 use std::collections::BTreeMap;
 
 use prost_types::Timestamp;
@@ -106,7 +108,7 @@ impl GrpcCall<'_> {
         let effects = self
             .service
             .reports(&*self.frontend.threads)
-            .effects(self.caller, steps)
+            .effects(self.caller, steps, NonZeroU32::new(message.accounts_max))
             .await?;
         Ok(effects.map(|effects| AccessEffects {
             changes: effects.changes.into_iter().map(change).collect(),

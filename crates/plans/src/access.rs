@@ -326,8 +326,12 @@ fn sentences(effects: AccessEffects) -> Vec<String> {
         sentences.extend(
             shown.map(|(account, things)| format!("{account} would {verb} {}", things.join(", "))),
         );
-        sentences
-            .extend(has_more.then(|| format!("{} in total would {verb} access", accounts(count))));
+        let total = if effects.partial {
+            format!("at least {}", accounts(count))
+        } else {
+            format!("{} in total", accounts(count))
+        };
+        sentences.extend(has_more.then(|| format!("{total} would {verb} access")));
     }
     sentences.extend(
         effects

@@ -287,6 +287,19 @@ impl<V: StateView> StateView for Draft<'_, V> {
         Ok(self.passes.iter().take(limit).copied().collect())
     }
 
+    fn account_ids(&self) -> Result<Vec<ObjectId>, V::Error> {
+        let mut ids = self.base.account_ids()?;
+        ids.retain(|id| !self.objects.contains_key(id));
+        let changed = self.objects.values().flatten();
+        ids.extend(
+            changed
+                .filter(|object| object.kind.is_account())
+                .map(|object| object.id),
+        );
+        ids.sort();
+        Ok(ids)
+    }
+
     fn objects_after(&self, id: &ObjectId, limit: usize) -> Result<Vec<DirectoryObject>, V::Error> {
         let changes = self.objects.range((Bound::Excluded(id), Bound::Unbounded));
         let stored = self

@@ -679,6 +679,14 @@ impl StateView for MemoryState {
         Ok(self.deadlines.iter().take(limit).copied().collect())
     }
 
+    fn account_ids(&self) -> Result<Vec<ObjectId>, Self::Error> {
+        let accounts = self
+            .objects
+            .values()
+            .filter(|object| object.kind.is_account());
+        Ok(accounts.map(|account| account.id).collect())
+    }
+
     fn objects_after(
         &self,
         id: &ObjectId,

@@ -170,6 +170,9 @@ pub trait StateView: DirectoryHistoryReader {
     /// The first deadlines, in ascending order, at most `limit`.
     fn deadlines(&self, limit: usize) -> Result<Vec<Deadline>, Self::Error>;
 
+    /// The ids of all accounts, in ascending order.
+    fn account_ids(&self) -> Result<Vec<ObjectId>, Self::Error>;
+
     /// The objects with the next higher ids, in ascending order, at most `limit`.
     fn objects_after(
         &self,

@@ -22,6 +22,7 @@ frame-search = Benutzer, Gruppen und Anwendungen suchen
 frame-dashboard = Dashboard
 frame-all-users = Alle Benutzer
 frame-inactive = Inaktiv
+frame-offboarding = Offboarding
 frame-deleted = Gelöscht
 frame-applications = Anwendungen
 frame-requests = Anträge

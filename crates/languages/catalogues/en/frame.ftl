@@ -20,6 +20,7 @@ frame-search = Search users, groups and applications
 frame-dashboard = Dashboard
 frame-all-users = All users
 frame-inactive = Inactive
+frame-offboarding = Offboarding
 frame-deleted = Deleted
 frame-applications = Applications
 frame-requests = Requests

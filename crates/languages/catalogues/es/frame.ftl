@@ -22,6 +22,7 @@ frame-search = Buscar usuarios, grupos y aplicaciones
 frame-dashboard = Panel
 frame-all-users = Todos los usuarios
 frame-inactive = Inactivos
+frame-offboarding = Bajas
 frame-deleted = Eliminados
 frame-applications = Aplicaciones
 frame-requests = Solicitudes

@@ -22,6 +22,7 @@ frame-search = Rechercher des utilisateurs, groupes et applications
 frame-dashboard = Tableau de bord
 frame-all-users = Tous les utilisateurs
 frame-inactive = Inactifs
+frame-offboarding = Départs
 frame-deleted = Supprimés
 frame-applications = Applications
 frame-requests = Demandes

@@ -22,6 +22,7 @@ frame-search = Pesquisar usuários, grupos e aplicativos
 frame-dashboard = Painel
 frame-all-users = Todos os usuários
 frame-inactive = Inativos
+frame-offboarding = Desligamentos
 frame-deleted = Excluídos
 frame-applications = Aplicativos
 frame-requests = Solicitações

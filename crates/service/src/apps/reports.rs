@@ -6,7 +6,9 @@
 
 mod pages;
 
-use std::{collections::BTreeMap, collections::BTreeSet, ops::ControlFlow, time::Duration};
+use std::{
+    collections::BTreeMap, collections::BTreeSet, num::NonZeroU32, ops::ControlFlow, time::Duration,
+};
 
 use quorid_directory::{
     API_ADDRESS, Action, ChangeAuthor, Draft, HashChange, ObjectId, ObjectSelector, Operation,
@@ -126,7 +128,7 @@ pub struct Effects {
     pub gaining: u64,
     /// Number of accounts that would lose anything.
     pub losing: u64,
-    /// Whether the time has run out before all accounts were counted.
+    /// Whether the count has stopped early, at the time limit or at the limit of accounts.
     pub is_partial: bool,
 }
 
@@ -264,10 +266,12 @@ impl Reports<'_> {
     }
 
     /// Computes who would gain and lose access if the client made these changes now, in their order.
+    /// It stops counting once more than `accounts_max` gain or lose anything.
     pub async fn effects(
         self,
         caller: &Caller,
         steps: Vec<Step>,
+        accounts_max: Option<NonZeroU32>,
     ) -> Result<AtRevision<Effects>, Error> {
         let service = self.service;
         service.read_barrier(caller).await?;
@@ -301,8 +305,10 @@ impl Reports<'_> {
             }
             let mut effects = Effects::default();
             report::effects(&draft, setup, now, |changes| {
-                effects.is_partial = began.elapsed() > WORK_TIME;
                 effects.add(changes);
+                let accounts = effects.gaining.max(effects.losing);
+                effects.is_partial = began.elapsed() > WORK_TIME
+                    || accounts_max.is_some_and(|max| accounts > max.get().into());
                 if effects.is_partial {
                     ControlFlow::Break(())
                 } else {

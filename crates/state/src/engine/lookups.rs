@@ -191,6 +191,10 @@ macro_rules! uncached_lookups {
             $crate::engine::deadline::first(self.rows(), limit)
         }
 
+        fn account_ids(&self) -> Result<Vec<ObjectId>, Fault> {
+            $crate::model::object::account_ids(self.rows())
+        }
+
         fn objects_after(
             &self,
             id: &ObjectId,

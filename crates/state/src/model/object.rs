@@ -1,7 +1,10 @@
 //! Table of objects (accounts and groups) by their ids. Object ids are UUIDs of version 7, which
 //! begin with a time, so new objects are added at the end of the table.
 
-use std::{borrow::Cow, collections::BTreeMap};
+use std::{
+    borrow::Cow,
+    collections::{BTreeMap, BTreeSet},
+};
 
 use prost::{
     DecodeError, Message as _,
@@ -9,16 +12,16 @@ use prost::{
 };
 use quorid_directory::{
     AttributeLabel, AttributeNumber, AttributeValue, ChangeAuthor, ChangeMetadata, DirectoryObject,
-    ObjectId, ObjectSelector, Schema,
+    GROUP_NAME, ObjectId, ObjectSelector, Schema,
 };
 use quorid_storage::{
     Fault, IntoStorageFault as _, StateTable, StateTableReader, TableKeyValueTypes, TableWriteBatch,
 };
 
-use super::{index, schema, search_source::SearchCandidateSource};
+use super::{index, schema, search_source::SearchCandidateSource, unique};
 use crate::{
     codec::{ProtobufFieldCodec, encode_as, load, stored, stored_oneof, stored_struct},
-    field::{invalid_row, missing},
+    field::{invalid_row, missing, object_id},
     proto, table,
 };
 
@@ -61,6 +64,21 @@ pub(crate) fn after(
     crate::scan::first_rows(rows, &TABLE, Some(id.as_bytes()), limit, |_, value| {
         decode(value)
     })
+}
+
+/// The ids of all accounts, in ascending order. It decodes no object: the index of group names tells the others apart.
+pub(crate) fn account_ids(rows: &impl StateTableReader) -> Result<Vec<ObjectId>, Fault> {
+    let mut groups = BTreeSet::new();
+    unique::scan(rows, GROUP_NAME, None, |id| {
+        groups.insert(id);
+        Ok(true)
+    })?;
+    let mut accounts = Vec::new();
+    rows.scan(&TABLE, None, |key, _| {
+        accounts.extend(Some(object_id(key)?).filter(|id| !groups.contains(id)));
+        Ok(true)
+    })?;
+    Ok(accounts)
 }
 
 pub(crate) fn is_there(rows: &impl StateTableReader, id: &ObjectId) -> Result<bool, Fault> {

@@ -87,6 +87,12 @@ impl Writer {
                 ObjectSelector::GroupId(id),
                 &SEARCHED[5..7],
             )
+        } else if id.as_bytes()[15] % 8 == 3 {
+            (
+                ObjectKind::Service,
+                ObjectSelector::AccountId(id),
+                &SEARCHED[..2],
+            )
         } else {
             (
                 ObjectKind::Person,
@@ -183,7 +189,7 @@ impl Writer {
             4 => SearchFilter::Changed(Time(NOW_MS + revision)..=Time(u64::MAX)),
             5 => SearchFilter::Created(Time(NOW_MS + revision)..=Time(u64::MAX)),
             6 => SearchFilter::Version(Revision(revision)..=Revision(revision + 50)),
-            7 => SearchFilter::Kinds(ObjectKind::GROUPS),
+            7 => SearchFilter::Kinds(self.pick(&[ObjectKind::GROUPS, ObjectKind::SERVICES])),
             12 => SearchFilter::MemberOf {
                 group: id(self.random.random_range(1..=IDS / 8) * 8 - 1),
                 at_any_depth: self.pick(&[true, true, false]),

@@ -145,7 +145,7 @@ fn shared_areas(visit: &Visit) -> Vec<Area> {
             helps || audits,
         ),
         (text("frame-inactive"), Url::Dormant, manages),
-        ("Offboarding", Url::Offboardings, manages),
+        (text("frame-offboarding"), Url::Offboardings, manages),
         (text("frame-deleted"), Url::Deleted, audits),
     ];
     let apps = [

@@ -5,6 +5,7 @@ use quorid_directory::{
     AttributeEdit, AttributeValue, DirectoryObject, EditAction, GroupName, ObjectId, ObjectKind,
     ObjectSelector, ROLE, Role, SearchFilter,
 };
+use quorid_languages::Language;
 use quorid_service::{ChangeRequest, CreateRequest, Reader, ServiceError};
 
 use super::{
@@ -112,7 +113,7 @@ pub(super) async fn page(visit: &Visit) -> Result<Page, ServiceError> {
             );
         }
         page = page.section(
-            PageSection::new(role_label(role))
+            PageSection::new(role_label(Language::ENGLISH, role))
                 .lead(lead)
                 .table(table)
                 .half(),
@@ -127,7 +128,7 @@ fn form(visit: &Visit) -> PageForm {
         fields: vec![
             HtmlFormField {
                 input: FormInputType::choice(
-                    Role::ALL.map(|role| (role.as_str(), role_label(role))),
+                    Role::ALL.map(|role| (role.as_str(), role_label(Language::ENGLISH, role))),
                 ),
                 ..HtmlFormField::new("role", "Role", visit.form.get("role"))
             },

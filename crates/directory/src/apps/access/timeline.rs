@@ -27,9 +27,6 @@ use crate::{
     },
 };
 
-/// Number of objects that are in memory together while all accounts are listed.
-const STEP: usize = 1_000;
-
 /// The changes that follow a revision.
 #[derive(Default)]
 pub struct Index {
@@ -225,19 +222,8 @@ impl<'a, V: StateView> Timeline<'a, V> {
             .deletions()
             .iter()
             .filter(|(_, deletion)| deletion.kind.is_account());
-        let mut accounts = Vec::from_iter(deleted.map(|(id, _)| *id));
-        let mut after = Some(ObjectId::from_bytes([0; 16]));
-        while let Some(id) = after {
-            let objects = self.present.objects_after(&id, STEP)?;
-            accounts.extend(
-                objects
-                    .iter()
-                    .filter(|object| object.kind.is_account())
-                    .map(|object| object.id),
-            );
-            after = objects.last().map(|object| object.id);
-        }
-        Ok(accounts.into_iter().collect())
+        let present = self.present.account_ids()?;
+        Ok(deleted.map(|(id, _)| *id).chain(present).collect())
     }
 
     /// The revisions that have changed an object since the start, in ascending order.

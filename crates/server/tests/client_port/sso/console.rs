@@ -1,6 +1,9 @@
 //! Tests of the console's pages for the help desk and operators, in a directory with single sign-on.
 
-use quorid_api::proto::{DeleteAccountRequest, ResetFactorsRequest, factors_client::FactorsClient};
+use quorid_api::proto::{
+    DeleteAccountRequest, PreviewAccessRequest, ResetFactorsRequest, ValidateRequest,
+    factors_client::FactorsClient, reports_client::ReportsClient, validate_request,
+};
 
 use super::{
     browser::{SsoTestBrowser, between},
@@ -234,6 +237,36 @@ async fn offboardings_that_the_dashboard_does_not_name_are_one_link_away() {
 
     assert!(names.iter().all(|name| page.contains(name)), "{page}");
     assert_eq!(hedy.open("/console/offboardings").await.page().0, 403);
+}
+
+#[tokio::test]
+async fn a_preview_stops_counting_at_its_limit() {
+    let testbed = SsoTestbed::start().await;
+    for name in ["carl", "dora", "emil"] {
+        testbed.create_person(name).await;
+    }
+    let deletion = DeleteAccountRequest {
+        name: "accounts/login:gitea".to_owned(),
+        ..DeleteAccountRequest::default()
+    };
+    let losing = async |accounts_max| {
+        let request = PreviewAccessRequest {
+            changes: vec![ValidateRequest {
+                request: Some(validate_request::Request::DeleteAccount(deletion.clone())),
+            }],
+            accounts_max,
+        };
+        let mut reports = ReportsClient::new(testbed.operator.clone());
+        let effects = reports.preview_access(request).await;
+        let effects = effects.expect("a preview").into_inner();
+        (effects.losing, effects.partial)
+    };
+
+    let (all, is_partial) = losing(0).await;
+
+    assert!(all >= 4 && !is_partial, "{all}");
+    assert_eq!(losing(all as u32).await, (all, false));
+    assert_eq!(losing(1).await, (2, true));
 }
 
 #[tokio::test]

@@ -27,12 +27,8 @@ use crate::{
 const SIZES: [usize; 2] = [210, 410];
 /// Rows by which a request may differ without growing.
 const TOLERANCE: u64 = 100;
-/// Lists that take turns with other searches: those that sort all groups, and service accounts, which have no index.
-const SEARCHES: [&str; 3] = [
-    "/console/groups",
-    "/scim/v2/Groups",
-    "/console/service-accounts",
-];
+/// Lists that take turns with other searches, because they sort all groups.
+const SEARCHES: [&str; 2] = ["/console/groups", "/scim/v2/Groups"];
 /// Reports about everybody: who has access, and who would lose an app that is open to all.
 const REPORTS: [&str; 2] = ["/console/report", "/console/apps/{id}/delete"];
 /// Reads the checklists of the last 100 departures, and this test adds departures as it goes.

@@ -2,7 +2,7 @@
 
 use quorid_directory::{
     AttributeNumber, DESCRIPTION, DirectoryObject, FAMILY_NAME, GIVEN_NAME, GROUP_NAME, LOGIN_NAME,
-    MAIL, ObjectId, REAL_NAME, Revision, Schema, Time, searchable_texts,
+    MAIL, ObjectId, ObjectKind, REAL_NAME, Revision, Schema, Time, searchable_texts,
 };
 
 use super::signatures::Signature;
@@ -17,6 +17,9 @@ pub(super) const ATTRIBUTES: [AttributeNumber; 7] = [
     GROUP_NAME,
     DESCRIPTION,
 ];
+
+/// The position and the text of a value that marks the rows of service accounts, which no stored index lists.
+pub(super) const SERVICE_MARK: (u8, &str) = (ATTRIBUTES.len() as u8, "\0svc");
 
 /// A set of rows in a block, with one bit for each.
 pub(super) type Rows = u64;
@@ -55,6 +58,9 @@ impl Row {
         for (position, attribute) in (0..).zip(ATTRIBUTES) {
             let texts = searchable_texts(schema, object, attribute);
             values.extend(texts.into_iter().map(|text| (position, text)));
+        }
+        if object.kind == ObjectKind::Service {
+            values.push((SERVICE_MARK.0, SERVICE_MARK.1.to_owned()));
         }
         let packed = pack(&values);
         Self {

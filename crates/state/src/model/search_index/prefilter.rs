@@ -4,12 +4,12 @@ use std::{array, cmp::Reverse};
 
 use memchr::memmem;
 use quorid_directory::{
-    AttributeNumber, ObjectId, Revision, SearchFilter, Term, TermPosition, Time,
+    AttributeNumber, ObjectId, ObjectKind, Revision, SearchFilter, Term, TermPosition, Time,
 };
 use quorid_storage::Fault;
 
 use super::{
-    block::{self, ATTRIBUTES, Block, Rows},
+    block::{self, ATTRIBUTES, Block, Rows, SERVICE_MARK},
     signatures::{self, Signatures},
 };
 
@@ -130,6 +130,14 @@ impl Condition {
             SearchFilter::Version(versions) => {
                 (versions.start().0 > 0).then(|| Self::VersionFrom(*versions.start()))
             }
+            SearchFilter::Kinds(kinds) if *kinds == ObjectKind::SERVICES => {
+                let (position, text) = SERVICE_MARK;
+                let term = Term {
+                    text,
+                    position: TermPosition::Whole,
+                };
+                Some(Self::of_term(term, position, is_visible))
+            }
             SearchFilter::Not(_)
             | SearchFilter::Between { .. }
             | SearchFilter::Present { .. }
@@ -151,27 +159,41 @@ impl Condition {
         let (attribute, terms) = filter
             .terms()
             .filter(|(attribute, _)| is_visible(*attribute))?;
-        let bit = 1
-            << ATTRIBUTES
-                .iter()
-                .position(|indexed| *indexed == attribute)?;
+        let (position, _) = (0..)
+            .zip(ATTRIBUTES)
+            .find(|(_, indexed)| *indexed == attribute)?;
+        let conditions = terms
+            .into_iter()
+            .map(|term| Self::of_term(term, position, is_visible));
+        Self::all(conditions.collect())
+    }
+
+    /// `attribute` is the position of the term's attribute in the index.
+    fn of_term(
+        Term { text, position }: Term<'_>,
+        attribute: u8,
+        is_visible: &dyn Fn(AttributeNumber) -> bool,
+    ) -> Self {
         // A signature mixes all attributes. The duration of a search and the ends of its pages would reveal hidden ones.
         let bits_max = if ATTRIBUTES.into_iter().all(is_visible) {
             BITS_MAX
         } else {
             0
         };
-        let text = |Term { text, position }| {
-            let bit_if = |wanted| if position == wanted { bit } else { 0 };
-            Self::Text(Text {
-                needle: text.into(),
-                bits: signatures::bits(text.as_bytes()).take(bits_max).collect(),
-                contained_in: bit_if(TermPosition::Anywhere),
-                prefix_of: bit_if(TermPosition::Start),
-                equal_to: bit_if(TermPosition::Whole),
-            })
+        let bit_if = |wanted| {
+            if position == wanted {
+                1 << attribute
+            } else {
+                0
+            }
         };
-        Self::all(terms.into_iter().map(text).collect())
+        Self::Text(Text {
+            needle: text.into(),
+            bits: signatures::bits(text.as_bytes()).take(bits_max).collect(),
+            contained_in: bit_if(TermPosition::Anywhere),
+            prefix_of: bit_if(TermPosition::Start),
+            equal_to: bit_if(TermPosition::Whole),
+        })
     }
 
     fn all(mut conditions: Vec<Self>) -> Option<Self> {

@@ -2,9 +2,8 @@
 
 use http::StatusCode;
 use quorid_directory::{
-    AttributeValue, DirectoryObject, GroupMemberEdits, GroupMembership, GroupName, LoginName,
-    ObjectId, ObjectKind, ObjectSelector, Origin, REAL_NAME, ROLE, Role, TimedMembers,
-    parse_reason,
+    DirectoryObject, GroupMemberEdits, GroupMembership, GroupName, LoginName, ObjectId, ObjectKind,
+    ObjectSelector, Origin, REAL_NAME, Role, TimedMembers, parse_reason,
 };
 use quorid_languages::Language;
 use quorid_service::{AllowedObjectActions, ChangeRequest, Reader, ServiceError};
@@ -13,7 +12,7 @@ use crate::{
     console::{
         Reply,
         model::{
-            fields::role_label,
+            fields::role_labels,
             labels,
             lists::{PAGE, scan::by_text},
             subject::{FormOutcome, avatar, find_group, path, path_of, selector},
@@ -43,15 +42,14 @@ pub(crate) fn groups(
 ) -> Result<PageSection, ServiceError> {
     let to = Url::GroupsOf(object.id).to_string();
     let manages = object.kind.is_account() && visit.has(Role::UserManager);
-    let mut roles: Vec<_> = object.values(ROLE).iter().map(role_name).collect();
+    let mut roles = role_labels(visit.language, object);
     let (mut rows, mut groups) = (Vec::new(), reading.memberships(&object.id)?);
     groups.sort_by_cached_key(|it| it.name.to_lowercase());
     for group in groups {
         let stored = reading.object(&group.id)?;
         let granted: Vec<_> = stored
             .iter()
-            .flat_map(|it| it.values(ROLE))
-            .map(role_name)
+            .flat_map(|group| role_labels(visit.language, group))
             .collect();
         roles.extend(granted.iter().map(|role| {
             visit
@@ -126,12 +124,6 @@ pub(crate) fn groups(
     } else {
         section
     })
-}
-
-fn role_name(value: &AttributeValue) -> String {
-    let name = value.to_string();
-    let role = Role::ALL.into_iter().find(|role| role.as_str() == name);
-    role.map_or(name, |role| role_label(role).to_owned())
 }
 
 /// Describes a direct membership: its origins, or `word` if it is only manual, and its expiry.

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use quorid_directory::{
     AccountType, AttributeEdit, AttributeNumber, AttributeSyntax, AttributeValue, CLIENT_FLOW,
     DEPARTMENT, DirectoryObject, EditAction, LoginRequirement, OauthSyntax, ObjectId, ObjectKind,
-    Role, Schema, SchemaAttribute, Section,
+    ROLE, Role, Schema, SchemaAttribute, Section,
     access::{EVERYBODY, GROUPS},
     client::Flow,
     is_true,
@@ -327,7 +327,7 @@ fn boxes(row: &SchemaAttribute) -> Option<Vec<(&'static str, &'static str)>> {
     if row.syntax == AttributeSyntax::Role {
         return Some(
             Role::ALL
-                .map(|role| (role.as_str(), role_label(role)))
+                .map(|role| (role.as_str(), role_label(Language::ENGLISH, role)))
                 .into(),
         );
     }
@@ -477,14 +477,24 @@ pub(crate) fn consequence(requirement: LoginRequirement, is_of_app: bool) -> &'s
     }
 }
 
-pub(crate) fn role_label(role: Role) -> &'static str {
-    match role {
-        Role::Reader => "Reader",
-        Role::Auditor => "Auditor",
-        Role::HelpDesk => "Help desk",
-        Role::UserManager => "User manager",
-        Role::Operator => "Admin",
-    }
+pub(crate) fn role_label(language: Language, role: Role) -> &'static str {
+    language.text(match role {
+        Role::Reader => "desk-role-reader",
+        Role::Auditor => "desk-role-auditor",
+        Role::HelpDesk => "desk-role-help-desk",
+        Role::UserManager => "desk-role-user-manager",
+        Role::Operator => "desk-role-admin",
+    })
+}
+
+/// The labels of the roles that a group gives.
+pub(crate) fn role_labels(language: Language, group: &DirectoryObject) -> Vec<String> {
+    let labels = group.values(ROLE).iter().map(|value| {
+        let name = value.to_string();
+        let role = Role::ALL.into_iter().find(|role| role.as_str() == name);
+        role.map_or(name, |role| role_label(language, role).to_owned())
+    });
+    labels.collect()
 }
 
 #[cfg(test)]

@@ -338,6 +338,9 @@ pub(crate) async fn set_password(
     Ok(Reply::Page(page.error(refused.0, refused.1)))
 }
 
+/// Number of accounts after which the page before a deletion stops counting, so that it appears at once.
+const EFFECTS_MAX: u32 = 1_000;
+
 /// Says who would lose what by a deletion, above its button.
 pub(crate) async fn deletion_page(
     visit: &Visit,
@@ -353,7 +356,7 @@ pub(crate) async fn deletion_page(
         return Ok(page.error(StatusCode::FORBIDDEN, "You may not delete this."));
     }
     let client = visit.client(visit.caller.clone());
-    let draft = Draft::default();
+    let draft = Draft::counting_up_to(EFFECTS_MAX);
     let drafted = reports::draft_deletion(&client.drafting(&draft), &object).await;
     let button = PageSection {
         action: None,

@@ -281,7 +281,10 @@ impl World {
             request: Some(change),
         }];
         let effects = ReportsClient::new(self.site.operator.clone())
-            .preview_access(PreviewAccessRequest { changes })
+            .preview_access(PreviewAccessRequest {
+                changes,
+                accounts_max: 0,
+            })
             .await;
         self.effects
             .set(Some(effects.map(Response::into_inner).unwrap_or_default()));

@@ -11,7 +11,7 @@ use unicode_normalization::{UnicodeNormalization as _, char::is_combining_mark};
 
 use super::ListKind;
 use crate::{
-    console::{apps, visit::Visit},
+    console::{apps, model::fields::role_labels, visit::Visit},
     html::page::{Badge, HtmlTableCell, Tone, day, non_empty, shortened},
 };
 
@@ -146,6 +146,7 @@ impl ListColumn {
             (Self::Mfa, _) if has_second_factor(object) => {
                 HtmlTableCell::badge(Tone::Good.badge(language.text("desk-on")))
             }
+            (Self::Roles, _) => HtmlTableCell::lines(role_labels(language, object)),
             _ => HtmlTableCell {
                 is_clipped: self == Self::Mail,
                 ..HtmlTableCell::lines(self.lines(reading, object)?)
