@@ -21,3 +21,4 @@ pub(crate) mod record;
 pub(crate) mod run;
 pub(crate) mod settings;
 pub(crate) mod terminal;
+mod users;

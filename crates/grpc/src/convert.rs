@@ -120,7 +120,7 @@ fn named_values<'s>(
     name: &str,
     values: &[String],
 ) -> Result<(&'s SchemaAttribute, Vec<AttributeValue>), RequestError> {
-    let attribute = schema.by_name(name)?;
+    let attribute = schema.by_spelling(name)?;
     let values = values.iter().map(|text| value(attribute, text));
     Ok((attribute, values.collect::<Result<_, _>>()?))
 }

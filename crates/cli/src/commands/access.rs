@@ -69,7 +69,11 @@ pub(crate) struct AccessArgs {
 }
 
 pub(crate) async fn run(args: AccessArgs, context: &Context) -> CommandResult {
-    let question = args.question();
+    let user = match &args.account {
+        Some(account) => context.user(account).await?.to_string(),
+        None => String::new(),
+    };
+    let question = args.question(user);
     if context.out.is_json() && args.csv.is_none() {
         return stream(question, context).await;
     }
@@ -99,14 +103,14 @@ pub(crate) async fn run(args: AccessArgs, context: &Context) -> CommandResult {
 }
 
 impl AccessArgs {
-    fn question(&self) -> Question {
+    fn question(&self, user: String) -> Question {
         let account = |name: &String| AccountName::meant_by(name).to_string();
         let group = self
             .group
             .as_ref()
             .map(|name| GroupName::meant_by(name).to_string());
         let query = Some(AccessQuery {
-            account: self.account.as_ref().map(account).unwrap_or_default(),
+            account: user,
             resource: self.app.as_ref().map(account).or(group).unwrap_or_default(),
             time: self.at,
             ..AccessQuery::default()

@@ -126,7 +126,10 @@ async fn follow(since: Option<u64>, context: &Context) -> CommandResult {
 pub(crate) async fn history(args: ShowObjectHistoryArgs, context: &Context) -> CommandResult {
     let read = args.read.read(context)?;
     let mut left = args.limit.unwrap_or(usize::MAX);
-    let mut of = parse_object_name(&args.of);
+    let mut of = match parse_object_name(&args.of) {
+        HistoryOf::Account(_) => HistoryOf::Account(context.user_at(&args.of, read).await?),
+        group @ HistoryOf::Group(_) => group,
+    };
     let mut token = String::new();
     let (mut first, mut refused) = (true, None);
     while left > 0 {

@@ -105,7 +105,7 @@ impl FactorCliCommand {
 
 async fn list(args: ListFactorsArgs, context: &Context) -> CommandResult {
     let read = args.read.read(context)?;
-    let account = AccountName::meant_by(&args.account);
+    let account = context.user_at(&args.account, read).await?;
     let listed = context.client.list_factors(&account, read).await?;
     let json = factors_json(&listed, context.client.session_revision());
     context.out.result(&json, factors_text(&listed))
@@ -177,7 +177,7 @@ fn factors_text(listed: &ListFactorsResponse) -> String {
 async fn reset(args: ResetFactorsArgs, context: &Context) -> CommandResult {
     let (client, account) = (
         context.client(args.dry_run),
-        AccountName::meant_by(&args.account),
+        context.user(&args.account).await?,
     );
     let reset = client.reset_factors(&account, None).await?;
     if !reset.mail_error.is_empty() {

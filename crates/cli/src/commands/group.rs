@@ -243,7 +243,7 @@ impl GroupCliCommand {
             Self::Show(c) => client(outer, c, show),
             Self::Add(c) => client(outer, c, add),
             Self::Remove(c) => client(outer, c, async |args, context| {
-                let members = args.members();
+                let members = context.members(args.members()).await?;
                 change(args, Vec::new(), members, context).await
             }),
             Self::Request(c) => client(outer, c, requests::request),
@@ -267,8 +267,8 @@ async fn rename(args: RenameGroupArgs, context: &Context) -> CommandResult {
 async fn modify(args: ModifyGroupArgs, context: &Context) -> CommandResult {
     let edits = args.attributes.edits();
     let members = MemberChanges {
-        add: args.add_members,
-        remove: args.remove_members,
+        add: context.members(args.add_members).await?,
+        remove: context.members(args.remove_members).await?,
     };
     if edits.is_empty() && members == MemberChanges::default() {
         return Err(CommandFailure::usage("no change is given")
@@ -304,14 +304,15 @@ async fn create(args: CreateGroupArgs, context: &Context) -> CommandResult {
     };
     let edits = new.attributes.iter();
     let edits = edits.map(|it| AttributeEdit::replace(&it.name, it.values.clone()));
+    let initial = context.members(args.members).await?;
     let members = MemberChanges {
-        add: args.members.clone(),
+        add: initial.clone(),
         remove: Vec::new(),
     };
     let (edits, scope): (Vec<_>, _) = (edits.collect(), Scope::Group(None, members));
     let warnings = Warnings::of_edits(&context.client, &edits, scope).await;
     let client = context.client(args.dry_run);
-    let group = client.create_group_with_members(new, args.members).await?;
+    let group = client.create_group_with_members(new, initial).await?;
     context.out.warn_all(warnings.0);
     if context.out.is_json() || args.dry_run {
         return shown(group, context);
@@ -341,7 +342,7 @@ async fn update(
 }
 
 async fn add(args: AddMembersArgs, context: &Context) -> CommandResult {
-    let add = args.members.members();
+    let add = context.members(args.members.members()).await?;
     if args.seconds.is_none() && !args.permanent {
         return change(args.members, add, Vec::new(), context).await;
     }

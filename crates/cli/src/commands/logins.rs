@@ -48,7 +48,8 @@ pub(crate) async fn run(args: LoginsArgs, context: &Context) -> CommandResult {
     let Some(account) = &args.account else {
         return show_hours(&context.client.count_logins().await?, context);
     };
-    let (account, read) = (AccountName::meant_by(account), args.read.read(context)?);
+    let read = args.read.read(context)?;
+    let account = context.user_at(account, read).await?;
     show_logins(&context.client.list_logins(&account, read).await?, context)
 }
 

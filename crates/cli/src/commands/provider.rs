@@ -179,7 +179,7 @@ async fn remove(NameArgs { name }: NameArgs, context: &Context) -> CommandResult
 
 async fn unlink(UnlinkArgs { provider, person }: UnlinkArgs, context: &Context) -> CommandResult {
     let (account, name) = (
-        AccountName::meant_by(&person.login_name),
+        context.user(&person.login_name).await?,
         escape(&person.login_name),
     );
     let links = context

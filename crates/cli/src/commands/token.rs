@@ -114,7 +114,7 @@ async fn create(args: CreateTokenArgs, context: &Context) -> CommandResult {
         scope: value_name(&args.scope),
         label: args.label,
         lifetime: args.expires,
-        ..NewToken::of(AccountName::meant_by(&args.account))
+        ..NewToken::of(context.user(&args.account).await?)
     };
     let created = context.client.create_token(new).await?;
     let record = AccessTokenCliOutput::from(created.token.unwrap_or_default());
@@ -146,7 +146,10 @@ pub(crate) const COLUMNS: &[TextColumn<AccessTokenCliOutput>] = &[
 
 async fn list(args: ListTokensArgs, context: &Context) -> CommandResult {
     let read = args.read.read(context)?;
-    let account = args.account.as_deref().map(AccountName::meant_by);
+    let account = match &args.account {
+        Some(account) => Some(context.user_at(account, read).await?),
+        None => None,
+    };
     let tokens = context.client.tokens(account.as_ref(), read);
     let tokens = tokens.map_ok(AccessTokenCliOutput::from);
     context.out.table(tokens, COLUMNS).await
@@ -154,7 +157,7 @@ async fn list(args: ListTokensArgs, context: &Context) -> CommandResult {
 
 async fn revoke(args: RevokeTokensArgs, context: &Context) -> CommandResult {
     let named = match args.all {
-        Some(account) => vec![TokenName::Of(AccountName::meant_by(&account))],
+        Some(account) => vec![TokenName::Of(context.user(&account).await?)],
         None => args.ids.iter().map(|id| by_id(id)).collect(),
     };
     for tokens in named {

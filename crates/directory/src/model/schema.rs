@@ -111,6 +111,19 @@ impl Schema {
         })
     }
 
+    /// Like [`by_name`](Self::by_name), but it also knows `email`, `username` and `full_name`, unless
+    /// the site has its own attribute of that name.
+    ///
+    /// Stored texts, such as rules, must not use it: a new custom attribute would change their meaning.
+    pub fn by_spelling(&self, name: &str) -> Result<&SchemaAttribute, UnknownAttributeError> {
+        self.by_name(name).or_else(|unknown| match name {
+            "email" => self.by_name("mail"),
+            "username" => self.by_name("login_name"),
+            "full_name" => self.by_name("real_name"),
+            _ => Err(unknown),
+        })
+    }
+
     /// The built-in attribute with this [usual name](SchemaAttribute::usual_name), whatever it is called at this site.
     pub fn by_usual_name(&self, name: &str) -> Option<&SchemaAttribute> {
         self.by_number(Self::builtin().by_name(name).ok()?.number)

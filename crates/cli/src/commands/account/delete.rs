@@ -44,8 +44,9 @@ pub(crate) async fn run(args: DeleteAccountArgs, context: &Context) -> CommandRe
     let (name, client) = (&args.login_name, context.client(args.dry_run));
     let source = args.password.source();
     let password = source.map(|source| read_current_password(source, name, context));
+    let user = context.user(name).await?;
     let send = async |password| {
-        let mut removal = DeleteAccount::of(AccountName::meant_by(name));
+        let mut removal = DeleteAccount::of(user.clone());
         removal.etag = args.etag.clone();
         removal.current_password = password;
         client.delete_account(removal).await

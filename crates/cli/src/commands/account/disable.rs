@@ -56,7 +56,7 @@ pub(crate) struct DisableArgs {
 /// Disables an account. Prints from when its logins are refused, and which apps may still treat it
 /// as logged in.
 pub(crate) async fn disable(args: DisableArgs, context: &Context) -> CommandResult {
-    let name = AccountName::meant_by(&args.account.login_name);
+    let name = context.user(&args.account.login_name).await?;
     if args.dry_run {
         let account = set_disabled(name, "true", &context.client(true)).await?;
         let text = format!("would disable {}", escape(&account.login_name));
@@ -115,7 +115,7 @@ pub(crate) async fn disable(args: DisableArgs, context: &Context) -> CommandResu
 /// Lets an account log in again, and names the writers that may disable it again.
 pub(crate) async fn enable(args: ActivationArgs, context: &Context) -> CommandResult {
     let client = &context.client;
-    let name = AccountName::meant_by(&args.login_name);
+    let name = context.user(&args.login_name).await?;
     let before = client.get_account(&name, Read::Linearizable).await;
     let account = set_disabled(name, "false", client).await?;
     let revision = client.session_revision();

@@ -1,10 +1,7 @@
 //! `quorid lookup`: shows the account with a login name, a mail address or a UUID.
 
-use std::pin::pin;
-
 use clap::Args;
-use futures_util::TryStreamExt as _;
-use quorid_api::{Account, AccountKinds, AccountName, Error, Reason};
+use quorid_api::AccountName;
 
 use crate::shared::{
     consistency::ConsistencyOptions, context::Context, errors::CommandResult,
@@ -27,32 +24,13 @@ pub(crate) struct LookupAccountArgs {
 }
 
 pub(crate) async fn run(args: LookupAccountArgs, context: &Context) -> CommandResult {
-    let name = &args.login_name;
-    match show(AccountName::meant_by(name), &args.read, context).await {
-        // A login name may look like a mail address, and comes first. Not every address can be a login name.
-        Err(failure) if name.contains('@') && failure.concerns_one_object() => {
-            let account = with_mail(name, &args.read, context).await?.ok_or(failure)?;
-            show(AccountName::meant_by(&account.id), &args.read, context).await
-        }
-        shown => shown,
-    }
-}
-
-async fn with_mail(
-    address: &str,
-    read: &ConsistencyOptions,
-    context: &Context,
-) -> CommandResult<Option<Account>> {
-    let quoted = address.replace('\\', "\\\\").replace('"', "\\\"");
-    let filter = format!("mail=\"{quoted}\"");
-    let found = context
-        .client
-        .accounts_of(AccountKinds::Unspecified, &filter, read.read(context)?);
-    match pin!(found).try_next().await {
-        // The text is no mail address.
-        Err(Error::Rejected(why)) if why.reason == Reason::InvalidFilter => Ok(None),
-        found => Ok(found?),
-    }
+    let read = args.read.read(context)?;
+    show(
+        context.user_at(&args.login_name, read).await?,
+        &args.read,
+        context,
+    )
+    .await
 }
 
 /// Shows an account by its login name or UUID.

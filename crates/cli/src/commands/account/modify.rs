@@ -74,7 +74,7 @@ pub(crate) async fn run(args: ModifyAccountArgs, context: &Context) -> CommandRe
         return Err(CommandFailure::usage("no change is given")
             .hint("a new login name, --real-name, --set, --new-password or --remove-password"));
     }
-    let mut change = UpdateAccount::of(AccountName::meant_by(&args.old_login_name));
+    let mut change = UpdateAccount::of(context.user(&args.old_login_name).await?);
     change.login_name = args.new_login_name;
     change.real_name = args.real_name;
     change.edits = edits;

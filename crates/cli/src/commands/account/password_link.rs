@@ -51,12 +51,13 @@ pub(crate) async fn run(args: PasswordLinkArgs, context: &Context) -> CommandRes
     let lifetime = args.expires;
     let link = match args.account {
         Some(account) => {
+            let user = context.user(&account).await?;
             let new = NewPasswordLink {
                 lifetime,
-                ..NewPasswordLink::of(AccountName::meant_by(&account))
+                ..NewPasswordLink::of(user.clone())
             };
             let link = context.client.create_password_link(new).await?;
-            warn_of_factors(&account, context).await;
+            warn_of_factors(&user, &account, context).await;
             link
         }
         None => context.client.create_operator_link(lifetime).await?,
@@ -82,11 +83,8 @@ pub(crate) fn show(link: &CreatePasswordLinkResponse, context: &Context) -> Comm
 }
 
 /// The link is made, so a failure here only costs the advice.
-async fn warn_of_factors(account: &str, context: &Context) {
-    let listed = context
-        .client
-        .list_factors(&AccountName::meant_by(account), Read::Linearizable)
-        .await;
+async fn warn_of_factors(user: &AccountName, account: &str, context: &Context) {
+    let listed = context.client.list_factors(user, Read::Linearizable).await;
     if let Ok(listed) = listed
         && !listed.factors.is_empty()
     {

@@ -49,7 +49,7 @@ pub(super) async fn run(args: PreviewArgs, context: &Context) -> CommandResult {
     let app = find(&args.name, Read::Linearizable, &context.client).await?;
     let account = match &args.person {
         Some(person) => {
-            let name = AccountName::meant_by(person);
+            let name = context.user(person).await?;
             let account = context.client.get_account(&name, Read::Linearizable);
             account.await?
         }

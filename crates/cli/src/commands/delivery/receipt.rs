@@ -149,7 +149,7 @@ fn open_apps(lines: &[Confirmation]) -> Vec<&str> {
 }
 
 pub(super) async fn show(args: ReceiptArgs, context: &Context) -> CommandResult {
-    let account = AccountName::meant_by(&args.login_name);
+    let account = context.user(&args.login_name).await?;
     let receipt = if args.wait {
         Receipt::wait(&account, &args.login_name, false, context).await?
     } else {
@@ -171,7 +171,7 @@ pub(super) async fn show(args: ReceiptArgs, context: &Context) -> CommandResult 
 }
 
 pub(super) async fn tick(args: TickArgs, context: &Context) -> CommandResult {
-    let account = AccountName::meant_by(&args.login_name);
+    let account = context.user(&args.login_name).await?;
     let mut receipt = proto::Receipt::default();
     for app in &args.apps {
         receipt = context

@@ -74,7 +74,7 @@ pub(super) async fn approve(args: AnswerArgs, context: &Context) -> CommandResul
         .client
         .approve_request(
             &GroupName::meant_by(&args.group_name),
-            &AccountName::meant_by(name),
+            &context.user(name).await?,
         )
         .await?;
     context.report(
@@ -94,7 +94,7 @@ pub(super) async fn refuse(args: AnswerArgs, context: &Context) -> CommandResult
         .client
         .refuse_request(
             &GroupName::meant_by(&args.group_name),
-            &AccountName::meant_by(name),
+            &context.user(name).await?,
         )
         .await?;
     context.report(

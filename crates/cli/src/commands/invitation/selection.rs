@@ -56,7 +56,11 @@ impl Selection {
         } else {
             self.names.into_iter().collect()
         };
-        Ok(names.iter().map(|it| AccountName::meant_by(it)).collect())
+        let mut accounts = Vec::new();
+        for name in &names {
+            accounts.push(context.user(name).await?);
+        }
+        Ok(accounts)
     }
 }
 

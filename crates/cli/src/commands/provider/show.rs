@@ -197,7 +197,7 @@ pub(super) async fn show(args: NameArgs, context: &Context) -> CommandResult {
 pub(super) async fn links(args: PersonArgs, context: &Context) -> CommandResult {
     let links = context
         .client
-        .provider_links(&AccountName::meant_by(&args.login_name), Read::Linearizable)
+        .provider_links(&context.user(&args.login_name).await?, Read::Linearizable)
         .await?;
     let printed = context.out.table(
         stream::iter(links.into_iter().map(Ok)),

@@ -179,7 +179,12 @@ impl<'t> SearchFilterParser<'t> {
             return Err(self.unexpected("`=` and a value"));
         }
         self.at += 1;
-        let attribute = self.schema.by_name(name)?;
+        // Verbatim filters are stored.
+        let attribute = if self.is_verbatim {
+            self.schema.by_name(name)?
+        } else {
+            self.schema.by_spelling(name)?
+        };
         let pattern = self.pattern()?;
         let number = attribute.number;
         Ok(match pattern {
