@@ -170,7 +170,7 @@ def test_listed_keys(agents: Agents) -> None:
         agents.documents.by_path[urlsplit(agent.name).path]["jwks"] = keys
         # `Cluster.run` does not return warnings.
         added = subprocess.run([cluster.program, *add], env=cluster.environment, capture_output=True, check=True)
-        expect(f"`app add` says how to follow a document's {change} keys", clear in added.stderr.decode(), True)
+        expect(f"`app create` says how to follow a document's {change} keys", clear in added.stderr.decode(), True)
     cluster.run(*clear.split())
     cluster.run(*add)
     expect("a key that has left the document is then refused", agents.refusals(old), {"invalid_client"})

@@ -68,7 +68,7 @@ class Guide:
         return process
 
     def secret(self, app: str) -> str:
-        """Returns the client secret that `quorid app add` has printed."""
+        """Returns the client secret that `quorid app create` has printed."""
         return self._values[f"{app.upper()}_SECRET"]
 
     def unused_steps(self) -> set[str]:
@@ -96,6 +96,6 @@ class Guide:
         )
         if done.returncode:
             raise RuntimeError(f"{code}{done.stdout}{done.stderr}")
-        if (app := re.search(r"quorid app add (\w+)", code)) and (secret := SECRET.search(done.stdout)):
+        if (app := re.search(r"quorid app create (\w+)", code)) and (secret := SECRET.search(done.stdout)):
             self._values[f"{app[1].upper()}_SECRET"] = secret[0]
         return done.stdout

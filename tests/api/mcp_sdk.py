@@ -29,7 +29,7 @@ def test(guide: Guide) -> None:
     with serve(guide.cluster, documents.answer, guide.document_port):
         guide.follow("agents")
         test_persons(guide, url)
-    expect("only `quorid app add` has fetched a metadata document", documents.fetched, ["/client.json"])
+    expect("only `quorid app create` has fetched a metadata document", documents.fetched, ["/client.json"])
     test_machines(guide, url)
 
 

@@ -85,7 +85,7 @@ class Month:
 
     def add_code_and_token(self):
         self.shell(f"echo {PASSWORD} | quorid create ben Ben --password-stdin")
-        added = self.shell(f"quorid app add notes --redirect-uri {CALLBACK} --everybody --output json")
+        added = self.shell(f"quorid app create notes --redirect-uri {CALLBACK} --everybody --output json")
         self.notes = json.loads(added)
         ben = self.reader.browser("ben")
         ben.log_in("ben", PASSWORD, "/factors/totp")
@@ -140,7 +140,7 @@ class Month:
             ben.press("Continue")
             ben.shows(text)
         expect("access_token" in self.token(f"grant_type=refresh_token&refresh_token={refresh_token}"), "no refresh")
-        self.shell("quorid mail test you@example.org")
+        self.shell("quorid email test you@example.org")
         report("a passkey, a one-time code, a refresh token and mail work as before")
 
     def mailed_link(self, address, count):
@@ -175,7 +175,7 @@ class Month:
         self.ana.shows("My apps")
 
         page = (TOP / "docs/operations/lost-passkey.md").read_text()
-        link = re.search(r"https://\S+", self.shell(re.search(r"quorid factor reset olga.*", page)[0]))[0]
+        link = re.search(r"https://\S+", self.shell(re.search(r"quorid mfa reset olga.*", page)[0]))[0]
         self.operator.open("/mail")
         self.operator.click("button", "Log in with a passkey")
         self.operator.shows("This passkey is not known here")
@@ -202,7 +202,7 @@ class Month:
         self.check_page(operator, "public-name-locked-out")
         operator.press("Invite them again")
         operator.shows("Invitations being sent: 1")
-        operator.shows("quorid factor reset olga --link")
+        operator.shows("quorid mfa reset olga --link")
 
         thief = self.reader.browsers["thief"]
         thief.page.goto(f"https://{NEW_NAME}/console")

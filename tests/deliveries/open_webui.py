@@ -103,7 +103,7 @@ def users_and_their_group_are_created(quorid: Quorid, webui: OpenWebUi) -> None:
     token_file.write_text(webui.scim.token)
     values = {"https://wiki.example.org/scim/v2": webui.scim.url, "file token": f"file {token_file}"}
     for command in ("add", "plan", "resume"):
-        quorid.cluster.follow_page(f"quorid delivery {command}", values, DELIVERIES)
+        quorid.cluster.follow_page(f"quorid provisioning {command}", values, DELIVERIES)
     quorid.settle()
     expect("the users are created", webui.roles(), {email(name): "user" for name in names})
     expect("their group has them as members", webui.members(), {email(name) for name in names})
@@ -187,9 +187,9 @@ def a_local_account_is_never_confirmed(quorid: Quorid, webui: OpenWebUi) -> None
     expect("the local account can still log in", webui.log_in(email("lou"), password)["role"], "user")
 
     webui.set_role(email("lou"), "pending")
-    quorid.cluster.follow_page("quorid delivery tick", {"ana gitea": f"louise {APP}"}, OFFBOARDING)
+    quorid.cluster.follow_page("quorid provisioning mark-done", {"ana gitea": f"louise {APP}"}, OFFBOARDING)
     receipt = quorid.run("delivery", "receipt", "louise", "--wait", "--strict")
-    expect_in("`delivery tick` closes the line", receipt, "ticked off")
+    expect_in("`provisioning mark-done` closes the line", receipt, "ticked off")
     expect("it does not count as a confirmation", CONFIRMED in receipt, False)
 
 
@@ -197,7 +197,7 @@ def the_advice_for_usernames_works(quorid: Quorid, webui: OpenWebUi) -> None:
     before = webui.emails()
     advice = "its usernames are email addresses; run: "
     _, output = quorid.attempt("delivery", "test", APP)
-    expect_in("`delivery test` has advice on usernames", output, advice)
+    expect_in("`provisioning test` has advice on usernames", output, advice)
     program, *arguments = shlex.split(output.split(advice)[1].splitlines()[0])
     expect("the advice is to send email addresses", (program, arguments[-1]), ("quorid", "scim_user_name=mail"))
     quorid.run(*arguments)

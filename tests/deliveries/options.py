@@ -82,7 +82,7 @@ def oauth(sender: Sender) -> None:
     options = ["--token-address", endpoint.url, "--client-id", "quorid", "--scope", "scim"]
     sender.add_scim("phone", app.url, *options)
     wait_for(lambda: app.state().members("callers") == ["kim", "lou"], "a delivery by OAuth")
-    # The test of `delivery create` gets a token of its own.
+    # The test of `provisioning create` gets a token of its own.
     expect("a token is kept", endpoint.forms, [{"grant_type": "client_credentials", "scope": "scim"}] * 2)
     app.token = "second-token"
     sender.run("disable", "kim", "--wait")

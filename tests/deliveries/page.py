@@ -34,12 +34,12 @@ def test(sender: Sender) -> None:
     sender.add_app("wiki", "writers")
     wiki.create("User", userName="local-admin", active=True)
 
-    follow("quorid delivery add")
+    follow("quorid provisioning create")
     expect_in(
-        "the dry run lists people and groups", follow("quorid delivery plan"), "create ana", "create_group writers"
+        "the dry run lists people and groups", follow("quorid provisioning plan"), "create ana", "create_group writers"
     )
     expect("a paused receiver gets nothing", wiki.active(), {"local-admin"})
-    follow("quorid delivery resume")
+    follow("quorid provisioning resume")
     sender.settle("wiki")
     inside = {"ana", "ben", *(f"intern{number}" for number in range(12))}
     expect("the app has who may open it, and keeps its own user", wiki.active(), inside | {"local-admin"})
@@ -50,10 +50,10 @@ def test(sender: Sender) -> None:
     expect("a change arrives", wiki.user("benno")["emails"][0]["value"], "ben@example.org")
     expect_in("disabling waits for the app", follow("quorid disable", OFFBOARDING), "wiki (scim): has confirmed")
     expect("she is out there", (wiki.user("ana")["active"], "ana" in wiki.groups()["writers"]), (False, False))
-    expect_in("the receipt stays", follow("quorid delivery receipt", OFFBOARDING), "has confirmed")
-    expect_in("the list has the state", follow("quorid delivery list"), "wiki", "scim")
-    expect_in("the details count accounts", follow("quorid delivery show"), "13 active")
-    expect_in("the test passes", follow("quorid delivery test"), "accepted")
+    expect_in("the receipt stays", follow("quorid provisioning status", OFFBOARDING), "has confirmed")
+    expect_in("the list has the state", follow("quorid provisioning list"), "wiki", "scim")
+    expect_in("the details count accounts", follow("quorid provisioning show"), "13 active")
+    expect_in("the test passes", follow("quorid provisioning test"), "accepted")
 
     interns = [f"intern{number}" for number in range(12)]
     sender.run("group", "remove", "interns", *interns)
@@ -65,7 +65,7 @@ def test(sender: Sender) -> None:
     expect("the brake holds twelve of thirteen", (sender.status("wiki")["held"], len(wiki.active())), (12, 14))
     expect("a smaller number approves nothing", sender.attempt("delivery", "approve", "wiki", "11")[0], 2)
     sender.run("disable", "intern0", "--wait")
-    follow("quorid delivery approve")
+    follow("quorid provisioning approve")
     sender.settle("wiki")
     expect("an approval lets them go", wiki.active(), {"benno", "local-admin"})
 
@@ -126,7 +126,7 @@ def adoption(sender: Sender) -> None:
 def webhooks(sender: Sender) -> None:
     port = free_port()
     values = {"https://audit.example.org/hook > secret": f"http://127.0.0.1:{port}/hook"}
-    (sender.folder / "secret").write_text(sender.cluster.follow_page("quorid delivery add", values, WEBHOOKS))
+    (sender.folder / "secret").write_text(sender.cluster.follow_page("quorid provisioning create", values, WEBHOOKS))
     code = WEBHOOKS.read_text().split("```python\n")[1].split("```")[0].replace("8000", str(port))
     receiver = sender.cluster.processes.start("webhook", ["env", "-C", sender.folder, sys.executable, "-c", code])
     receiver.wait_for_port(port)

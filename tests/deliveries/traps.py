@@ -242,7 +242,7 @@ def a_list_without_end(case: Case) -> None:
 
 
 def follow_advice(case: Case, why: str) -> None:
-    """Runs the command that `delivery test` prints after this reason."""
+    """Runs the command that `provisioning test` prints after this reason."""
     _, output = case.sender.attempt("delivery", "test", case.app)
     expect(f"the test says: {why}", why in output, True)
     case.run(*output.split(f"{why}; run: quorid ")[1].splitlines()[0].split())

@@ -62,14 +62,14 @@ def test(cluster: Cluster, upstream: Upstream) -> None:
     def follow(begin: str) -> str:
         return str(cluster.follow_page(begin, values, PAGE))
 
-    assert upstream.redirect_uri in follow("quorid provider add partner --issuer")
+    assert upstream.redirect_uri in follow("quorid provider create partner --issuer")
     follow("quorid provider test")
-    follow("quorid provider add partner --scope")
+    follow("quorid provider modify partner --scope")
     follow("quorid group create guests")
     cluster.run("app", "add", f"wiki-{name}", "--redirect-uri", CALLBACK, "--group", f"guests-{name}")
     Visit(upstream, "member").assert_refused("No account here is linked")
 
-    follow("quorid provider add partner --domain")
+    follow("quorid provider modify partner --domain")
     visit = Visit(upstream, "member")
     with cluster.killed_leader():
         assert visit.enters(), visit.browser.page

@@ -62,7 +62,7 @@ def test_options(site: Site, crm: PythonSaml) -> None:
     expect("a login begins at the portal", crm.finish(ana)["NameID"], [site.ana])
     expect("and takes no relay state from a link", ana.page.has_form("RelayState"), False)
 
-    site.follow("quorid app add crm --saml-attribute")
+    site.follow("quorid app modify crm --saml-attribute")
     site.run("app", "add", "crm", "--subject", "mail")
     site.run("group", "add", "sales", "ana", "--for", "1h")
     mail = ["ana@example.org"]
@@ -126,7 +126,7 @@ def replace_key(site: Site, crm: PythonSaml, log_in: Callable[[], object]) -> No
     expect("the app's metadata URL shows the next certificate", certificates(crm.metadata_url), [present, following])
     refreshed = site.read(crm.metadata_url)
     expect("a successor changes nothing for an app", fails(log_in, PermissionError), False)
-    site.follow("quorid app add crm --saml-key", ids)
+    site.follow("quorid app modify crm --saml-key", ids)
     expect("a switched app needs the new certificate", fails(log_in, PermissionError), True)
     crm.trust(refreshed)
     expect("which its metadata had before the switch", fails(log_in, PermissionError), False)
@@ -146,7 +146,7 @@ def presets(site: Site) -> None:
     for tenant in ("999", "1111-1111-1111"):
         refused = site.attempt(*aws, tenant)
         expect(f"{tenant} is no account of AWS", (refused.returncode, "12 digits" in refused.stderr), (2, True))
-    site.follow("quorid app add aws")
+    site.follow("quorid app create aws")
     sent = site.cluster.run_json("app", "preview", "aws", "ana")["assertion"]
     role = "arn:aws:iam::123456789012:role/ReadOnly,arn:aws:iam::123456789012:saml-provider/quorid"
     prefix = "https://aws.amazon.com/SAML/Attributes"

@@ -1,4 +1,4 @@
-"""What `quorid app add` takes from metadata and options, and what an export keeps of it."""
+"""What `quorid app create` takes from metadata and options, and what an export keeps of it."""
 
 from __future__ import annotations
 

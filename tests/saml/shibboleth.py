@@ -115,7 +115,7 @@ class Shibboleth(App):
         if not self.has_scope:
             return super().add(metadata)
         values = {"add wiki": f"add {self.name} --group sales", "wiki.xml": str(metadata)}
-        return self.site.follow("quorid app add wiki --metadata", values)
+        return self.site.follow("quorid app create wiki --metadata", values)
 
     def begin(self, browser: Browser) -> None:
         browser.open(f"{self.url}/private")

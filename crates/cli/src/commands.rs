@@ -60,7 +60,7 @@ pub(crate) enum CliCommand {
     #[command(after_help = serve::EXAMPLES)]
     Serve(Box<ServeArgs>),
     /// Creates, changes and shows the accounts of persons
-    #[command(subcommand)]
+    #[command(name = "user", alias = "account", subcommand)]
     Account(account::AccountCommand),
     #[command(flatten)]
     AccountVerb(account::Verb),
@@ -83,7 +83,7 @@ pub(crate) enum CliCommand {
     #[command(subcommand)]
     Provider(provider::ProviderCommand),
     /// Sends changes to apps by SCIM and webhooks
-    #[command(subcommand)]
+    #[command(name = "provisioning", alias = "delivery", subcommand)]
     Delivery(delivery::DeliveryCommand),
     /// Lists accounts, groups or deleted objects
     #[command(after_help = get::EXAMPLES)]
@@ -122,7 +122,7 @@ pub(crate) enum CliCommand {
     #[command(subcommand)]
     Token(token::AccessTokenSubcommand),
     /// Lists, resets and requires second factors of persons
-    #[command(subcommand)]
+    #[command(name = "mfa", alias = "factor", subcommand)]
     Factor(factor::FactorCliCommand),
     /// Registers and manages apps, APIs and machines
     #[command(subcommand)]
@@ -166,11 +166,11 @@ pub(crate) enum CliCommand {
     /// Shows and changes the servers of the cluster
     #[command(subcommand)]
     Cluster(cluster::ClusterCliCommand),
-    /// Invites operators, who administer the cluster
-    #[command(subcommand)]
+    /// The earlier spelling of `quorid admin invite`
+    #[command(subcommand, hide = true)]
     Operator(cluster::invite::OperatorCliCommand),
     /// Shows, sets and tests the mail settings
-    #[command(subcommand)]
+    #[command(name = "email", alias = "mail", subcommand)]
     Mail(mail::MailCliCommand),
     /// Creates and shows the cluster's certificates
     #[command(subcommand)]
@@ -184,7 +184,7 @@ pub(crate) enum CliCommand {
     /// Gets the HTTPS certificate from Let's Encrypt or another CA
     #[command(subcommand)]
     Acme(acme::AcmeCommand),
-    /// Recovers admin access with the backup key
+    /// Invites admins, and recovers admin access
     #[command(subcommand)]
     Admin(admin::AdminCommand),
     /// Sets up a cluster unattended, for the Helm chart and Terraform
@@ -285,7 +285,7 @@ impl CliCommand {
             Self::Health(args) => local(&outer, None, |out| health::run(&args, out)),
             Self::Doctor(c) => client(outer, c, doctor::run),
             Self::Acme(command) => command.run(outer),
-            Self::Admin(command) => command.run(&outer),
+            Self::Admin(command) => command.run(outer),
             Self::Platform(command) => command.run(outer),
             Self::Keepalived(c) => offline(&outer, c, keepalived::run),
             Self::Demo(c) => local(&outer, Some(c.display), |out| {

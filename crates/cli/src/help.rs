@@ -8,14 +8,14 @@ use clap::Command;
 pub(crate) const PARTS: &[(&str, &str)] = &[
     ("Getting started", "init join demo"),
     (
-        "Accounts",
-        "account get check-password password-link invitation ssh-keys",
+        "Users",
+        "user get check-password password-link invitation ssh-keys",
     ),
     (
-        "Groups, programs and attributes",
+        "Groups, service accounts and attributes",
         "group service token schema",
     ),
-    ("Single sign-on", "sso app access factor provider delivery"),
+    ("Single sign-on", "sso app access mfa provider provisioning"),
     (
         "History and deleted objects",
         "changes history logins revert restore purge free-name",
@@ -24,18 +24,15 @@ pub(crate) const PARTS: &[(&str, &str)] = &[
         "Import, export and backup",
         "import source export apply migrate backup",
     ),
+    ("The cluster", "doctor cluster admin email acme cert bench"),
     (
-        "The cluster",
-        "doctor cluster operator mail acme cert bench",
-    ),
-    (
-        "The server on this machine",
-        "serve health admin keepalived platform check recover salvage",
+        "The server on this host",
+        "serve health keepalived platform check recover salvage",
     ),
     ("Help and shell completion", "completions man-pages help"),
 ];
 
-/// Commands that `quorid --help` names in one line, because `quorid account` has them too.
+/// Commands that `quorid --help` names in one line, because `quorid user` has them too.
 pub(crate) const SHORT_FORMS: &str = "create lookup reverse-lookup modify disable enable delete";
 
 const OPTIONS: &str = "  -h, --help      Print help; after a command, its options and examples
@@ -58,7 +55,7 @@ pub(crate) fn arranged(cli: Command) -> Command {
     let short_forms = SHORT_FORMS.replace(' ', ", ");
     let _ = writeln!(
         text,
-        "\n{header}Short forms for accounts:{header:#}\n  {short_forms}"
+        "\n{header}Short forms for users:{header:#}\n  {short_forms}"
     );
     let _ = write!(
         text,

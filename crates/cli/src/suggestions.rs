@@ -10,20 +10,20 @@ use clap::{
 /// suggest for them. In a row with a colon, the names are subcommands of the command before the
 /// colon. `{}` is replaced by the next word of the command line.
 const SUGGESTIONS: &str = "\
-add new register adduser useradd = quorid account create {}
-show find search info id getent = quorid account show {}
-remove rm del deluser userdel = quorid account delete {}
-rename mv = quorid account modify {} NEW_NAME
-edit change update set usermod = quorid account modify {} --set mail={}@example.org
-passwd password new-password reset-password = quorid account modify {} --new-password
+add new register adduser useradd = quorid user create {}
+show find search info id getent = quorid user show {}
+remove rm del deluser userdel = quorid user delete {}
+rename mv = quorid user modify {} NEW_NAME
+edit change update set usermod = quorid user modify {} --set email={}@example.org
+passwd password new-password reset-password = quorid user modify {} --new-password
 login auth authenticate = quorid check-password {}
-login whoami su = quorid account show {} --user {}
-lock suspend = quorid account disable {}
-unsuspend = quorid account enable {}
-unlock = quorid account modify {} --clear locked_until
+login whoami su = quorid user show {} --user {}
+lock suspend = quorid user disable {}
+unsuspend = quorid user enable {}
+unlock = quorid user modify {} --clear locked_until
 undelete = quorid restore {}
 undo rollback = quorid revert REVISION
-list ls users accounts = quorid account list
+list ls users accounts = quorid user list
 groups = quorid group list
 services = quorid service list
 tokens = quorid token list
@@ -40,7 +40,10 @@ dump save = quorid backup FILE
 load = quorid import FILE
 invite = quorid invitation send {}
 invite = quorid cluster invite {}
-invite = quorid operator invite {}
+invite = quorid admin invite {}
+smtp = quorid email set
+2fa totp = quorid mfa list {}
+scim webhook = quorid provisioning list
 version = quorid --version
 cluster: list ls show info members nodes servers = quorid cluster status
 cluster: init create new = quorid init s1 --host HOST
@@ -61,8 +64,8 @@ token: delete remove rm = quorid token revoke ID
 schema: show ls get = quorid schema list
 schema: new = quorid schema create {}
 cert: create new make renew = quorid cert server {} --host HOST --ca certs
-operator: add create new = quorid operator invite {}
-operator: remove delete revoke = quorid cluster revoke operator {}";
+admin: add create new = quorid admin invite {}
+admin: remove delete revoke = quorid cluster revoke admin {}";
 
 /// Verbs with the same meaning, the usual one first.
 const SYNONYMS: [&str; 5] = [
@@ -73,9 +76,8 @@ const SYNONYMS: [&str; 5] = [
     "delete remove rm del",
 ];
 
-/// Nouns that other programs expect before a command about accounts, such as `user` in
-/// `user create`.
-const ACCOUNTS: [&str; 5] = ["user", "users", "accounts", "person", "people"];
+/// Nouns that other programs have in place of `user`.
+const ACCOUNTS: [&str; 4] = ["users", "accounts", "person", "people"];
 
 /// Rows of `SUGGESTIONS`, each with the parent command, the words that users type, and the command to suggest.
 fn rows() -> impl Iterator<Item = (&'static str, &'static str, &'static str)> {
@@ -147,9 +149,9 @@ fn commands(cli: &Command, before: &[String], wrong: &[String]) -> Vec<String> {
     let (noun, depth) = named(cli, before);
     let above = if depth == 0 { "" } else { noun.get_name() };
     if depth == 0 && ACCOUNTS.contains(&word.as_str()) && !rest.is_empty() {
-        let account = ["account".to_owned()];
+        let account = ["user".to_owned()];
         return match named(cli, &account).0.find_subcommand(&rest[0]) {
-            Some(_) => vec![format!("quorid account {}", rest.join(" "))],
+            Some(_) => vec![format!("quorid user {}", rest.join(" "))],
             None => commands(cli, &account, rest),
         };
     }
@@ -159,7 +161,7 @@ fn commands(cli: &Command, before: &[String], wrong: &[String]) -> Vec<String> {
     let mut tips = Vec::new();
     for (parent, known, meant) in rows() {
         let is_for_noun = parent == above
-            || above == "account" && parent.is_empty() && meant.starts_with("quorid account ");
+            || above == "user" && parent.is_empty() && meant.starts_with("quorid user ");
         if is_for_noun && known.split(' ').any(|known| known == word) {
             tips.push(meant.replace("{}", name));
         }
@@ -186,7 +188,7 @@ fn commands(cli: &Command, before: &[String], wrong: &[String]) -> Vec<String> {
 /// Suggests the commands that have a subcommand with the name `word`.
 fn elsewhere(cli: &Command, word: &str) -> Vec<String> {
     let above = cli.get_subcommands().filter(|it| it.get_name() != "help");
-    let above = above.filter(|it| it.find_subcommand(word).is_some());
+    let above = above.filter(|it| !it.is_hide_set() && it.find_subcommand(word).is_some());
     let found = above.map(|it| format!("quorid {} {word}", it.get_name()));
     found.collect()
 }
@@ -274,18 +276,18 @@ mod tests {
     #[test]
     fn what_people_type_leads_to_the_command_that_they_mean() {
         for (line, meant) in [
-            (&["add", "ben"][..], "quorid account create ben\n"),
-            (&["user", "create", "ben"], "quorid account create ben\n"),
-            (&["user", "add", "ben"], "quorid account create ben\n"),
-            (&["users"], "quorid account list\n"),
+            (&["add", "ben"][..], "quorid user create ben\n"),
+            (&["users", "create", "ben"], "quorid user create ben\n"),
+            (&["user", "add", "ben"], "quorid user create ben\n"),
+            (&["users"], "quorid user list\n"),
             (
                 &["passwd", "ben"],
-                "quorid account modify ben --new-password\n",
+                "quorid user modify ben --new-password\n",
             ),
             (&["--output", "text", "status"], "quorid cluster status\n"),
-            (&["invite", "s2"], "quorid operator invite s2\n"),
+            (&["invite", "s2"], "quorid admin invite s2\n"),
             (&["invite", "ben"], "quorid invitation send ben\n"),
-            (&["account", "add", "ben"], "quorid account create ben\n"),
+            (&["account", "add", "ben"], "quorid user create ben\n"),
             (&["app", "rm", "wiki"], "quorid app delete\n"),
             (
                 &["sso", "saml-key", "delete"],
@@ -300,7 +302,7 @@ mod tests {
             ),
             (&["serve", "s1.toml"], "--config s1.toml\n"),
             (&["cluster", "settings", "history=9d"], "--set history=9d\n"),
-            (&["create"], "quorid account create ana \"Ana Lima\"\n"),
+            (&["create"], "quorid user create ana \"Ana Lima\"\n"),
             (&["create", "ana", "Ana", "Lima"], "\"Ana Lima\"\n"),
             (
                 &["get", "users", "--where", "title=Head", "of", "Sales"],
@@ -340,13 +342,9 @@ mod tests {
                 let mut tips = commands(&cli, &[name.to_owned()], &[(*verb).to_owned()]);
                 // These rows of the table lead elsewhere on purpose.
                 tips.retain(|tip| {
-                    ![
-                        "quorid init",
-                        "quorid join",
-                        "quorid cluster revoke operator",
-                    ]
-                    .iter()
-                    .any(|start| tip.starts_with(start))
+                    !["quorid init", "quorid join", "quorid cluster revoke admin"]
+                        .iter()
+                        .any(|start| tip.starts_with(start))
                 });
                 tips.retain(|tip| !tip.starts_with(&format!("quorid {name} ")));
                 assert_eq!(tips, [""; 0], "{name} {verb}");

@@ -75,7 +75,7 @@ fn common_command_lines_are_accepted() {
         "lookup ana --min-revision 7",
         "reverse-lookup 0198f3a2-7c41-7d60-8a55-0d2f6b1c9e77",
         "modify ana bo --password",
-        "modify ana --real-name Ana",
+        "modify ana --full-name Ana",
         "modify ana bo --password-stdin --new-password-file pw --etag 7",
         "delete ana --password",
         "get users",

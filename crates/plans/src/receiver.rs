@@ -104,9 +104,9 @@ impl ReceiverSpec {
             Ok(receivers) if receivers.iter().any(is_complete) => Err(Error::invalid(format!(
                 "{app} already has a {protocol} endpoint"
             ))
-            .hint(format!("quorid delivery secret {app}"))
+            .hint(format!("quorid provisioning secret {app}"))
             .hint(format!(
-                "quorid account modify {app} --set {protocol}_address=URL"
+                "quorid user modify {app} --set {protocol}_address=URL"
             ))),
             Ok(_) => Ok(()),
             // A misspelled app for SCIM would be open to everybody, and so get all persons.

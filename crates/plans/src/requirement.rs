@@ -170,7 +170,7 @@ fn warning(consequence: &str, persons: &[&AffectedPerson]) -> Option<String> {
         (1, _) => format!("1 user {consequence}: {names}"),
         (count, 0) => format!("{count} users {consequence}: {names}"),
         (count, more) => format!(
-            "{count} users {consequence}: {names} and {more} more; `quorid factor require --dry-run` lists all"
+            "{count} users {consequence}: {names} and {more} more; `quorid mfa require --dry-run` lists all"
         ),
     })
 }

@@ -82,7 +82,7 @@ fn notes(preset: &SsoAppPreset, app: &SnippetValues<'_>) -> Vec<String> {
     if !preset.logout_notice.is_empty() && !app.takes_logout_notices {
         notes.push(format!(
             "The app has no back-channel logout URL yet. Set it in the app's options, or run: quorid app add {} \
-             --logout-notice '{}'",
+             --backchannel-logout '{}'",
             app.name, preset.logout_notice
         ));
     }

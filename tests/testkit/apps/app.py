@@ -25,9 +25,9 @@ ANA: dict[str, Any] = {
 
 
 class App(ABC):
-    """Program that logs people in through Quorid, with the settings that `quorid app add` prints."""
+    """Program that logs people in through Quorid, with the settings that `quorid app create` prints."""
 
-    # Name of the program, and of its preset in `quorid app add`.
+    # Name of the program, and of its preset in `quorid app create`.
     name: str
     # Commands and files that must be installed.
     needs: ClassVar[tuple[str, ...]]

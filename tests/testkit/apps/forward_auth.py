@@ -1,6 +1,6 @@
 """Reverse proxies that ask Quorid who may open an application, or that stand in front of Quorid.
 
-Their lines are those of `quorid app add` and of docs/operations/reverse-proxy.md. Only what every site of the proxy
+Their lines are those of `quorid app create` and of docs/operations/reverse-proxy.md. Only what every site of the proxy
 needs is added: addresses, a certificate and folders.
 """
 
@@ -28,7 +28,7 @@ class Guard(App):
     site: Site
     # Headers that describe the person, by the keys of `ANA`.
     headers: ClassVar[dict[str, str]]
-    # Time for which a person stays in without Quorid's consent, as `quorid app add` promises.
+    # Time for which a person stays in without Quorid's consent, as `quorid app create` promises.
     stays_in_s: ClassVar[int] = 0
 
     def begin(self) -> None:

@@ -41,7 +41,7 @@ class Gitea(App):
         self.environment["GITEA_I_AM_BEING_UNSAFE_RUNNING_AS_ROOT"] = "true"
         self.shell(f"gitea --config {config} migrate")
         # The setup as a newcomer finds it on the page: one command, whose output has the one to paste.
-        output = self.cluster.follow_page("quorid app add gitea", {"https://git.example.org": self.url})
+        output = self.cluster.follow_page("quorid app create gitea", {"https://git.example.org": self.url})
         pasted = output[output.index("gitea admin") :].replace("gitea", f"gitea --config {config}", 1)
         self.shell(f"{pasted.strip()} --required-claim-name groups --required-claim-value engineers")
         self.background(["gitea", "--config", config, "web"])

@@ -150,7 +150,7 @@ class WrongPassword(Unauthenticated):
 class CertificateRevoked(Unauthenticated):
     """The client's certificate was revoked."""
 
-    hint = "another certificate: `quorid cert operator` makes them"
+    hint = "another certificate: `quorid cert admin` makes them"
 
 
 class PermissionDenied(Rejected):

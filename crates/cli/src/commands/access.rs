@@ -55,7 +55,7 @@ pub(crate) struct AccessArgs {
     #[arg(long, requires = "since")]
     renewals: bool,
     /// Also list refusals, with their reasons
-    #[arg(long)]
+    #[arg(long = "denied", alias = "refused")]
     refused: bool,
     /// Only accounts that have a role, or can give themselves one; and the admin certificates in use
     #[arg(long)]

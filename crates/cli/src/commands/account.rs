@@ -1,4 +1,4 @@
-//! `quorid account`, and the other commands for one account.
+//! `quorid user`, and the other commands for one account.
 
 pub(crate) mod check_password;
 pub(crate) mod create;
@@ -25,8 +25,8 @@ use crate::shared::{
 
 const LIST_EXAMPLES: &str = "\
 Examples:
-  quorid account list                        the login names, one per line
-  quorid account list --where department=Sales
+  quorid user list                        the login names, one per line
+  quorid user list --where department=Sales
 
 `quorid service list` lists the accounts of programs, and `quorid get all` prints all fields.";
 
@@ -59,7 +59,7 @@ pub(crate) enum AccountCommand {
     #[command(after_help = lookup::EXAMPLES)]
     Show(ClientArgs<lookup::LookupAccountArgs>),
     /// Lists the persons who have not logged in for long
-    #[command(after_help = dormant::EXAMPLES)]
+    #[command(name = "inactive", alias = "dormant", after_help = dormant::EXAMPLES)]
     Dormant(ClientArgs<dormant::DormantArgs>),
     #[command(flatten)]
     Verb(Verb),

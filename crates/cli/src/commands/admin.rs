@@ -1,4 +1,4 @@
-//! `quorid admin`: restores admin access on a server, with the backup key.
+//! `quorid admin`: invites admins, and restores admin access with the backup key.
 
 use std::{fs, path::PathBuf, process::ExitCode};
 
@@ -12,12 +12,12 @@ use quorid_server::{
 use serde_json::json;
 
 use crate::{
-    commands::{backup::BackupDecryptionOptions, cert::ca_key},
+    commands::{backup::BackupDecryptionOptions, cert::ca_key, cluster::invite},
     shared::{
         errors::{CommandFailure, CommandResult, IntoCommandFailure as _},
         installation::{SYSTEM_DIR, operator::ClientDirOption},
         options::ConnectionOptions,
-        run::{OfflineCommandArgs, offline},
+        run::{ClientArgs, OfflineCommandArgs, client, offline},
         terminal::{CliOutputWriter, escape},
     },
 };
@@ -39,6 +39,9 @@ Examples:
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum AdminCommand {
+    /// Invites an admin, and prints the `join` command
+    #[command(after_help = invite::OPERATOR_EXAMPLES)]
+    Invite(ClientArgs<invite::InviteOperatorArgs>),
     /// Creates an admin certificate on a server, with the backup key
     #[command(after_help = RECOVER_EXAMPLES)]
     Recover(OfflineCommandArgs<RecoverArgs>),
@@ -67,10 +70,11 @@ pub(crate) struct RecoverArgs {
 }
 
 impl AdminCommand {
-    pub(crate) fn run(self, outer: &ConnectionOptions) -> ExitCode {
+    pub(crate) fn run(self, outer: ConnectionOptions) -> ExitCode {
         match self {
-            Self::Recover(c) => offline(outer, c, recover),
-            Self::TakeBackupKey(c) => offline(outer, c, take_backup_key),
+            Self::Invite(c) => client(outer, c, invite::operator),
+            Self::Recover(c) => offline(&outer, c, recover),
+            Self::TakeBackupKey(c) => offline(&outer, c, take_backup_key),
         }
     }
 }

@@ -295,7 +295,7 @@ fn to_text(backup: &VerifiedBackupSummary) -> String {
         ""
     };
     let mail = if backup.issuer.is_some() && !backup.has_mail {
-        "\nwithout   mail settings: a backup has only those of `quorid mail set`"
+        "\nwithout   mail settings: a backup has only those of `quorid email set`"
     } else {
         ""
     };

@@ -34,7 +34,7 @@ pub(crate) enum CertCliCommand {
     #[command(after_help = SERVER_EXAMPLES)]
     Server(OfflineCommandArgs<ServerCertArgs>),
     /// Creates an operator's certificate
-    #[command(after_help = OPERATOR_EXAMPLES)]
+    #[command(name = "admin", alias = "operator", after_help = OPERATOR_EXAMPLES)]
     Operator(OfflineCommandArgs<OperatorCertArgs>),
     /// Turns on automatic renewal of server certificates, and CA recovery
     #[command(after_help = manage::EXAMPLES)]
@@ -55,7 +55,7 @@ Examples:
   quorid cert server s1 --ca certs --force                       renews it, with the same hosts";
 const OPERATOR_EXAMPLES: &str = "\
 Examples:
-  quorid cert operator admin --ca certs
+  quorid cert admin admin --ca certs
   quorid cluster status --cert certs/admin.crt --key certs/admin.key";
 const SHOW_EXAMPLES: &str = "\
 Examples:
@@ -72,7 +72,7 @@ pub(crate) struct CreateCaCertificateArgs {
     days: u32,
 }
 
-/// Arguments that `quorid cert server` and `quorid cert operator` share.
+/// Arguments that `quorid cert server` and `quorid cert admin` share.
 #[derive(Args, Debug)]
 pub(crate) struct SharedLeafCertificateArgs {
     /// Directory with the certificate authority's ca.crt and ca.key [default: the current one if it has ca.crt, else that

@@ -33,7 +33,7 @@ Examples:
   quorid restore 0199e0f2-7c3a-7b52-9a4e-0c5f3f1f2a10
 
   quorid restore monday.backup --server-config s1.toml
-  quorid restore monday.backup --server-config s1.toml --end-sessions
+  quorid restore monday.backup --server-config s1.toml --revoke-sessions
   quorid restore monday.backup --data-dir /var/lib/quorid --name s1 \\
       --client-address 10.0.0.1:7400 --peer-address 10.0.0.1:7401
 
@@ -47,7 +47,7 @@ source is a backup file, a bucket or directory with scheduled backups, or a data
 
 pub(crate) const PURGE_EXAMPLES: &str = "\
 Examples:
-  quorid account delete ana && quorid purge ana  asks for a confirmation
+  quorid user delete ana && quorid purge ana  asks for a confirmation
   quorid purge group:staff --yes
 
 A purged object cannot be restored, and its names can be used again. Older logs and backups still contain it.";
@@ -80,6 +80,7 @@ pub(crate) struct PurgeObjectArgs {
 #[derive(Args, Debug)]
 pub(crate) struct ReleaseArgs {
     /// Reserved login name that becomes available again
+    #[arg(value_name = "USERNAME")]
     login_name: String,
 }
 

@@ -1,4 +1,4 @@
-//! `quorid delivery`: sends changes to apps by SCIM and webhooks, and shows how far each has come.
+//! `quorid provisioning`: sends changes to apps by SCIM and webhooks, and shows how far each has come.
 
 mod add;
 mod receipt;
@@ -25,75 +25,75 @@ use crate::shared::{
 
 const CREATE_EXAMPLES: &str = "\
 Examples:
-  quorid delivery create wiki --scim https://wiki.example.org/scim/v2 --secret-file token
-  quorid delivery create wiki --scim https://wiki.example.org/scim/v2 --secret-file token --adopt --paused
-  quorid delivery create chat --preset zulip --scim https://chat.example.org/scim/v2 --secret-file token
-  quorid delivery create audit --webhook https://audit.example.org/hook  prints the secret once
+  quorid provisioning create wiki --scim https://wiki.example.org/scim/v2 --secret-file token
+  quorid provisioning create wiki --scim https://wiki.example.org/scim/v2 --secret-file token --adopt --paused
+  quorid provisioning create chat --preset zulip --scim https://chat.example.org/scim/v2 --secret-file token
+  quorid provisioning create audit --webhook https://audit.example.org/hook  prints the secret once
 
 By SCIM, an app gets everybody who may open it, and the groups that open it. A webhook gets every change of the directory.";
 
 const LIST_EXAMPLES: &str = "\
 Examples:
-  quorid delivery list
-  quorid delivery list --output json | jq -r 'select(.state != \"current\").app'";
+  quorid provisioning list
+  quorid provisioning list --output json | jq -r 'select(.state != \"current\").app'";
 
 const SHOW_EXAMPLES: &str = "\
 Examples:
-  quorid delivery show wiki                  with the last error and the failed objects";
+  quorid provisioning show wiki                  with the last error and the failed objects";
 
 const PLAN_EXAMPLES: &str = "\
 Examples:
-  quorid delivery plan wiki                  a dry run, as before `resume` or `approve`";
+  quorid provisioning plan wiki                  a dry run, as before `resume` or `approve`";
 
 const EXISTING_EXAMPLES: &str = "\
 Examples:
-  quorid delivery existing wiki              as of the last comparison";
+  quorid provisioning existing wiki              as of the last comparison";
 
 const HEADER_EXAMPLES: &str = "\
 Examples:
-  quorid delivery header audit --header-file header   the file has a line such as `Authorization: Bearer TOKEN`
-  quorid delivery header audit --remove";
+  quorid provisioning header audit --header-file header   the file has a line such as `Authorization: Bearer TOKEN`
+  quorid provisioning header audit --remove";
 
 const TICK_EXAMPLES: &str = "\
 Examples:
-  quorid delivery tick ana gitea forum       after you have deactivated the accounts there
-  quorid delivery tick ana forum --undo";
+  quorid provisioning mark-done ana gitea forum       after you have deactivated the accounts there
+  quorid provisioning mark-done ana forum --undo";
 
 const TEST_EXAMPLES: &str = "\
 Examples:
-  quorid delivery test wiki                  works while the receiver is paused";
+  quorid provisioning test wiki                  works while the receiver is paused";
 
 const PAUSE_EXAMPLES: &str = "\
 Examples:
-  quorid delivery pause wiki
-  quorid delivery resume wiki                also tries failed objects again";
+  quorid provisioning pause wiki
+  quorid provisioning resume wiki                also tries failed objects again";
 
 const COMPARE_EXAMPLES: &str = "\
 Examples:
-  quorid delivery compare wiki               otherwise this happens once a day";
+  quorid provisioning compare wiki               otherwise this happens once a day";
 
 const APPROVE_EXAMPLES: &str = "\
 Examples:
-  quorid delivery approve wiki 140           the number that `quorid delivery show` prints";
+  quorid provisioning approve wiki 140           the number that `quorid provisioning show` prints";
 
 const REWIND_EXAMPLES: &str = "\
 Examples:
-  quorid delivery rewind audit 1200          the next webhook is the first change after revision 1200";
+  quorid provisioning rewind audit 1200          the next webhook is the first change after revision 1200";
 
 const SECRET_EXAMPLES: &str = "\
 Examples:
-  quorid delivery secret wiki --secret-file token
-  quorid delivery secret audit               prints a new secret; the old one signs too for a day";
+  quorid provisioning secret wiki --secret-file token
+  quorid provisioning secret audit               prints a new secret; the old one signs too for a day";
 
 const DELETE_EXAMPLES: &str = "\
 Examples:
-  quorid delivery delete wiki                the accounts at the app stay as they are";
+  quorid provisioning delete wiki                the accounts at the app stay as they are";
 
 const RECEIPT_EXAMPLES: &str = "\
 Examples:
-  quorid delivery receipt ana
-  quorid delivery receipt ana --wait         as `quorid account disable --wait` does; also after a deletion
-  quorid delivery receipt ana --strict       also fails while something is left to do by hand";
+  quorid provisioning status ana
+  quorid provisioning status ana --wait         as `quorid user disable --wait` does; also after a deletion
+  quorid provisioning status ana --strict       also fails while something is left to do by hand";
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum DeliveryCommand {
@@ -140,10 +140,10 @@ pub(crate) enum DeliveryCommand {
     #[command(alias = "remove", after_help = DELETE_EXAMPLES)]
     Delete(ClientArgs<Selection>),
     /// Says which apps have confirmed the present state of an account
-    #[command(after_help = RECEIPT_EXAMPLES)]
+    #[command(name = "status", alias = "receipt", after_help = RECEIPT_EXAMPLES)]
     Receipt(ClientArgs<receipt::ReceiptArgs>),
     /// Ticks off apps on the receipt of a person who has left
-    #[command(after_help = TICK_EXAMPLES)]
+    #[command(name = "mark-done", alias = "tick", after_help = TICK_EXAMPLES)]
     Tick(ClientArgs<receipt::TickArgs>),
 }
 
@@ -243,9 +243,8 @@ impl Selection {
                 .as_ref()
                 .map_or(String::new(), |it| format!("{it} "));
             let message = format!("{} has no {kind}receiver", self.app.app);
-            return Err(
-                CommandFailure::not_found(Cause::NoReceiver, message).hint("quorid delivery list")
-            );
+            return Err(CommandFailure::not_found(Cause::NoReceiver, message)
+                .hint("quorid provisioning list"));
         }
         Ok(receivers)
     }
@@ -275,7 +274,7 @@ async fn approve(args: ApproveArgs, context: &Context) -> CommandResult {
         } else {
             "deactivations"
         };
-        let hint = format!("quorid delivery plan {}", selection.app.app);
+        let hint = format!("quorid provisioning plan {}", selection.app.app);
         return Err(
             CommandFailure::usage(format!("{held} {what} wait, not {}", args.count)).hint(hint),
         );

@@ -1,4 +1,4 @@
-//! `quorid factor`: lists and resets the second factors of persons, and sets requirements for their logins.
+//! `quorid mfa`: lists and resets the second factors of persons, and sets requirements for their logins.
 
 mod require;
 
@@ -24,15 +24,15 @@ use require::{RequireLoginArgs, RequirementOptions};
 
 const LIST_EXAMPLES: &str = "\
 Examples:
-  quorid factor list ana
-  quorid factor list ana --output json | jq .recovery_codes_left
+  quorid mfa list ana
+  quorid mfa list ana --output json | jq .recovery_codes_left
   quorid get users --where 'not second_factors=*'    persons without a second factor";
 
 const RESET_EXAMPLES: &str = "\
 Examples:
-  quorid factor reset ana --dry-run
-  quorid factor reset ana
-  quorid factor reset ana --link             for a lost passkey, also your own
+  quorid mfa reset ana --dry-run
+  quorid mfa reset ana
+  quorid mfa reset ana --link             for a lost passkey, also your own
 
 First verify that the request comes from the account's owner: after a reset, the password alone is enough to log in.
 The owner's sessions end, and the owner gets a mail. The help desk can reset accounts without a role; operators can
@@ -40,19 +40,19 @@ reset all accounts. A person without a password then needs the link.";
 
 const REQUIRE_EXAMPLES: &str = "\
 Examples:
-  quorid factor require --group staff --dry-run      lists the affected persons
-  quorid factor require --group staff                asks first, if somebody is affected
-  quorid factor require --roles --yes
-  quorid factor require --everybody
-  quorid factor require --app vault --fresh-login
+  quorid mfa require --group staff --dry-run      lists the affected persons
+  quorid mfa require --group staff                asks first, if somebody is affected
+  quorid mfa require --roles --yes
+  quorid mfa require --everybody
+  quorid mfa require --app vault --reauthenticate
 
 Persons without a second factor must add one at their next login in a browser. Except with --app, LDAP, SCIM and
 the API refuse the passwords of the affected persons, who need tokens there. Needs an operator, and single sign-on.";
 
 const WAIVE_EXAMPLES: &str = "\
 Examples:
-  quorid factor waive --group staff
-  quorid factor waive --app vault --fresh-login
+  quorid mfa waive --group staff
+  quorid mfa waive --app vault --reauthenticate
 
 Requirements of other groups, apps and roles stay. People keep their second factors, and are still asked for them.";
 

@@ -111,7 +111,7 @@ pub(crate) enum GroupCliCommand {
     #[command(after_help = requests::EXAMPLES)]
     Approve(ClientArgs<requests::AnswerArgs>),
     /// Refuses a request for membership
-    #[command(after_help = requests::EXAMPLES)]
+    #[command(name = "deny", alias = "refuse", after_help = requests::EXAMPLES)]
     Refuse(ClientArgs<requests::AnswerArgs>),
     /// Lets a rule such as department=Sales decide which persons are in a group
     #[command(after_help = rule::EXAMPLES)]
@@ -185,7 +185,7 @@ pub(crate) struct MembershipArgs {
     /// The group's name or UUID
     group_name: String,
     /// Login names or UUIDs of accounts
-    #[arg(value_name = "LOGIN_NAME", required_unless_present = "groups")]
+    #[arg(value_name = "USERNAME", required_unless_present = "groups")]
     accounts: Vec<String>,
     /// Name or UUID of a nested group to add or remove; may be given more than once
     #[arg(long = "group", value_name = "GROUP_NAME")]

@@ -409,7 +409,7 @@ impl Setup<'_> {
             if let Some(site) = self.site {
                 let changed = client.change_site(site).await;
                 changed.map_err(|error| {
-                    CommandFailure::from(error).hint("quorid mail set, once the server runs")
+                    CommandFailure::from(error).hint("quorid email set, once the server runs")
                 })?;
             }
             report.link = Some(client.create_operator_link(None).await?);

@@ -26,7 +26,7 @@ Examples:
   quorid invitation send --all --dry-run     counts who would be invited
   quorid invitation send --where department=Sales
   quorid invitation send --group staff --no-wait
-  quorid invitation send --unanswered        another mail to all who have not answered
+  quorid invitation send --pending        another mail to all who have not answered
 
 Each person gets a mail with a link that is valid for a week, and chooses a passkey or a password there. Persons who can
 log in, have no mail address or were invited before are skipped and counted. The servers send the mails, also after this
@@ -41,7 +41,7 @@ Examples:
 const CANCEL_EXAMPLES: &str = "\
 Examples:
   quorid invitation cancel ana
-  quorid invitation cancel --unanswered      empties the queue, and ends all links
+  quorid invitation cancel --pending      empties the queue, and ends all links
 
 Mails that wait are not sent, and the links in sent mails become invalid.";
 

@@ -44,13 +44,13 @@ Examples:
   quorid join quorid1-...                    as root for a new server, as yourself for an operator
   quorid join < token.txt                    hides the token from other users of this machine
 
-`quorid cluster invite` and `quorid operator invite` print the whole command. Keep the inviting command running until
+`quorid cluster invite` and `quorid admin invite` print the whole command. Keep the inviting command running until
 `quorid join` has finished. If `quorid join` is interrupted, run it again.";
 
 /// Interval at which the invited machine asks for the answer to its request.
 const ASK_EVERY: Duration = Duration::from_millis(200);
 
-/// Time without a message from `quorid cluster invite` or `quorid operator invite` after which that
+/// Time without a message from `quorid cluster invite` or `quorid admin invite` after which that
 /// command is assumed to have exited. Longer than it needs to find a new leader.
 const MISSING_MAX: Duration = Duration::from_secs(5);
 
@@ -433,7 +433,7 @@ fn unanswered() -> CommandFailure {
     let why = "nobody answers for this invitation: it was used already, has expired, or the command \
                that printed it has ended";
     CommandFailure::check_failed(Cause::Invitation, why).hint(
-        "quorid cluster invite NAME or quorid operator invite NAME, as an operator; keep it running \
+        "quorid cluster invite NAME or quorid admin invite NAME, as an operator; keep it running \
          until this command has finished",
     )
 }

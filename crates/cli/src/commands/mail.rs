@@ -1,4 +1,4 @@
-//! `quorid mail`: shows and sets the mail server for all servers, and lets each of them send a test mail.
+//! `quorid email`: shows and sets the mail server for all servers, and lets each of them send a test mail.
 
 use std::{collections::BTreeSet, path::PathBuf, process::ExitCode};
 
@@ -24,26 +24,26 @@ use crate::shared::{
 
 const TEST_EXAMPLES: &str = "\
 Examples:
-  quorid mail test you@example.org
+  quorid email test you@example.org
 
 Each server sends one mail. The exit code is 1 if one of them fails.";
 
 const SET_EXAMPLES: &str = "\
 Examples:
-  quorid mail set --host mail.example.org:587 --from id@example.org --mail-user id --secret-file password.txt
-  quorid mail set --host localhost:25 --tls none --from id@example.org
-  quorid mail set --secret-file new.txt      changes only the password
+  quorid email set --host mail.example.org:587 --from id@example.org --mail-user id --secret-file password.txt
+  quorid email set --host localhost:25 --tls none --from id@example.org
+  quorid email set --secret-file new.txt      changes only the password
 
 The settings hold for all servers at once, and are stored only if the mail server accepts the login and the sender. A
 table [mail] in a server's configuration file wins. Needs single sign-on.";
 
 const SHOW_EXAMPLES: &str = "\
 Examples:
-  quorid mail show";
+  quorid email show";
 
 const REMOVE_EXAMPLES: &str = "\
 Examples:
-  quorid mail remove";
+  quorid email remove";
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum MailCliCommand {
@@ -86,7 +86,7 @@ pub(crate) struct SetArgs {
     #[arg(long, value_name = "FILE")]
     secret_file: Option<PathBuf>,
     /// Token endpoint for a login by XOAUTH2; '' for a login by password
-    #[arg(long, value_name = "URL")]
+    #[arg(long = "token-url", alias = "token-address", value_name = "URL")]
     token_address: Option<String>,
     /// Client id at that endpoint
     #[arg(long, value_name = "ID")]
@@ -155,7 +155,7 @@ async fn set(args: SetArgs, context: &Context) -> CommandResult {
     show(context.client.change_site(change).await?, context)?;
     context
         .out
-        .note("then let each server send a mail: quorid mail test you@example.org");
+        .note("then let each server send a mail: quorid email test you@example.org");
     Ok(())
 }
 
@@ -204,7 +204,7 @@ async fn test(args: TestMailArgs, context: &Context) -> CommandResult {
     for (server, answer) in servers.iter().zip(join_all(sending).await) {
         match &answer {
             Ok(answer) if answer.error.is_empty() => {}
-            Ok(_) => _ = hints.insert("quorid mail set; or, if that server has a table [mail] in its configuration, correct it and restart the server"),
+            Ok(_) => _ = hints.insert("quorid email set; or, if that server has a table [mail] in its configuration, correct it and restart the server"),
             Err(_) => _ = hints.insert("quorid cluster status, for the servers that do not answer"),
         }
         let (mail_server, error) = match answer {

@@ -32,7 +32,7 @@ Examples:
   quorid migrate ldap ldaps://ldap.example.org --dry-run
   quorid migrate ldap ldap://ldap.example.org --bind cn=admin,dc=example,dc=org \\
     --bind-password-file admin.password --rejected rejected.csv
-  quorid migrate ldap ldap://ldap.example.org --people '(&(objectClass=person)(!(ou=former)))'
+  quorid migrate ldap ldap://ldap.example.org --user-filter '(&(objectClass=person)(!(ou=former)))'
   quorid migrate ldap ldaps://ldap.example.org --replace-passwords --delete
 
 People become accounts, with their password hashes if the --bind user may read them. Groups are copied
@@ -78,7 +78,7 @@ pub(crate) struct LdapMigrationArgs {
     base: Option<String>,
     /// LDAP filter for the entries that become accounts
     #[arg(
-        long,
+        long = "user-filter", alias = "people",
         value_name = "FILTER",
         default_value = reader::USERS
     )]
@@ -163,7 +163,7 @@ pub(crate) async fn ldap(args: LdapMigrationArgs, context: &Context) -> Result<(
             }
             LdifLoginNamesError::Empty => {
                 let why = format!("{name} shows no users below `{base}`, so --delete would delete everybody");
-                CommandFailure::usage(why).hint("check --people, --base and the permissions of --bind")
+                CommandFailure::usage(why).hint("check --user-filter, --base and the permissions of --bind")
             }
             LdifLoginNamesError::Unreadable(error) => CommandFailure::input(format!("{name}: {error}")),
         })?;

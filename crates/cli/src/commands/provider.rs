@@ -34,7 +34,7 @@ const MODIFY_EXAMPLES: &str = "\
 Examples:
   quorid provider modify google --secret-file new-secret
 
-Only the given options change. `quorid account disable NAME` switches a provider off.";
+Only the given options change. `quorid user disable NAME` switches a provider off.";
 
 const ADD_EXAMPLES: &str = "\
 Examples:
@@ -107,6 +107,7 @@ pub(crate) struct NameArgs {
 #[derive(Args, Debug)]
 pub(crate) struct PersonArgs {
     /// Login name or UUID of the person
+    #[arg(value_name = "USERNAME")]
     login_name: String,
 }
 

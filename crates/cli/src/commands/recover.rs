@@ -28,7 +28,7 @@ pub(crate) const EXAMPLES: &str = "\
 Examples:
   quorid recover /var/lib/quorid             explains which changes may be lost, and asks first
   quorid recover /var/lib/quorid --yes
-  quorid recover /var/lib/quorid --end-sessions
+  quorid recover /var/lib/quorid --revoke-sessions
   quorid recover /var/lib/quorid --addresses s1=10.0.1.1:7401,10.0.1.1:7400 \\
       s2=10.0.1.2:7401,10.0.1.2:7400 s3=10.0.1.3:7401,10.0.1.3:7400
 
@@ -56,7 +56,11 @@ pub(crate) struct RecoverClusterArgs {
     #[arg(long, conflicts_with = "addresses")]
     accept_loss: bool,
     /// End all sessions, logins to apps, remembered devices and password links
-    #[arg(long, conflicts_with = "addresses")]
+    #[arg(
+        long = "revoke-sessions",
+        alias = "end-sessions",
+        conflicts_with = "addresses"
+    )]
     end_sessions: bool,
     /// Only record new addresses of all members of the cluster, each as NAME=PEER_ADDRESS,CLIENT_ADDRESS
     #[arg(long, num_args = 1.., value_name = "SERVER", conflicts_with = "yes")]
@@ -141,7 +145,7 @@ fn warning(survivor: &SurvivingServerSummary, ends_sessions: bool) -> String {
         lines.push(format!("- All {LOGINS} end."));
     } else if survivor.may_lack_changes() {
         lines.push(format!(
-            "- So do {LOGINS}. To end all of these, run this command with --end-sessions, before other servers join."
+            "- So do {LOGINS}. To end all of these, run this command with --revoke-sessions, before other servers join."
         ));
     }
     lines.join("\n")

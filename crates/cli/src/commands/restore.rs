@@ -28,7 +28,7 @@ pub(crate) const REVIVED: &str = "old passwords, API tokens, client secrets, sec
     deleted accounts, group memberships, revoked certificates and replaced signing keys";
 pub(crate) const DRILL: &str = "this is a drill: it opens no outgoing connections and makes no scheduled \
     backups; it has the real signing keys, so protect it like production and delete it afterwards";
-/// The credentials that `--end-sessions` ends.
+/// The credentials that `--revoke-sessions` ends.
 pub(crate) const LOGINS: &str =
     "sessions, access and refresh tokens, remembered devices and password links";
 
@@ -60,7 +60,7 @@ pub(crate) struct TargetOptions {
 #[derive(Args, Debug, Default)]
 pub(crate) struct SourceOptions {
     /// End all sessions, logins to apps, remembered devices and password links of the backup
-    #[arg(long)]
+    #[arg(long = "revoke-sessions", alias = "end-sessions")]
     end_sessions: bool,
     /// Restore a copy for testing, which opens no outgoing connections and says so on every page
     #[arg(long)]
@@ -166,7 +166,7 @@ pub(crate) fn restore_as(
     for NonCanonicalAccount { id, login_name } in unreachable {
         out.warn(&format!(
             "account {id} is not found by its login name, {login_name}, because names are normalised differently now; \
-             to rename it: quorid modify {id} NEW_LOGIN_NAME"
+             to rename it: quorid modify {id} NEW_USERNAME"
         ));
     }
     if out.is_json() {
@@ -221,7 +221,7 @@ fn advise(restored: &BackupRestoreSummary, ended_sessions: bool, out: CliOutputW
         out.note(&format!("all {LOGINS} have ended"));
     } else {
         out.note(&format!(
-            "so do {LOGINS}; to end all of these, move the data directory aside and restore again with --end-sessions; \
+            "so do {LOGINS}; to end all of these, move the data directory aside and restore again with --revoke-sessions; \
              once the server has been in use, do so with a new encrypted backup"
         ));
     }

@@ -21,7 +21,7 @@ Examples:
   quorid schema create badge_number --unique --changed-by manager --read-by staff
   quorid schema create skill --multi 20 --index
   quorid schema create cost_center --of accounts,groups
-  quorid account modify ana --set badge_number=4711
+  quorid user modify ana --set badge_number=4711
 
 Once added, an attribute's definition cannot be changed or removed.";
 

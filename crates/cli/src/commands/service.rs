@@ -1,4 +1,4 @@
-//! `quorid service`: manages service accounts, which programs use. `quorid account` works for them too.
+//! `quorid service`: manages service accounts, which programs use. `quorid user` works for them too.
 
 use std::process::ExitCode;
 
@@ -85,6 +85,7 @@ pub(crate) enum ServiceAccountCliCommand {
 #[derive(Args, Debug)]
 pub(crate) struct CreateServiceAccountArgs {
     /// Login name of the service account, unique among services and persons
+    #[arg(value_name = "USERNAME")]
     login_name: String,
     #[command(flatten)]
     password: PasswordInputCliOptions,
@@ -112,6 +113,7 @@ pub(crate) struct ShowServiceAccountArgs {
 #[derive(Args, Debug)]
 pub(crate) struct ServiceAccountNameArgs {
     /// Login name or UUID of the service account
+    #[arg(value_name = "USERNAME")]
     login_name: String,
 }
 
@@ -171,7 +173,7 @@ async fn check_kind(args: &ServiceAccountNameArgs, read: Read, context: &Context
     let name = escape(&args.login_name);
     Err(
         CommandFailure::usage(format!("`{name}` is the account of a person"))
-            .hint("quorid account, which is for all accounts"),
+            .hint("quorid user, which is for all accounts"),
     )
 }
 

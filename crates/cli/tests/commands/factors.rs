@@ -1,4 +1,4 @@
-//! Tests of second factors with real servers: `quorid factor`, files of accounts, and backups.
+//! Tests of second factors with real servers: `quorid mfa`, files of accounts, and backups.
 
 mod browser;
 mod cluster_secret;

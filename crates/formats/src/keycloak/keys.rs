@@ -28,7 +28,7 @@ pub(super) const REALM_LOSSES: [(&str, &str); 11] = [
     ),
     (
         "loginTheme",
-        "set the name, color and logo with `quorid sso set`",
+        "set the name, color and logo with `quorid sso modify`",
     ),
     (
         "registrationAllowed",

@@ -207,7 +207,7 @@ impl PersonRules {
         }
         if mail.is_some() && !is_verified {
             account.left_out.push(
-                "the email address was left out: it is not verified; add --trust-addresses to import it"
+                "the email address was left out: it is not verified; add --trust-emails to import it"
                     .to_owned(),
             );
         }

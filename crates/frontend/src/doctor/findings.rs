@@ -494,7 +494,7 @@ fn email(facts: &Facts) -> Finding {
             format!(
                 "invitations, password resets and expiry warnings cannot be sent from {without}"
             ),
-            "quorid mail set",
+            "quorid email set",
         )
     } else if !facts.has_admin_email {
         problem(

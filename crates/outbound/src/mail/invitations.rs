@@ -28,7 +28,7 @@ use crate::reason;
 
 /// Reason why a server without mail settings sends no invitations.
 pub const NO_MAIL_SERVER: &str = "invitations need a mail server: an admin can configure one on the Email page, with \
-    `quorid mail set`, or with the `mail.server` setting";
+    `quorid email set`, or with the `mail.server` setting";
 
 /// Interval at which the leader looks at an empty queue.
 const LOOK: Duration = Duration::from_millis(500);

@@ -62,7 +62,11 @@ pub struct AppSpec {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub logout_uris: Vec<String>,
     /// Address at which the servers notify the app that a user's session has ended (back-channel logout)
-    #[arg(long = "logout-notice", value_name = "URL")]
+    #[arg(
+        long = "backchannel-logout",
+        alias = "logout-notice",
+        value_name = "URL"
+    )]
     pub logout_notice_address: Option<String>,
     /// Group whose members may open the app; may be given more than once [default: everybody may]
     #[arg(long = "group", value_name = "GROUP_NAME")]

@@ -30,13 +30,13 @@ pub struct ScimOptions {
     #[arg(long)]
     pub no_groups: bool,
     /// Never try this part of SCIM, such as patch or member_filter; may be repeated
-    #[arg(long, value_name = "FEATURE")]
+    #[arg(long = "unsupported", alias = "lacks", value_name = "FEATURE")]
     pub lacks: Vec<String>,
     /// Let the brake hold mass creation too
-    #[arg(long)]
+    #[arg(long = "limit-creations", alias = "brake-creation")]
     pub brake_creation: bool,
     /// Get access tokens from this OAuth endpoint; the secret is then the client secret
-    #[arg(long, value_name = "URL")]
+    #[arg(long = "token-url", alias = "token-address", value_name = "URL")]
     pub token_address: Option<String>,
     /// Client ID at the OAuth endpoint
     #[arg(long, value_name = "ID")]

@@ -176,7 +176,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.app }} has lacked a change for {{ $value | humanizeDuration }}"
-          description: People who have left may still be in the app. See the cause by quorid delivery show.
+          description: People who have left may still be in the app. See the cause by quorid provisioning show.
           runbook_url: https://github.com/quorid/quorid/blob/main/docs/operations/monitoring.md#quoriddeliverybehind
       - alert: QuoridDeliveryRefused
         expr: max by (job, app) (quorid_delivery_failed_objects) > 0
@@ -184,7 +184,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.app }} refuses {{ $value }} users, groups or memberships"
-          description: See its reasons by quorid delivery show.
+          description: See its reasons by quorid provisioning show.
           runbook_url: https://github.com/quorid/quorid/blob/main/docs/operations/monitoring.md#quoriddeliveryrefused
       - alert: QuoridDeactivationsHeld
         expr: max by (job, app) (quorid_delivery_held_deactivations) > 0
@@ -192,7 +192,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $value }} deactivations at {{ $labels.app }} wait for an operator"
-          description: Read them by quorid delivery plan. Then undo the change, or approve them.
+          description: Read them by quorid provisioning plan. Then undo the change, or approve them.
           runbook_url: https://github.com/quorid/quorid/blob/main/docs/operations/monitoring.md#quoriddeactivationsheld
       - alert: QuoridCreationsHeld
         expr: max by (job, app) (quorid_delivery_held_creations) > 0
@@ -200,7 +200,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $value }} new accounts at {{ $labels.app }} wait for an operator"
-          description: Read them by quorid delivery plan. Then undo the change, or approve them.
+          description: Read them by quorid provisioning plan. Then undo the change, or approve them.
           runbook_url: https://github.com/quorid/quorid/blob/main/docs/operations/monitoring.md#quoridcreationsheld
       - alert: QuoridSourceOverdue
         expr: min by (job, source) (quorid_source_overdue) == 1

@@ -23,6 +23,7 @@ Examples:
 #[derive(Args, Debug)]
 pub(crate) struct CheckPasswordArgs {
     /// Login name or UUID of the account
+    #[arg(value_name = "USERNAME")]
     login_name: String,
     #[command(flatten)]
     password: PasswordInputCliOptions,

@@ -20,21 +20,23 @@ use crate::{
 
 pub(crate) const EXAMPLES: &str = "\
 Examples:
-  quorid account create ana \"Ana Lima\"       prints the new account's UUID
-  quorid account create ana \"Ana Lima\" --set mail=ana@example.org --set department=Sales
-  quorid account create ana \"Ana Lima\" --set mail=ana@example.org --invite
-  quorid account create ana \"Ana Lima\" --posix --set home=/home/ana --set shell=/bin/bash
-  quorid account create gitea --service --set description=\"Code hosting\"
-  quorid account create ana --password       asks for a password
-  pass show ana | quorid account create ana \"Ana Lima\" --password-stdin
-  quorid account create ana \"Ana Lima\" --output json | jq -r .revision";
+  quorid user create ana \"Ana Lima\"       prints the new account's UUID
+  quorid user create ana \"Ana Lima\" --set mail=ana@example.org --set department=Sales
+  quorid user create ana \"Ana Lima\" --set mail=ana@example.org --invite
+  quorid user create ana \"Ana Lima\" --posix --set home=/home/ana --set shell=/bin/bash
+  quorid user create gitea --service --set description=\"Code hosting\"
+  quorid user create ana --password       asks for a password
+  pass show ana | quorid user create ana \"Ana Lima\" --password-stdin
+  quorid user create ana \"Ana Lima\" --output json | jq -r .revision";
 
 #[derive(Args, Debug)]
 pub(crate) struct CreateAccountArgs {
     /// Login name of the new account, unique in the directory without regard to case
+    #[arg(value_name = "USERNAME")]
     login_name: String,
     /// The owner's real name [default: your name on this system; for an account that you create as an operator or with
     /// --user, its login name]
+    #[arg(value_name = "FULL_NAME")]
     real_name: Option<String>,
     /// Create a service account, for a program; it has no real name
     #[arg(long, conflicts_with = "real_name")]

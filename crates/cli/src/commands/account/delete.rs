@@ -10,13 +10,14 @@ use crate::{
 
 pub(crate) const EXAMPLES: &str = "\
 Examples:
-  quorid account delete ana                  asks for the account's password if it is needed
-  quorid account delete ana --password-file ana.pw
-  quorid account delete ana --etag 12f3      only if nobody changed it since";
+  quorid user delete ana                  asks for the account's password if it is needed
+  quorid user delete ana --password-file ana.pw
+  quorid user delete ana --etag 12f3      only if nobody changed it since";
 
 #[derive(Args, Debug)]
 pub(crate) struct DeleteAccountArgs {
     /// Login name or UUID of the account to delete
+    #[arg(value_name = "USERNAME")]
     login_name: String,
     #[command(flatten)]
     password: PasswordInputCliOptions,

@@ -21,16 +21,16 @@ use crate::{
 
 pub(crate) const DISABLE_EXAMPLES: &str = "\
 Examples:
-  quorid account disable ana                 from the printed revision on, every server refuses ana
-  quorid account disable ana --wait          returns when every app has confirmed, and lists what is left to do by hand
-  quorid account disable ana --output json | jq -r '.apps[] | select(.told | not).client_id'
+  quorid user disable ana                 from the printed revision on, every server refuses ana
+  quorid user disable ana --wait          returns when every app has confirmed, and lists what is left to do by hand
+  quorid user disable ana --output json | jq -r '.apps[] | select(.told | not).client_id'
 
 The output lists the apps that the account was logged in to. The account keeps its attributes and groups.
-No sync or SCIM client enables it again; `quorid account enable ana` does.";
+No sync or SCIM client enables it again; `quorid user enable ana` does.";
 
 pub(crate) const ENABLE_EXAMPLES: &str = "\
 Examples:
-  quorid account enable ana                  ana can log in again, with the same password
+  quorid user enable ana                  ana can log in again, with the same password
 
 This lifts every hold on the account. A source or SCIM client that still lists the user as inactive
 disables them again; the output names it.";
@@ -38,6 +38,7 @@ disables them again; the output names it.";
 #[derive(Args, Debug)]
 pub(crate) struct ActivationArgs {
     /// Login name or UUID of the account
+    #[arg(value_name = "USERNAME")]
     login_name: String,
 }
 

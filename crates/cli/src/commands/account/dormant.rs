@@ -1,4 +1,4 @@
-//! `quorid account dormant`: lists the persons who have not logged in for long.
+//! `quorid user inactive`: lists the persons who have not logged in for long.
 
 use std::time::Duration;
 
@@ -14,9 +14,9 @@ use crate::shared::{
 
 pub(super) const EXAMPLES: &str = "\
 Examples:
-  quorid account dormant --after 90d                a dry run
+  quorid user inactive --after 90d                a dry run
   quorid cluster settings --set dormant_after=90d   warns them, and disables them 14 days later
-  quorid account dormant                            who is warned, and until when
+  quorid user inactive                            who is warned, and until when
   quorid modify ana --set never_dormant=true        an exception";
 
 #[derive(Args, Debug)]

@@ -10,14 +10,15 @@ use crate::shared::{
 
 pub(crate) const EXAMPLES: &str = "\
 Examples:
-  quorid account show ana
-  quorid account show ana@example.org
-  quorid account show ana --output json | jq -r .id
-  quorid account show ana --consistency stale  any server answers, even without a leader";
+  quorid user show ana
+  quorid user show ana@example.org
+  quorid user show ana --output json | jq -r .id
+  quorid user show ana --consistency stale  any server answers, even without a leader";
 
 #[derive(Args, Debug)]
 pub(crate) struct LookupAccountArgs {
     /// Login name, mail address or UUID of the account to show
+    #[arg(value_name = "USERNAME")]
     login_name: String,
     #[command(flatten)]
     read: ConsistencyOptions,

@@ -20,21 +20,23 @@ use crate::shared::{
 
 pub(crate) const EXAMPLES: &str = "\
 Examples:
-  quorid account modify ana ana.lima         renames; the UUID stays
-  quorid account modify ana --real-name \"Ana Lima-Cruz\"
-  quorid account modify ana --set mail=ana@example.org --add phone=\"+351 21 000 0000\" --clear title
-  quorid account modify ana --new-password   asks for the new one, and for the old one if needed
-  quorid account modify ana ana.lima --etag \"$(quorid account show ana --output json | jq -r .etag)\"
-  printf '%s\\n' \"$OLD\" \"$NEW\" | quorid account modify ana --password-stdin --new-password-stdin";
+  quorid user modify ana ana.lima         renames; the UUID stays
+  quorid user modify ana --full-name \"Ana Lima-Cruz\"
+  quorid user modify ana --set mail=ana@example.org --add phone=\"+351 21 000 0000\" --clear title
+  quorid user modify ana --new-password   asks for the new one, and for the old one if needed
+  quorid user modify ana ana.lima --etag \"$(quorid user show ana --output json | jq -r .etag)\"
+  printf '%s\\n' \"$OLD\" \"$NEW\" | quorid user modify ana --password-stdin --new-password-stdin";
 
 #[derive(Args, Debug)]
 pub(crate) struct ModifyAccountArgs {
     /// Current login name of the account, or its UUID
+    #[arg(value_name = "USERNAME")]
     pub(crate) old_login_name: String,
     /// New login name of the account; required unless another option changes the account
+    #[arg(value_name = "NEW_USERNAME")]
     new_login_name: Option<String>,
     /// New real name of the account's owner
-    #[arg(long, value_name = "NAME")]
+    #[arg(long = "full-name", alias = "real-name", value_name = "NAME")]
     real_name: Option<String>,
     #[command(flatten)]
     attributes: AttributeChangeCliOptions,
@@ -72,7 +74,7 @@ pub(crate) async fn run(args: ModifyAccountArgs, context: &Context) -> CommandRe
         && password == PasswordChange::Keep
     {
         return Err(CommandFailure::usage("no change is given")
-            .hint("a new login name, --real-name, --set, --new-password or --remove-password"));
+            .hint("a new login name, --full-name, --set, --new-password or --remove-password"));
     }
     let mut change = UpdateAccount::of(context.user(&args.old_login_name).await?);
     change.login_name = args.new_login_name;

@@ -15,7 +15,7 @@ pub(crate) const EXAMPLES: &str = "\
 Examples:
   quorid password-link ana                   prints a link for Ana, valid for a day
   quorid password-link ana --expires 1h
-  quorid password-link --new-operator        for a new operator who has no account yet
+  quorid password-link --new-admin        for a new operator who has no account yet
 
 The link works once, for anybody who has it, so send it only to the owner of the account. A newer link invalidates it.";
 
@@ -30,7 +30,7 @@ pub(crate) struct PasswordLinkArgs {
     #[arg(long, value_name = "TIME", value_parser = within_a_week)]
     expires: Option<Duration>,
     /// Create an account with the role operator, whose owner chooses its name in the browser
-    #[arg(long, conflicts_with = "account")]
+    #[arg(long = "new-admin", alias = "new-operator", conflicts_with = "account")]
     new_operator: bool,
 }
 
@@ -89,7 +89,7 @@ async fn warn_of_factors(user: &AccountName, account: &str, context: &Context) {
         && !listed.factors.is_empty()
     {
         let name = listed.login_name;
-        context.out.note(&format!("{name} still needs a second factor after this link; if it is lost: quorid factor reset {name} --link"));
+        context.out.note(&format!("{name} still needs a second factor after this link; if it is lost: quorid mfa reset {name} --link"));
     }
 }
 

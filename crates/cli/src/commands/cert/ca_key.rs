@@ -21,7 +21,7 @@ use crate::{
 #[derive(Args, Debug)]
 pub(crate) struct CaKeyOptions {
     /// Directory with the certificate authority's ca.crt and ca.key [default: that of --ca]
-    #[arg(long, value_name = "DIR")]
+    #[arg(long = "ca-dir", alias = "authority", value_name = "DIR")]
     authority: Option<PathBuf>,
     #[command(flatten)]
     pub(crate) keys: BackupDecryptionOptions,
@@ -60,9 +60,8 @@ impl CaKeyOptions {
             return recover(sealed, &self.keys, &context.ca);
         }
         Err(
-            CommandFailure::usage(format!("cannot sign a certificate here: {error}")).hint(
-                "run this where the authority's key is, or name its directory with --authority",
-            ),
+            CommandFailure::usage(format!("cannot sign a certificate here: {error}"))
+                .hint("run this where the authority's key is, or name its directory with --ca-dir"),
         )
     }
 }

@@ -1,4 +1,4 @@
-//! `quorid cluster invite` and `quorid operator invite`: print an invitation token, and sign a certificate for the
+//! `quorid cluster invite` and `quorid admin invite`: print an invitation token, and sign a certificate for the
 //! machine that uses it.
 //!
 //! The command runs until the invitation has been used, because only this machine has the key that signs certificates.
@@ -39,9 +39,9 @@ Examples:
   quorid cluster invite s4 --replace s3      s4 replaces s3, which is lost
 
 Needs an operator's certificate, and ca.key or the backup key: the new certificate is signed here.";
-const OPERATOR_EXAMPLES: &str = "\
+pub(crate) const OPERATOR_EXAMPLES: &str = "\
 Examples:
-  quorid operator invite ana --days 30       prints the command for Ana, and waits for her to run it
+  quorid admin invite ana --days 30       prints the command for Ana, and waits for her to run it
 
 Needs an operator's certificate, and ca.key or the backup key: the new certificate is signed here.";
 

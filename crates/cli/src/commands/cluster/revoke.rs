@@ -23,7 +23,7 @@ use crate::shared::{
 pub(crate) const EXAMPLES: &str = "\
 Examples:
   quorid cluster revoke                                  lists the revocations
-  quorid cluster revoke operator ana
+  quorid cluster revoke admin ana
   quorid cluster revoke server s2 --except certs/s2.crt  after s2 has switched to this certificate
 
 Revokes all certificates issued for this name so far or, with --except, those issued before that certificate. Later
@@ -47,6 +47,7 @@ pub(crate) struct RevokeCertificatesArgs {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 enum RevokedHolderRoleOption {
     Server,
+    #[value(name = "admin", alias = "operator")]
     Operator,
 }
 

@@ -37,7 +37,7 @@ pub(crate) struct AddArgs {
     header_file: Option<PathBuf>,
     #[command(flatten)]
     options: ScimOptions,
-    /// Send nothing before `quorid delivery resume`
+    /// Send nothing before `quorid provisioning resume`
     #[arg(long)]
     paused: bool,
 }

@@ -22,6 +22,7 @@ const PATIENCE: Duration = Duration::from_secs(30);
 #[derive(Args, Debug)]
 pub(crate) struct ReceiptArgs {
     /// Login name or UUID of the account, which may be deleted
+    #[arg(value_name = "USERNAME")]
     login_name: String,
     /// Ask the apps anew, and wait until each has confirmed, for 30 s or --timeout
     #[arg(long)]
@@ -34,6 +35,7 @@ pub(crate) struct ReceiptArgs {
 #[derive(Args, Debug)]
 pub(crate) struct TickArgs {
     /// Login name or UUID of the person, who is disabled, expired or deleted
+    #[arg(value_name = "USERNAME")]
     login_name: String,
     /// Apps in which the person no longer has an active account or a session
     #[arg(required = true)]
@@ -118,7 +120,7 @@ impl Receipt {
         lines.extend(self.by_hand.iter().map(describe));
         if self.by_hand.iter().any(is_open) {
             lines.push(format!(
-                "when an app is done: quorid delivery tick {} APP",
+                "when an app is done: quorid provisioning mark-done {} APP",
                 escape(&self.login_name)
             ));
         }
@@ -133,7 +135,7 @@ impl Receipt {
         };
         let message = format!("not confirmed by {}", missing.join(", "));
         Err(CommandFailure::partly_done(Cause::NotDelivered, message)
-            .hint(format!("quorid delivery show {first}")))
+            .hint(format!("quorid provisioning show {first}")))
     }
 }
 

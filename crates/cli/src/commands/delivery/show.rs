@@ -53,7 +53,7 @@ fn describe(receiver: &Receiver) -> String {
         rows.push("compared", &time(receiver.read_time));
     }
     if receiver.existing > 0 {
-        let advice = format!("quorid delivery existing {}", receiver.app);
+        let advice = format!("quorid provisioning existing {}", receiver.app);
         rows.push(
             "existing",
             &format!(
@@ -71,7 +71,7 @@ fn describe(receiver: &Receiver) -> String {
     }
     if receiver.held_creations > 0 {
         let advice = format!(
-            "quorid delivery approve {} {}",
+            "quorid provisioning approve {} {}",
             receiver.app,
             receiver.held + receiver.held_creations
         );
@@ -86,7 +86,7 @@ fn describe(receiver: &Receiver) -> String {
         rows.push(
             "held",
             &format!(
-                "{0} deactivations; to allow them: quorid delivery approve {1} {0}",
+                "{0} deactivations; to allow them: quorid provisioning approve {1} {0}",
                 receiver.held, receiver.app
             ),
         );

@@ -1,4 +1,4 @@
-//! `quorid factor require` and `quorid factor waive`: set and end requirements for the logins of persons.
+//! `quorid mfa require` and `quorid mfa waive`: set and end requirements for the logins of persons.
 
 use clap::{ArgGroup, Args};
 use futures_util::stream;
@@ -43,7 +43,7 @@ pub(crate) struct RequirementOptions {
     #[arg(long, conflicts_with = "fresh_login")]
     everybody: bool,
     /// The requirement is a fresh login before an app opens, instead of a second factor
-    #[arg(long)]
+    #[arg(long = "reauthenticate", alias = "fresh-login")]
     fresh_login: bool,
     /// Change nothing, and print what would be done
     #[arg(long)]

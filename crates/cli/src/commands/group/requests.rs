@@ -17,7 +17,7 @@ Examples:
   quorid group withdraw payroll --user ana
   quorid group requests --user olga
   quorid group approve payroll ana --user olga
-  quorid group refuse payroll ben --user olga";
+  quorid group deny payroll ben --user olga";
 
 #[derive(Args, Debug)]
 pub(crate) struct RequestArgs {
@@ -39,6 +39,7 @@ pub(crate) struct AnswerArgs {
     /// The group's name or UUID
     group_name: String,
     /// Login name or UUID of the person who has asked
+    #[arg(value_name = "USERNAME")]
     login_name: String,
 }
 

@@ -62,7 +62,7 @@ Examples:
   kc.sh export --realm office --dir export   at Keycloak; its console exports no users
   quorid migrate keycloak export --dry-run
   quorid migrate keycloak export --rejected report.csv
-  quorid migrate keycloak export --keycloak-host id.example.org --trust-addresses
+  quorid migrate keycloak export --keycloak-host id.example.org --trust-emails
   quorid migrate keycloak export --map costCenter=cost_center --delete
 
 People come with their passwords, second factors, links and ids; groups and roles become groups, and clients keep their
@@ -82,7 +82,7 @@ pub(crate) struct KeycloakArgs {
     #[arg(long, value_name = "HOST")]
     keycloak_host: Option<String>,
     /// Take the mail addresses that Keycloak has not verified; only if people could not choose them. Users who had to verify theirs stay disabled
-    #[arg(long)]
+    #[arg(long = "trust-emails", alias = "trust-addresses")]
     trust_addresses: bool,
     /// Leave out this identity provider and its links, such as one that no longer answers; may be given more than once
     #[arg(long = "without-provider", value_name = "ALIAS")]

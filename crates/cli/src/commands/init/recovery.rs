@@ -49,7 +49,11 @@ pub(super) struct RecoveryOptions {
     #[command(flatten)]
     archive: ArchiveOptions,
     /// End all sessions, logins to apps, remembered devices and password links of that backup
-    #[arg(long, requires = "from_backup")]
+    #[arg(
+        long = "revoke-sessions",
+        alias = "end-sessions",
+        requires = "from_backup"
+    )]
     end_sessions: bool,
     /// Restore a copy for testing, which opens no outgoing connections and says so on every page
     #[arg(long, requires = "from_backup", conflicts_with_all = ["acme", "floating_ip"])]
@@ -268,7 +272,7 @@ impl Source<'_> {
             out.warn(&format!("the backup lacks the cluster secret, so nobody can open an app or use a second factor; {ADVICE}"));
         }
         if !self.summary.has_mail && !has_mail {
-            out.warn("the backup has no mail settings; try: quorid mail set");
+            out.warn("the backup has no mail settings; try: quorid email set");
         }
         if self.is_drill {
             return out.note(DRILL);
@@ -276,7 +280,7 @@ impl Source<'_> {
         let sessions = if self.ends_sessions {
             ""
         } else {
-            "sessions and tokens of apps (unless you give --end-sessions), "
+            "sessions and tokens of apps (unless you give --revoke-sessions), "
         };
         out.note(&format!(
             "what was ended or used since the backup works again: {sessions}{REVIVED}"
@@ -289,7 +293,7 @@ impl Source<'_> {
         } else {
             "the authority is new: invite other operators again, and give LDAP and API clients the new ca.crt"
         });
-        out.note("deliveries to apps are paused until `quorid delivery resume APP`; --ldap, --language, --access and --timing are in no backup");
+        out.note("deliveries to apps are paused until `quorid provisioning resume APP`; --ldap, --language, --access and --timing are in no backup");
     }
 
     pub(super) fn to_text(&self) -> String {

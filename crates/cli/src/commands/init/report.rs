@@ -26,7 +26,7 @@ use crate::{
 };
 
 const DRILL_NEXT: &str =
-    "check the data with `quorid account list`; leave DNS alone, and use your hosts file to log in";
+    "check the data with `quorid user list`; leave DNS alone, and use your hosts file to log in";
 
 pub(super) struct Report<'a> {
     pub(super) cluster_id: String,
@@ -150,7 +150,7 @@ impl Report<'_> {
                 time(link.expire_time)
             ),
             (None, Some(url)) => format!("{}: everybody logs in as before", url.url("/console")),
-            (None, None) => "quorid password-link --new-operator, once it runs".to_owned(),
+            (None, None) => "quorid password-link --new-admin, once it runs".to_owned(),
         }
     }
 

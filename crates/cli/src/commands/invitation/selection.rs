@@ -24,7 +24,7 @@ pub(super) struct Selection {
     #[arg(long)]
     all: bool,
     /// Select all who were invited and have not answered
-    #[arg(long)]
+    #[arg(long = "pending", alias = "unanswered")]
     pub(super) unanswered: bool,
 }
 

@@ -61,7 +61,7 @@ pub(crate) struct AddArgs {
     #[arg(long = "domain", value_name = "DOMAIN", help_heading = ACCOUNTS)]
     domains: Vec<String>,
     /// Admit only members of this organisation of GitHub, or of this group elsewhere; may be given more than once
-    #[arg(long = "organisation", alias = "organization", value_name = "NAME", help_heading = ACCOUNTS)]
+    #[arg(long = "organization", alias = "organisation", value_name = "NAME", help_heading = ACCOUNTS)]
     organisations: Vec<String>,
     /// Admit only people with this claim; may be given more than once
     #[arg(long = "admit", value_name = "CLAIM=VALUE", help_heading = ACCOUNTS)]

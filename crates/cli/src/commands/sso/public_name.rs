@@ -138,7 +138,7 @@ pub(super) async fn reinvite(args: ReinviteArgs, context: &Context) -> CommandRe
     if left > 0 {
         let failure =
             CommandFailure::partly_done(Cause::CheckFailed, format!("{left} got no invitation"));
-        return Err(failure.hint("quorid factor reset NAME --link, and hand the link over"));
+        return Err(failure.hint("quorid mfa reset NAME --link, and hand the link over"));
     }
     Ok(())
 }

@@ -33,10 +33,10 @@ pub(crate) fn of_refusal(rejected: &Rejected) -> Option<String> {
             "the same with --user LOGIN, or with --cert and --key of an operator"
         }
         Reason::OperatorNeeded => {
-            "the same with --cert and --key of an operator (`quorid cert operator` makes them)"
+            "the same with --cert and --key of an operator (`quorid cert admin` makes them)"
         }
         Reason::CertificateRevoked => {
-            "the same with another certificate (`quorid cert operator` makes them)"
+            "the same with another certificate (`quorid cert admin` makes them)"
         }
         Reason::NotPermitted if detail("visible_attributes").is_some() => {
             let needed = detail("visible_attributes")?;

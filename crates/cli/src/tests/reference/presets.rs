@@ -116,7 +116,7 @@ fn single_sign_on(preset: &SsoAppPreset) -> Section {
         heading,
         blocks: vec![
             "[Set up single sign-on](../../operations/sso.md). Then open the app to an existing group:".to_owned(),
-            format!("    quorid app add {name} --preset {}{address} --group staff", preset.name),
+            format!("    quorid app create {name} --preset {}{address} --group staff", preset.name),
             format!("This registers {}, and prints the following with your values. {}:", code_list(redirect_uris), snippet.place),
             code_block(&snippet.settings),
             Vec::from_iter(notes).join("\n"),
@@ -131,7 +131,7 @@ fn saml(preset: &SamlPreset) -> Section {
         program: preset.title,
         heading: "Single sign-on by SAML",
         blocks: vec![
-            format!("    quorid app add {0} --preset {0} --tenant TENANT --group staff", preset.name),
+            format!("    quorid app create {0} --preset {0} --tenant TENANT --group staff", preset.name),
             format!("The tenant is {}. The command prints the address of Quorid's metadata. {}", preset.tenant, inline(preset.steps)),
             format!("- Entity id: `{}`\n- Assertion consumer (ACS): `{}`\n- Attributes: {}", preset.entity_id, preset.consumer, code_list(preset.attributes)),
             "The preset follows the service's documentation, and was not tried with it. [SAML](../../operations/saml.md) has the options.".to_owned(),
@@ -168,8 +168,8 @@ fn provisioning(preset: &ScimPreset) -> Section {
                 preset.title
             ),
             format!(
-                "    quorid delivery add {name} --preset {name} --scim URL --secret-file token --paused\n    \
-                     quorid delivery plan {name}\n    quorid delivery resume {name}"
+                "    quorid provisioning create {name} --preset {name} --scim URL --secret-file token --paused\n    \
+                     quorid provisioning plan {name}\n    quorid provisioning resume {name}"
             ),
             facts.join("\n"),
         ],
@@ -192,7 +192,7 @@ fn provider(preset: Preset) -> Section {
         heading: "Log in to Quorid with it (federation)",
         blocks: vec![
             format!("{} The redirect URI is `{ISSUER}/login/callback/{name}-login`. Save the client secret in a file, and run:", inline(preset.registration())),
-            format!("    quorid provider add {name}-login --preset {name}{place} --client-id ID --secret-file secret"),
+            format!("    quorid provider create {name}-login --preset {name}{place} --client-id ID --secret-file secret"),
             "People then [link their accounts, or get new ones](../../operations/providers.md#links). The preset was tried only with a mock; \
              read [its notes](../../operations/providers.md#add-a-provider).".to_owned(),
         ],

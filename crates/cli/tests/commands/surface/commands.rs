@@ -37,7 +37,8 @@ const IN_PLATFORM_TEST: [&str; 4] = [
 ];
 
 /// Commands that need more servers or do not end by themselves, each with its item in `make golden-test`.
-const IN_GOLDEN_TEST: [(&str, &str); 11] = [
+const IN_GOLDEN_TEST: [(&str, &str); 12] = [
+    ("admin invite", "operator invite"),
     ("bench", "bench create"),
     ("cluster add", "cluster add"),
     ("cluster invite", "cluster invite"),
@@ -86,12 +87,22 @@ async fn every_command_has_recorded_json_that_stays() {
         "Scripts that read them get null. Print the old key, with the same type, beside the new one.",
     );
 
-    let mut missing = recorder.commands;
+    // An alias prints what its command prints.
+    let cli = quorid_cli::command();
+    let mut missing = BTreeSet::from_iter(
+        recorder
+            .commands
+            .iter()
+            .map(|name| without_aliases(&cli, name)),
+    );
     for fact in ["commands.txt", "sso-commands.txt", "apis.txt"]
         .into_iter()
         .flat_map(recorded)
     {
-        missing.remove(fact.split(':').next().unwrap_or_default());
+        missing.remove(&without_aliases(
+            &cli,
+            fact.split(':').next().unwrap_or_default(),
+        ));
     }
     let golden = include_str!("../../../../../compatibility/data/directory-0.1.0.json");
     let golden: Value = serde_json::from_str(golden).expect("JSON");
@@ -121,6 +132,20 @@ fn runnable(command: &clap::Command, name: &str) -> BTreeSet<String> {
         }
     }
     names
+}
+
+fn without_aliases(cli: &clap::Command, name: &str) -> String {
+    let mut command = cli;
+    let words = name
+        .split(' ')
+        .map(|word| match command.find_subcommand(word) {
+            Some(inner) => {
+                command = inner;
+                inner.get_name()
+            }
+            None => word,
+        });
+    Vec::from_iter(words).join(" ")
 }
 
 struct Recorder {

@@ -119,7 +119,7 @@ impl Stored<'_> {
                 let name = &spec.name;
                 spec.warnings.push(format!(
                     "`{name}` keeps its keys, although they differ from those in its metadata document; to replace \
-                     them, run `quorid account modify {name} --clear client_key --clear client_keys_address` and \
+                     them, run `quorid user modify {name} --clear client_key --clear client_keys_address` and \
                      then this command again"
                 ));
             }

@@ -130,7 +130,7 @@ fn hints(violation: &Violation, name: &str, old: &App<'_>, new: &App<'_>) -> Vec
                 "--api for an API, or --calls for an M2M app".to_owned(),
             ];
             if old.is_client {
-                hints.push(format!("quorid app remove {name}"));
+                hints.push(format!("quorid app delete {name}"));
             }
             hints
         }

@@ -162,7 +162,7 @@ fn missing_attributes(
                 "--saml-scope DOMAIN".to_owned()
             } else {
                 format!(
-                    "`quorid account modify {} --add {SAML_REQUESTED_ATTRIBUTE}={name}`",
+                    "`quorid user modify {} --add {SAML_REQUESTED_ATTRIBUTE}={name}`",
                     spec.name
                 )
             };

@@ -107,7 +107,7 @@ fn list(visit: &Visit, report: &DormancyReport) -> PageSection {
     }
     if report.accounts.len() > ROWS_MAX {
         section = section.item(format!(
-            "Showing the first {ROWS_MAX}. To list more, run quorid account dormant."
+            "Showing the first {ROWS_MAX}. To list more, run quorid user inactive."
         ));
     }
     section

@@ -186,7 +186,7 @@ async fn invite(visit: &Visit, present: &str, client: &Client) -> quorid_plans::
         person.id == visit.visitor.account.id.to_string()
     }) {
         left.push(format!(
-            "for yourself, run: quorid factor reset {} --link",
+            "for yourself, run: quorid mfa reset {} --link",
             own.login_name
         ));
     }
