@@ -53,6 +53,7 @@ mod source_settings;
 mod spellings;
 mod ssh_keys;
 mod sso;
+mod standard_names;
 mod surface;
 mod timed_members;
 mod tokens;

@@ -1,0 +1,91 @@
+//! Tests of email addresses as arguments, and of the attribute spellings `email`, `username` and `full_name`.
+
+use serde_json::json;
+
+use crate::directory::{CliTestCluster, words};
+
+async fn with_ana() -> CliTestCluster {
+    let directory = CliTestCluster::start().await;
+    directory.succeed(&words("user create ana Ana --set email=ana@example.org"));
+    directory
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn commands_take_an_email_address_for_a_user() {
+    let directory = with_ana().await;
+    directory.set_up_sso();
+    let run = |line: &str| directory.succeed(&words(line));
+    run("app create wiki --redirect-uri https://wiki.example.org/back --everybody");
+
+    run("group create staff --member ANA@example.org");
+    assert_eq!(directory.groups_of("ana"), ["staff"]);
+    run("group remove staff ana@example.org");
+    assert_eq!(directory.groups_of("ana"), [""; 0]);
+    run("group add staff ana@example.org --for 1h");
+    assert_eq!(directory.groups_of("ana"), ["staff"]);
+    for line in [
+        "user show ana@example.org",
+        "user modify ana@example.org --set title=Head",
+        "history ana@example.org",
+        "access ana@example.org",
+        "app preview wiki ana@example.org",
+        "logins ana@example.org",
+        "mfa list ana@example.org",
+        "password-link ana@example.org",
+        "provider links ana@example.org",
+        "provisioning status ana@example.org",
+        "token create ana@example.org",
+        "token list ana@example.org",
+        "token revoke --all ana@example.org",
+        "user enable ana@example.org",
+        "user disable ana@example.org",
+    ] {
+        run(line);
+    }
+    assert_eq!(run("user list --where disabled=true"), "ana\n");
+    run("user delete ana@example.org");
+    let (code, _) = directory.refuse(&words("user disable ana@example.org"));
+    assert_eq!(code, Some(3));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_username_wins_over_another_users_email_address() {
+    let directory = with_ana().await;
+    directory.succeed(&words("user create ana@example.org Other"));
+
+    directory.succeed(&words("user disable ana@example.org"));
+
+    let disabled = directory.succeed(&words("user list --where disabled=true"));
+    assert_eq!(disabled, "ana@example.org\n");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn commands_that_authenticate_a_name_take_no_email_address() {
+    let directory = with_ana().await;
+    let password = directory.write_file("password", "four words of her own");
+    directory.succeed(&["modify", "ana", "--new-password-file", &password]);
+
+    for (name, is_accepted) in [("ana", true), ("ana@example.org", false)] {
+        let checked = directory.run(&["check-password", name, "--password-file", &password]);
+        assert_eq!(checked.status.success(), is_accepted, "{checked:?}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_custom_attribute_keeps_a_name_that_is_also_a_spelling() {
+    let directory = with_ana().await;
+    let run = |line: &str| directory.succeed(&words(line));
+    for condition in ["email=ana@example.org", "username=ana", "full_name=Ana"] {
+        assert_eq!(run(&format!("user list --where {condition}")), "ana\n");
+    }
+    // A stored rule would change its meaning with the custom attribute.
+    directory.refuse(&words("group create all --set member_rule=email=*"));
+
+    run("schema create email");
+    run("user modify ana --set email=private");
+
+    let attributes = &directory.lookup("ana")["attributes"];
+    assert_eq!(attributes["mail"], json!(["ana@example.org"]));
+    assert_eq!(attributes["email"], json!(["private"]));
+    assert_eq!(run("user list --where email=ana@example.org"), "");
+}
