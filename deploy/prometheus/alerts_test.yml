@@ -72,16 +72,16 @@ tests:
         exp_alerts:
           - exp_labels: { severity: critical, job: quorid }
             exp_annotations:
-              summary: "quorid: no server leads, so nothing can be changed"
-              description: A majority of the servers has to be up and connected. quorid cluster status says who is missing.
+              summary: "quorid has no leader and cannot accept changes"
+              description: A majority of the servers must be up and connected. Run quorid cluster status to see which are missing.
               runbook_url: https://github.com/quorid/quorid/blob/main/docs/operations/monitoring.md#quoridnoleader
       - alertname: QuoridServerDown
         eval_time: 4m
         exp_alerts:
           - exp_labels: { severity: warning, job: quorid, instance: n2 }
             exp_annotations:
-              summary: n2 does not answer
-              description: The cluster goes on as long as a majority is left. The log of the server says why it ended.
+              summary: n2 is not responding
+              description: The cluster keeps working as long as a majority is up. Check the server's log for why it stopped.
               runbook_url: https://github.com/quorid/quorid/blob/main/docs/operations/monitoring.md#quoridserverdown
 
   - name: all servers are down

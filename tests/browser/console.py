@@ -426,7 +426,7 @@ def check_operators(chromium, cluster, scripts):
     for name in cluster.names:
         ana.page.get_by_role("link", name=name, exact=True).wait_for()
     ana.open("/invite")
-    for name, answer in [(leader, "already"), ("S 9", "cannot name a server"), ("s9", "quorid cluster invite s9")]:
+    for name, answer in [(leader, "already"), ("S 9", "is not a valid server name"), ("s9", "quorid cluster invite s9")]:
         ana.page.get_by_label("Name of the new server").fill(name)
         ana.press("Show command")
         ana.shows(answer)

@@ -63,7 +63,7 @@ def test(sender: Sender) -> None:
         "crashes": (faults.crash, "500 Internal Server Error: no database"),
         "redirects": (faults.redirect, "redirects are not followed"),
         "babbles": (lambda it: it.answer(200, b'{"id": '), "not a JSON object"),
-        "floods": (faults.flood, "has more than"),
+        "floods": (faults.flood, "is larger than"),
     }
     sender.add_people("testers", "fay", "gil", "hal")
     proxies = {app: Proxy(sender.tenant(app)) for app in [*bad, "works"]}

@@ -189,7 +189,7 @@ def a_local_account_is_never_confirmed(quorid: Quorid, webui: OpenWebUi) -> None
     webui.set_role(email("lou"), "pending")
     quorid.cluster.follow_page("quorid provisioning mark-done", {"ana gitea": f"louise {APP}"}, OFFBOARDING)
     receipt = quorid.run("delivery", "receipt", "louise", "--wait", "--strict")
-    expect_in("`provisioning mark-done` closes the line", receipt, "ticked off")
+    expect_in("`provisioning mark-done` closes the line", receipt, "marked as done")
     expect("it does not count as a confirmation", CONFIRMED in receipt, False)
 
 

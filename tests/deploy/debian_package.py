@@ -177,7 +177,7 @@ def attempt(there, first, second, archive):
     print("# the archive")
     there.put(archive, f"/root/{archive.name}")
     there.run(shown("tar xf"))
-    holds("its program passes the demonstration", "checks held" in there.run("/usr/local/bin/quorid demo --tour"))
+    holds("its program passes the demonstration", "checks passed" in there.run("/usr/local/bin/quorid demo --tour"))
     there.run("rm -r /root/quorid-* /usr/local/bin/quorid")
 
     # Find all files with `quorid` in their names that were written since the machine started.

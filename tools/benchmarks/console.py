@@ -77,7 +77,7 @@ def fill(program, said, accounts):
     for start in range(0, accounts, 1_000):
         run("group", "add", "all", *names[start : start + 1_000])
     run("sso", "init", "https://" + said["servers"][0]["client_address"])
-    run("app", "create", "wiki", "--redirect-uri", "https://wiki.example.org/callback", "--group", "all")
+    run("app", "create", "wiki", "--redirect-uri", "https://wiki.example.org/callback", "--group=all", "--group=admins")
 
 
 class Console:

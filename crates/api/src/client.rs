@@ -65,7 +65,7 @@ impl Client {
         if config.servers.is_empty() {
             return Err(Error::InvalidServer(InvalidServer {
                 address: String::new(),
-                reason: "no server is given",
+                reason: "no server configured",
             }));
         }
         let seeds = config.servers.iter().map(|text| text.parse());
@@ -456,7 +456,7 @@ impl Client {
                 .and_then(R::validated)
                 .ok_or_else(|| unimplemented("the server validated another type of change")),
             Err(Error::Rejected(why)) if why.code == Code::Unimplemented => Err(unimplemented(
-                "this server runs an earlier version, which cannot validate changes; upgrade it first",
+                "this server runs an older version that cannot validate changes; upgrade it first",
             )),
             Err(error) => Err(error),
         }

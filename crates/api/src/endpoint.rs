@@ -82,8 +82,7 @@ impl FromStr for Endpoint {
         };
         if bracketed && endpoint.host().contains('%') {
             return Err(invalid(
-                "a zone, such as `%2`, is valid on one machine only; remove it, or listen \
-                 on `[::]`",
+                "a zone ID, such as `%2`, is only valid on one host; remove it, or listen on `[::]`",
             ));
         }
         if bracketed && endpoint.host().parse::<Ipv6Addr>().is_err() {

@@ -99,12 +99,12 @@ impl fmt::Display for Obstacle {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Self::Unreachable => "no server could be reached",
-            Self::Silent => "no server gave an answer",
-            Self::LeaderSilent => "the leader gave no answer",
-            Self::NoLeader => "the servers elected no leader",
-            Self::NoMajority => "no majority of the servers answered",
+            Self::Silent => "no server responded",
+            Self::LeaderSilent => "the leader did not respond",
+            Self::NoLeader => "no leader was elected",
+            Self::NoMajority => "no majority of the servers responded",
             Self::Busy => "the servers are overloaded",
-            Self::Behind => "no server that answered had the revision that was asked for",
+            Self::Behind => "none of the servers that responded had the requested revision",
         })
     }
 }
@@ -199,7 +199,7 @@ mod tests {
         ]);
         assert_eq!(
             told.to_string(),
-            "no majority of the servers answered within 3.0 s; one:1, six:6: refused; two:2: no leader"
+            "no majority of the servers responded within 3.0 s; one:1, six:6: refused; two:2: no leader"
         );
     }
 

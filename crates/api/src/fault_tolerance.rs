@@ -15,7 +15,7 @@ impl ClusterView {
             [] => return None, // Servers refuse to remove the last voter.
             all if all.len() == voters().count() => return None,
             [last] => format!(
-                "then only {} stores the directory, and only backups protect against a loss of its disk",
+                "only {} will store the directory, so only backups will protect against losing its disk",
                 last.name
             ),
             _ if after == before => return None,
@@ -68,7 +68,7 @@ mod tests {
                 "s1",
                 Some("2 servers remain, and the number that may fail drops from 1 to none"),
             ),
-            (2, "s1", Some("then only s2 stores the directory")),
+            (2, "s1", Some("only s2 will store the directory")),
             (1, "s1", None),
             (3, "s4", None),
             (3, "typo", None),

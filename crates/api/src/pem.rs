@@ -97,7 +97,7 @@ fn read(what: &'static str, path: &Path) -> Result<Vec<u8>, PemError> {
         .map_err(|error| PemError::new(what, path, error))?;
     if pem.len() > BYTES_MAX {
         let why = format!(
-            "it has more than {} MiB: is it the right file?",
+            "it is larger than {} MiB: is it the right file?",
             BYTES_MAX >> 20
         );
         return Err(PemError::new(what, path, why));

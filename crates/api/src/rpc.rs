@@ -185,10 +185,9 @@ async fn send_on_stream<R: MultiplexableRpcRequest>(
         revision: Some(heard.revision),
         result: match answer {
             Ok(Some(answer)) => Ok(answer),
-            Ok(None) => Err(Status::internal(
-                "the server sent a response to another type of request",
-            )
-            .into()),
+            Ok(None) => {
+                Err(Status::internal("the server responded to a different type of request").into())
+            }
             Err(status) => Err(status.into()),
         },
     }

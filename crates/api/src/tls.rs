@@ -73,7 +73,7 @@ pub enum TlsError {
     File(#[from] PemError),
     /// The client certificate was configured without its private key, or the key without the
     /// certificate.
-    #[error("a client certificate needs its private key: only the {given} is given")]
+    #[error("a client certificate needs its private key: only the {given} was provided")]
     Incomplete {
         /// The file that was configured without its counterpart: `certificate` or `key`.
         given: &'static str,
@@ -182,7 +182,7 @@ fn diagnose(failure: &rustls::Error, server: &Endpoint) -> (String, Remedy) {
                 )
             }
             other => (
-                format!("its certificate is refused: {other}"),
+                format!("its certificate was rejected: {other}"),
                 Remedy::Authority,
             ),
         },
@@ -190,7 +190,7 @@ fn diagnose(failure: &rustls::Error, server: &Endpoint) -> (String, Remedy) {
         rustls::Error::NoCertificatesPresented => ("it has no certificate".into(), Remedy::Port),
         rustls::Error::AlertReceived(alert) => match alert {
             AlertDescription::CertificateRequired => {
-                ("it asks for a client certificate".into(), Remedy::Operator)
+                ("it requires a client certificate".into(), Remedy::Operator)
             }
             AlertDescription::CertificateExpired => (
                 "it says that this client's certificate has expired".into(),
@@ -206,13 +206,16 @@ fn diagnose(failure: &rustls::Error, server: &Endpoint) -> (String, Remedy) {
             | AlertDescription::CertificateUnknown
             | AlertDescription::AccessDenied
             | AlertDescription::DecryptError => (
-                format!("it refuses this client's certificate ({alert:?})"),
+                format!("it rejected this client's certificate ({alert:?})"),
                 Remedy::OwnCertificate,
             ),
             AlertDescription::NoApplicationProtocol => {
                 ("it does not speak HTTP/2".into(), Remedy::Port)
             }
-            other => (format!("it ended the connection ({other:?})"), Remedy::Port),
+            other => (
+                format!("it closed the connection ({other:?})"),
+                Remedy::Port,
+            ),
         },
         other => (other.to_string(), Remedy::Port),
     }

@@ -59,42 +59,42 @@ pub(crate) enum CliCommand {
     /// Runs a server until it is stopped
     #[command(after_help = serve::EXAMPLES)]
     Serve(Box<ServeArgs>),
-    /// Creates, changes and shows the accounts of persons
+    /// Creates, modifies and shows users
     #[command(name = "user", alias = "account", subcommand)]
     Account(account::AccountCommand),
     #[command(flatten)]
     AccountVerb(account::Verb),
-    /// Shows the account with a login name, a mail address or a UUID
+    /// Shows an account by username, email address or UUID
     #[command(after_help = lookup::EXAMPLES)]
     Lookup(ClientArgs<lookup::LookupAccountArgs>),
-    /// Shows the account with a UUID
+    /// Shows an account by UUID
     #[command(after_help = reverse_lookup::EXAMPLES)]
     ReverseLookup(ClientArgs<reverse_lookup::LookupByUuidArgs>),
-    /// Prints the SSH keys of an account that may log in, for sshd
+    /// Prints an active account's SSH keys, for sshd
     #[command(after_help = ssh_keys::EXAMPLES)]
     SshKeys(ClientArgs<ssh_keys::ShowSshKeysArgs>),
-    /// Prints a link to set a new password in a browser
+    /// Prints a password reset link
     #[command(after_help = password_link::EXAMPLES)]
     PasswordLink(ClientArgs<password_link::PasswordLinkArgs>),
-    /// Invites persons by mail, and lists who has not answered
+    /// Invites users by email, and lists pending invitations
     #[command(subcommand)]
     Invitation(invitation::InvitationCommand),
-    /// Lets people and workloads log in by other providers
+    /// Manages identity providers for users and workloads
     #[command(subcommand)]
     Provider(provider::ProviderCommand),
-    /// Sends changes to apps by SCIM and webhooks
+    /// Manages provisioning to apps via SCIM and webhooks
     #[command(name = "provisioning", alias = "delivery", subcommand)]
     Delivery(delivery::DeliveryCommand),
     /// Lists accounts, groups or deleted objects
     #[command(after_help = get::EXAMPLES)]
     Get(ClientArgs<get::ListObjectsArgs>),
-    /// Shows changes of the directory with their authors
+    /// Shows the audit log of directory changes
     #[command(after_help = changes::CHANGES_EXAMPLES)]
     Changes(ClientArgs<changes::ListChangesArgs>),
-    /// Shows the changes of one account or group
+    /// Shows the change history of an account or group
     #[command(after_help = changes::HISTORY_EXAMPLES)]
     History(ClientArgs<changes::ShowObjectHistoryArgs>),
-    /// Shows who can open what, why, and since when
+    /// Shows who has access to what, why, and since when
     #[command(after_help = access::EXAMPLES)]
     Access(ClientArgs<access::AccessArgs>),
     /// Shows recent and failed logins, with their reasons
@@ -109,73 +109,73 @@ pub(crate) enum CliCommand {
     /// Permanently erases a deleted account or group
     #[command(after_help = deleted::PURGE_EXAMPLES)]
     Purge(ClientArgs<deleted::PurgeObjectArgs>),
-    /// Makes a reserved login name available again
+    /// Releases a reserved username
     #[command(after_help = deleted::FREE_NAME_EXAMPLES)]
     FreeName(ClientArgs<deleted::ReleaseArgs>),
-    /// Creates, changes and shows groups of accounts
+    /// Creates, modifies and shows groups
     #[command(subcommand)]
     Group(group::GroupCliCommand),
-    /// Creates and shows service accounts, for programs
+    /// Creates and shows service accounts
     #[command(subcommand)]
     Service(service::ServiceAccountCliCommand),
-    /// Creates, lists and revokes access tokens for programs
+    /// Creates, lists and revokes access tokens
     #[command(subcommand)]
     Token(token::AccessTokenSubcommand),
-    /// Lists, resets and requires second factors of persons
+    /// Lists and resets MFA methods, and requires MFA
     #[command(name = "mfa", alias = "factor", subcommand)]
     Factor(factor::FactorCliCommand),
-    /// Registers and manages apps, APIs and machines
+    /// Registers and manages apps, APIs and M2M apps
     #[command(subcommand)]
     App(app::SsoAppSubcommand),
     /// Sets up single sign-on (OpenID Connect)
     #[command(subcommand)]
     Sso(sso::SsoCliCommand),
-    /// Lists and adds attributes of accounts and groups
+    /// Lists and creates attributes of accounts and groups
     #[command(subcommand)]
     Schema(schema::SchemaCliCommand),
-    /// Checks whether a password is correct for an account
+    /// Verifies an account's password
     #[command(after_help = check_password::EXAMPLES)]
     CheckPassword(ClientArgs<check_password::CheckPasswordArgs>),
-    /// Creates accounts from a CSV, JSON lines or LDIF file
+    /// Imports accounts from a CSV, JSON Lines or LDIF file
     #[command(after_help = import::EXAMPLES)]
     Import(ClientArgs<import::ImportAccountsArgs>),
     /// Syncs users from LDAP directories, and monitors HR files
     #[command(subcommand)]
     Source(source::SourceCommand),
-    /// Writes all accounts to a CSV, JSON lines or LDIF file
+    /// Exports all accounts to a CSV, JSON Lines or LDIF file
     #[command(after_help = export::EXAMPLES)]
     Export(ClientArgs<export::ExportAccountsArgs>),
-    /// Makes settings, groups and apps equal to a file
+    /// Applies a configuration file
     #[command(after_help = apply::EXAMPLES)]
     Apply(ClientArgs<apply::ApplyArgs>),
-    /// Copies an LDAP server, or a realm of Keycloak
+    /// Migrates from an LDAP server or a Keycloak realm
     #[command(subcommand)]
     Migrate(migrate::MigrateCliCommand),
-    /// Makes, lists and schedules backups
+    /// Creates, lists and schedules backups
     #[command(after_help = backup::EXAMPLES)]
     Backup(Box<backup::BackupCliCommand>),
     /// The earlier spelling of `quorid backup` with a subcommand
     #[command(subcommand, hide = true)]
     Backups(backup::BackupSubcommand),
-    /// Creates a new cluster, with its first server on this machine
+    /// Creates a new cluster, with its first server on this host
     #[command(after_help = init::EXAMPLES)]
     Init(Box<OfflineCommandArgs<init::InitClusterArgs>>),
-    /// Joins a cluster as a server or an operator, by invitation
+    /// Joins a cluster as a server or an admin, by invitation
     #[command(after_help = join::EXAMPLES)]
     Join(Box<OfflineCommandArgs<join::JoinClusterArgs>>),
-    /// Shows and changes the servers of the cluster
+    /// Manages the cluster's servers and settings
     #[command(subcommand)]
     Cluster(cluster::ClusterCliCommand),
     /// The earlier spelling of `quorid admin invite`
     #[command(subcommand, hide = true)]
     Operator(cluster::invite::OperatorCliCommand),
-    /// Shows, sets and tests the mail settings
+    /// Shows, sets and tests the email settings
     #[command(name = "email", alias = "mail", subcommand)]
     Mail(mail::MailCliCommand),
     /// Creates and shows the cluster's certificates
     #[command(subcommand)]
     Cert(cert::CertCliCommand),
-    /// Reports whether the server on this machine is ready
+    /// Reports whether the server on this host is ready
     #[command(after_help = health::EXAMPLES)]
     Health(Box<health::HealthArgs>),
     /// Checks what would break if a host were lost
@@ -202,10 +202,10 @@ pub(crate) enum CliCommand {
     /// Lists and reapplies changes that only a stopped server has
     #[command(after_help = salvage::EXAMPLES)]
     Salvage(ClientArgs<salvage::SalvageChangesArgs>),
-    /// Starts three servers on this machine, to try Quorid
+    /// Starts three local servers, for trying out Quorid
     #[command(after_help = demo::EXAMPLES)]
     Demo(OfflineCommandArgs<demo::DemoCommandArgs>),
-    /// Measures requests per second and their latencies
+    /// Measures throughput and latency
     #[command(after_help = bench::EXAMPLES)]
     Bench(ClientArgs<bench::BenchArgs>),
     /// Prints a shell completion script

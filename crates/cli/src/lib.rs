@@ -25,18 +25,18 @@ const EXIT_CODES: &str = "\
 Exit codes:
   0  success
   1  rejected by the directory's rules
-  2  wrong usage, configuration or input file
+  2  invalid usage, configuration or input file
   3  not found
-  4  not allowed: wrong password, missing login or rights, untrusted server
+  4  denied: wrong password, missing login or permissions, untrusted server
   5  unavailable: try again; the message says if a change may have been made
-  6  a fault of the program, a server or the system
+  6  internal error in the client, a server or the system
   7  partial success, such as an import with rejected lines
 
 Try `quorid <command> --help` for a command's options and examples.";
 
 /// A distributed identity server: a replicated directory of accounts
 ///
-/// `quorid serve` is a server; the other commands are clients and an operator's tools.
+/// `quorid serve` runs a server; the other commands are clients and admin tools.
 #[derive(Debug, Parser)]
 #[command(name = "quorid", version = env!("QUORID_VERSION"), after_help = EXIT_CODES, arg_required_else_help = true)]
 pub(crate) struct QuoridCommandLine {

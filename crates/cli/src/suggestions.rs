@@ -210,9 +210,8 @@ fn taken_for_password(words: &[String]) -> Option<String> {
     let at = words.iter().position(is_option)?;
     let (option, next) = (&words[at], words.get(at + 1)?);
     let is_taken = !next.starts_with('-');
-    is_taken.then(|| {
-        format!("put {option} last: the word after it, `{next}`, is taken for the password")
-    })
+    is_taken
+        .then(|| format!("put {option} last: the word after it, `{next}`, is read as the password"))
 }
 
 /// Returns a hint for an unexpected command-line argument. It may be an option typed before its

@@ -236,7 +236,10 @@ async fn health_reports_whether_a_server_is_ready_and_why_not() {
     cluster.kill9(0).await.expect("killed");
     let (exit, said) = health();
     assert_eq!(exit, Some(5), "{said}");
-    assert!(said.contains("s1 does not answer at 127.0.0.1:"), "{said}");
+    assert!(
+        said.contains("s1 is not responding at 127.0.0.1:"),
+        "{said}"
+    );
 }
 
 /// Test of a server whose parent process was killed and so cannot stop the server: it ends by itself.

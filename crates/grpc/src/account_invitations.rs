@@ -79,7 +79,7 @@ impl GrpcCall<'_> {
 fn accounts(names: &[String]) -> Result<Vec<ObjectSelector>, RequestError> {
     let (count, max) = (names.len(), AccountInvitation::BATCH_MAX);
     if count > max {
-        let why = format!("the request names {count} accounts; name {max} at most");
+        let why = format!("the request lists {count} accounts; the maximum is {max}");
         return Err(RequestError::Message(why));
     }
     names.iter().map(|it| convert::account_name(it)).collect()
@@ -89,7 +89,7 @@ fn stages(state: &str) -> Result<Vec<InvitationStage>, RequestError> {
     if state.is_empty() {
         return Ok(InvitationStage::UNANSWERED.to_vec());
     }
-    let why = "`state` is none of waiting, deferred, sent and failed";
+    let why = "`state` must be waiting, deferred, sent or failed";
     let stage = InvitationStage::parse_unanswered(state).map(|it| vec![it]);
     stage.ok_or_else(|| RequestError::Message(why.to_owned()))
 }

@@ -292,8 +292,8 @@ fn holder(asked: Option<revocation::Holder>) -> Result<HolderName, RequestError>
     if name.is_empty() || known.as_str() != name {
         let most = CommonName::CHARS_MAX;
         let why = format!(
-            "revocation names no holder of a certificate; give the name of a server or an operator, of {most} \
-             characters at most"
+            "revocation does not specify a certificate holder; provide a server or admin name of at most {most} \
+             characters"
         );
         return Err(RequestError::CertificateHolder(why));
     }
@@ -338,7 +338,7 @@ fn settings(values: &[quorid_service::SettingValue]) -> Settings {
 
 fn setting_changes(changes: &[proto::SettingChange]) -> Result<Vec<SettingChange>, RequestError> {
     if changes.is_empty() {
-        let why = "changes is empty; name a setting and its value".to_owned();
+        let why = "changes is empty; specify a setting and its value".to_owned();
         return Err(RequestError::Edit(why));
     }
     let change = |it: &proto::SettingChange| {

@@ -51,7 +51,7 @@ pub(super) fn kinds(asked: i32) -> Result<&'static [ObjectKind], RequestError> {
         Ok(Kinds::Persons) => Ok(ObjectKind::PERSONS),
         Ok(Kinds::Services) => Ok(&[ObjectKind::Service]),
         Err(_) => Err(RequestError::Message(format!(
-            "kinds is {asked}; use ACCOUNT_KINDS_PERSONS (1), ACCOUNT_KINDS_SERVICES (2), or leave it out"
+            "kinds is {asked}; use ACCOUNT_KINDS_PERSONS (1), ACCOUNT_KINDS_SERVICES (2), or omit it"
         ))),
     }
 }
@@ -127,7 +127,7 @@ fn named_values<'s>(
 
 fn without_values(attribute: &str) -> RequestError {
     RequestError::Edit(format!(
-        "the edit of {attribute} has no values; give some, or clear it"
+        "the edit of {attribute} has no values; provide at least one, or clear the attribute"
     ))
 }
 
@@ -174,7 +174,7 @@ pub(super) fn account_removal(
 pub(super) fn account_name(name: &str) -> Result<ObjectSelector, RequestError> {
     let malformed = || {
         RequestError::AccountName(format!(
-            "`{}` does not name an account; write accounts/{{id}} or accounts/login:{{login_name}}",
+            "`{}` does not name an account; use accounts/{{id}} or accounts/login:{{login_name}}",
             shown(name)
         ))
     };
@@ -224,7 +224,8 @@ fn edit(schema: &Schema, asked: &proto::AttributeEdit) -> Result<AttributeEdit, 
         Action::Assign if values.is_empty() => EditAction::Assign,
         Action::Clear | Action::Assign => {
             return Err(RequestError::Edit(format!(
-                "the edit of {name} clears or assigns it and has values; leave them out, or remove them"
+                "the edit of {name} clears or assigns it, but also has values; omit the values, or use the remove \
+                 action"
             )));
         }
         Action::Add | Action::Remove | Action::Replace if values.is_empty() => {
@@ -296,7 +297,7 @@ fn password_hash(password: &str, field: &mut String) -> Result<Option<StoredHash
         (_, "") => Ok(None),
         ("", hash) => Ok(Some(given_hash(hash)?)),
         (_, _) => Err(RequestError::Password(
-            "a password and a password_hash are given; give one of them".to_owned(),
+            "specify either password or password_hash, not both".to_owned(),
         )),
     }
 }
@@ -333,7 +334,7 @@ pub(super) fn expected_version(etag: &str) -> Result<Option<Revision>, RequestEr
         .map(|version| Some(Revision(version)))
         .ok_or_else(|| {
             RequestError::Etag(format!(
-                "`{}` is not an etag of this directory; send one as it came with an account",
+                "`{}` is not an etag of this directory; send the etag exactly as it was returned with the account",
                 shown(etag)
             ))
         })
@@ -392,8 +393,8 @@ fn update(
     }
     if paths.is_empty() && edits.is_empty() {
         return Err(RequestError::FieldMask(
-            "nothing to change: update_mask is empty, and so are the fields and the edits; \
-             name some of login_name, real_name, password, or make edits"
+            "nothing to change: update_mask, the fields and the edits are all empty; specify login_name, real_name \
+             or password, or add edits"
                 .to_owned(),
         ));
     }
@@ -411,8 +412,8 @@ fn update(
             }
             unknown => {
                 return Err(RequestError::FieldMask(format!(
-                    "update_mask has `{}`; what can be changed is login_name, real_name and \
-                     password, each by its name",
+                    "update_mask has `{}`; only login_name, real_name and password can be changed, and each must be \
+                     listed by name",
                     shown(unknown)
                 )));
             }
@@ -421,7 +422,7 @@ fn update(
     let given = new_password.is_some() || new_hash.is_some();
     if given && matches!(password, PasswordChange::Keep) {
         return Err(RequestError::FieldMask(
-            "new_password or its hash is given, but update_mask does not have `password`"
+            "new_password or its hash is set, but update_mask does not include `password`"
                 .to_owned(),
         ));
     }

@@ -84,7 +84,7 @@ impl GrpcCall<'_> {
             }
             None => {
                 return Err(RequestError::Message(
-                    "the request has no `control` that this server knows".to_owned(),
+                    "the request's `control` is missing or unknown to this server".to_owned(),
                 )
                 .into());
             }

@@ -65,7 +65,7 @@ pub enum RequestError {
     #[error("page_size is {0}; use 0 for the default, or 1 to 1000")]
     PageSize(i32),
     #[error(
-        "page_size is {0}; on a stream of requests use 1 to {SHORT_PAGE}, and call ListAccounts for longer pages"
+        "page_size is {0}; on a request stream use 1 to {SHORT_PAGE}, or call ListAccounts for larger pages"
     )]
     LongPage(i32),
     #[error("{0}")]
@@ -324,7 +324,8 @@ pub(crate) fn shutting_down() -> Status {
 }
 
 /// Text of the response to all requests while the server starts.
-pub const STARTING: &str = "not ready: this server is starting; it waits for the other servers of its cluster, or to be added to it\n";
+pub const STARTING: &str = "not ready: this server is starting; it is waiting for the other servers in its cluster, \
+    or to be added to the cluster\n";
 
 /// Creates the gRPC error for calls while the server starts. Clients then use another server.
 pub fn starting() -> Status {
@@ -334,7 +335,7 @@ pub fn starting() -> Status {
 /// Creates the gRPC error for a call that exceeded its time limit.
 pub(crate) fn deadline_exceeded(deadline: Duration) -> Status {
     let message = format!(
-        "no answer within {} ms; a change may still be made: repeat the request with the same request id",
+        "no answer within {} ms; the change may still be applied: retry the request with the same request id",
         deadline.as_millis()
     );
     info(Code::DeadlineExceeded, Reason::DeadlineExceeded).status(message)
@@ -439,7 +440,7 @@ pub(super) fn too_many_requests() -> Status {
 /// Creates the gRPC error `BUSY` for a connection with too many open streams.
 pub(super) fn too_many_streams(most: usize) -> Status {
     busy(format!(
-        "your connection has {most} streams of this kind open already; end one, or use another connection"
+        "your connection already has {most} open streams of this kind; close one, or use another connection"
     ))
 }
 

@@ -33,7 +33,9 @@ impl GrpcCall<'_> {
                 ImportTarget::New(convert::new_account(&schema, new)?)
             }
             None => {
-                return Err(RequestError::Message("give `account` or `create`".to_owned()).into());
+                return Err(
+                    RequestError::Message("specify `account` or `create`".to_owned()).into(),
+                );
             }
         };
         let credentials = credentials(request.credentials.unwrap_or_default())?;
@@ -75,7 +77,7 @@ fn credentials(given: ImportedCredentials) -> Result<ForeignCredentials, Request
     let seed = TotpSeed::from_bytes(&bytes);
     if seed.is_none() && !bytes.is_empty() {
         return Err(RequestError::Message(
-            "totp_seed must have 10 to 64 bytes".to_owned(),
+            "totp_seed must be 10 to 64 bytes".to_owned(),
         ));
     }
     let passkeys = given.passkeys.iter().map(|it| {

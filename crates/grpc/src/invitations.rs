@@ -119,7 +119,7 @@ pub fn shared_mail(mail: &MailSettings) -> SharedMailSettings {
 
 fn id(bytes: &[u8]) -> Result<InvitationId, RequestError> {
     InvitationId::try_from(bytes).map_err(|_| {
-        let why = format!("invitation_id has {} bytes, and not 32", bytes.len());
+        let why = format!("invitation_id must be 32 bytes, not {}", bytes.len());
         RequestError::Message(why)
     })
 }

@@ -52,7 +52,8 @@ impl GrpcCall<'_> {
             label: it.label,
             preset: preset.ok_or_else(|| {
                 RequestError::Message(
-                    "`preset` is none of google, entra, gitlab, github, adfs, okta, keycloak and oidc".to_owned(),
+                    "`preset` must be google, entra, gitlab, github, adfs, okta, keycloak or oidc"
+                        .to_owned(),
                 )
             })?,
             issuer: it.issuer,
@@ -117,7 +118,7 @@ impl GrpcCall<'_> {
         let provider = request
             .provider_id
             .parse()
-            .map_err(|_| RequestError::Message("`provider_id` is no UUID".to_owned()))?;
+            .map_err(|_| RequestError::Message("`provider_id` is not a UUID".to_owned()))?;
         providers.unlink(self.caller, &account, provider).await?;
         Ok(providers
             .links(self.caller, &account, ReadConsistency::Stale)

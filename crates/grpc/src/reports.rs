@@ -157,7 +157,7 @@ fn time(timestamp: Timestamp) -> Time {
 /// `None` for a change without an effect on access.
 fn step(schema: &Schema, planned: Option<Planned>) -> Result<Option<Step>, RequestError> {
     let planned = planned.ok_or_else(|| {
-        RequestError::Message("this server does not know one of the changes".to_owned())
+        RequestError::Message("this server does not support one of the changes".to_owned())
     })?;
     Ok(Some(match planned {
         Planned::CreateAccount(request) => Step::Create(convert::new_account(schema, request)?),

@@ -266,12 +266,13 @@ impl MultiplexedResponseStream {
         }
         let Some(asked) = request.request else {
             let what =
-                format!("request {id} on the stream is of a type that this server does not know");
+                format!("request {id} on the stream has a type that this server does not support");
             return Err(RequestError::Message(what));
         };
         if self.under_way.contains_key(&id) {
-            let what =
-                format!("request {id} on the stream is still under way; give each its own id");
+            let what = format!(
+                "request {id} on the stream is still in progress; use a unique id for each request"
+            );
             return Err(RequestError::Message(what));
         }
         let asking = Arc::clone(&self.asking);
@@ -319,7 +320,7 @@ impl MultiplexedResponseStream {
             _ => UNDER_WAY_MAX,
         };
         if self.under_way.len() >= max {
-            let message = format!("{max} requests of the stream are still being processed");
+            let message = format!("{max} requests on the stream are still being processed");
             return Err(errors::busy(message));
         }
         if let Asked::ListAccounts(list) = asked

@@ -32,13 +32,13 @@ const PATIENCE: Duration = Duration::from_secs(60);
 pub const EXAMPLES: &str = "\
 Examples:
   quorid demo                                three servers, until Ctrl-C
-  quorid demo --servers 5 --access open      anyone may create and look up
-  quorid demo --dir demo                     kept in ./demo, with the settings that you add to its files
+  quorid demo --servers 5 --access open      anyone can create and look up accounts
+  quorid demo --dir demo                     kept in ./demo, with any settings you add to its files
   quorid demo --tour                         elections and crashes, shown and checked
   quorid demo --tour --stage stage.toml      the same on hosts or in containers
-  quorid demo --bench                        speed, memory, disk, and time to recover
+  quorid demo --bench                        speed, memory, disk, and recovery time
 
-The tour needs no input. Its exit code is 0 only if all checks held.
+The tour needs no input. Its exit code is 0 only if all checks pass.
 deploy/README.md explains stages.";
 
 /// Options of `quorid demo`.
@@ -48,35 +48,34 @@ pub struct DemoCommandArgs {
     #[arg(long, value_name = "NUMBER", default_value_t = 3,
         value_parser = clap::value_parser!(u8).range(1..=7))]
     servers: u8,
-    /// Keep certificates, data and logs of the cluster in this directory [default: a temporary one]
+    /// Keep the cluster's certificates, data and logs in this directory [default: a temporary one]
     #[arg(long, value_name = "DIR")]
     dir: Option<PathBuf>,
-    /// Clients that may look up and create accounts: `closed` only with a login or an operator's
-    /// certificate, `open` all [default: closed, or as in the files of --dir]
+    /// Who can look up and create accounts: `closed` requires a login or an admin certificate,
+    /// `open` allows anyone [default: closed, or as configured in --dir]
     #[arg(long, value_enum)]
     access: Option<AccessMode>,
-    /// Preset of the servers' time-outs [default: lan, or as in the files of --dir; busy for --tour]
+    /// Timeout preset for the servers [default: lan, or as configured in --dir; busy for --tour]
     #[arg(long, value_enum, conflicts_with_all = ["stage", "trace"])]
     timing: Option<RaftTimingPreset>,
     /// Show elections, crashes and recoveries on three servers, with checks, and exit
     #[arg(long, conflicts_with = "servers")]
     tour: bool,
-    /// Run the tour on the hosts or containers that this stage file lists instead of on this
-    /// machine
+    /// Run the tour on the hosts or containers listed in this stage file instead of locally
     #[arg(long, value_name = "FILE", requires = "tour", conflicts_with_all = ["dir", "access"])]
     stage: Option<PathBuf>,
-    /// File with accounts for the tour [default: the thousand accounts of samples/accounts.csv]
+    /// File of users for the tour [default: the 1,000 users in samples/accounts.csv]
     #[arg(long, value_name = "FILE", requires = "tour")]
     samples: Option<PathBuf>,
-    /// Write the results of the tour to this file as JSON: chapters, time lines, figures, checks;
+    /// Write the tour's results to this file as JSON: chapters, timelines, measurements, checks;
     /// `-` for standard output
     #[arg(long, value_name = "FILE", requires = "tour")]
     record: Option<PathBuf>,
-    /// Write the steps of an account creation and of a failover, with their times, to this file as
-    /// JSON; `-` for standard output
+    /// Write the timed steps of an account creation and a failover to this file as JSON; `-` for
+    /// standard output
     #[arg(long, value_name = "FILE", conflicts_with_all = ["tour", "servers"])]
     trace: Option<PathBuf>,
-    /// Measure speed, memory, disk space and recovery times of the cluster, and exit
+    /// Measure the cluster's speed, memory, disk usage and recovery times, and exit
     #[arg(long, conflicts_with_all = ["tour", "trace"])]
     bench: bool,
     /// Number of accounts to create for the measurements
@@ -99,7 +98,7 @@ pub fn run(args: DemoCommandArgs, out: Printer) -> LabResult {
 }
 
 async fn demonstrate(args: DemoCommandArgs, out: Printer) -> LabResult {
-    let program = env::current_exe().or_fail("cannot find the path of this program")?;
+    let program = env::current_exe().or_fail("cannot find the path of the quorid binary")?;
     let mut builder = Testbed::builder(&program)
         .servers(usize::from(args.servers))
         .default_setting("access", AccessMode::default().to_string());

@@ -41,7 +41,7 @@ pub enum LabError {
     #[error("the tour needs a new cluster, but {} contains an old one", .0.display())]
     DirectoryInUse(PathBuf),
     /// The file with sample accounts is empty.
-    #[error("the file with sample accounts contains no account")]
+    #[error("the sample file contains no users")]
     NoSample,
     /// The load test looks accounts up, but the cluster has none.
     #[error("the directory has no accounts to look up; create some first")]
@@ -61,7 +61,7 @@ pub enum LabError {
         waited: Duration,
     },
     /// The tour of `quorid demo` is complete, but some of its checks failed.
-    #[error("{} of {count} checks did not hold: {}", claims.len(), claims.join("; "))]
+    #[error("{} of {count} checks failed: {}", claims.len(), claims.join("; "))]
     ChecksFailed {
         /// Descriptions of the failed checks in the tour of `quorid demo`.
         claims: Vec<String>,

@@ -94,7 +94,7 @@ impl LdapServerSession {
         let (mut values, others): (Vec<_>, Vec<_>) =
             names.partition(|it| eq_normalized(it, &own.value));
         if values.is_empty() && !others.is_empty() {
-            let why = format!("{} does not have the value of the DN", own.attribute);
+            let why = format!("{} does not match the value in the DN", own.attribute);
             return Err(LdapError::new(LdapResultCode::NamingViolation, why));
         }
         values.resize(1, own.value.clone());
@@ -116,7 +116,7 @@ impl LdapServerSession {
             return Ok(None);
         };
         let why = format!(
-            "no group has the gidNumber {number}; give that of a group, or the account's uidNumber"
+            "no group has the gidNumber {number}; use a group's gidNumber, or the account's uidNumber"
         );
         let reading = self.reading().await?;
         let filter = vec![
@@ -308,7 +308,8 @@ impl LdapServerSession {
             None | Some("") => match self.own_account() {
                 Some(account) => ObjectSelector::AccountId(account),
                 None => {
-                    let why = "name the account whose password changes, or bind as that account";
+                    let why =
+                        "specify the account whose password to change, or bind as that account";
                     return Err(LdapError::new(LdapResultCode::UnwillingToPerform, why).into());
                 }
             },

@@ -103,7 +103,7 @@ pub(super) fn check_changes(
         .or(wanted.is_empty().then_some(&"top"))
     {
         Some(class) => violation(format!(
-            "the class {class} follows from the kind and the attributes of the entry; to remove a POSIX class or \
+            "the class {class} is derived from the entry's kind and attributes; to remove a POSIX class or \
              {SSH_KEYS}, also delete the number or sshPublicKey"
         )),
         None => Ok(()),

@@ -230,7 +230,7 @@ impl Decoder for LdapRequestDecoder {
     fn decode(&mut self, bytes: &mut BytesMut) -> io::Result<Option<LdapDecodeProgress>> {
         let size = size(bytes)?;
         if size.is_some_and(|size| size > self.bytes_max) {
-            let why = format!("a message may have {} bytes", self.bytes_max);
+            let why = format!("a message can be at most {} bytes", self.bytes_max);
             return Err(io::Error::other(why));
         }
         if size.is_some_and(|size| size > SHORT_BYTES_MAX) && !self.has_room {

@@ -208,7 +208,7 @@ impl LdapRequestControls {
             || !wanted.all(AttributeSelection::is_bounded)
             || !filters.all(is_bounded)
         {
-            let why = "a control of the request has too many conditions, or too many attributes";
+            let why = "a request control has too many conditions or attributes";
             return Err(LdapError::new(LdapResultCode::AdminLimitExceeded, why));
         }
         Ok(request_controls)

@@ -240,8 +240,7 @@ impl<'a> LdapEntryDraft<'a> {
         let row = rows
             .find(|row| row.kinds.contains(&self.kind))
             .ok_or_else(|| {
-                let why =
-                    format!("entries of this kind have no attribute {name} that can be changed");
+                let why = format!("entries of this kind have no writable attribute {name}");
                 LdapError::new(LdapResultCode::UndefinedAttributeType, why)
             })?;
         if row.is_read_only() {
@@ -364,7 +363,7 @@ impl<'a> LdapEntryDraft<'a> {
             return Ok(());
         }
         let why = format!(
-            "{by} names the entry: rename it by the operation Modify DN, as `ldapmodrdn` does"
+            "{by} is the entry's naming attribute: rename the entry with a Modify DN operation, such as `ldapmodrdn`"
         );
         Err(LdapError::new(LdapResultCode::NotALlowedOnRDN, why))
     }
@@ -404,9 +403,9 @@ impl<'a> LdapEntryDraft<'a> {
 fn too_many(name: &str, row: &SchemaAttribute) -> LdapError {
     let why = match row.values_max {
         1 => format!(
-            "{name} has one value at most: replace it, or delete the old one in the same request"
+            "{name} is single-valued: replace the value, or delete the old one in the same request"
         ),
-        most => format!("{name} has {most} values at most"),
+        most => format!("{name} can have at most {most} values"),
     };
     LdapError::new(LdapResultCode::ConstraintViolation, why)
 }

@@ -38,13 +38,13 @@ impl LdapError {
 
     /// Error for adding a value that the attribute has already.
     pub(super) fn value_exists(attribute: &str) -> Self {
-        let why = format!("{attribute} has this value already");
+        let why = format!("{attribute} already has this value");
         Self::new(LdapResultCode::AttributeOrValueExists, why)
     }
 
     /// Error for deleting a value that the attribute does not have.
     pub(super) fn no_such_value(attribute: &str) -> Self {
-        let why = format!("{attribute} does not have the value that is to be deleted");
+        let why = format!("{attribute} does not have the value to delete");
         Self::new(LdapResultCode::NoSuchAttribute, why)
     }
 

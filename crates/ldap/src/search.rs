@@ -372,7 +372,7 @@ fn more_than(limit: usize) -> LdapError {
 }
 
 fn no_cookie() -> LdapError {
-    let why = "the cookie of the paged results control is invalid: begin with the first page";
+    let why = "the paged results cookie is invalid: start again from the first page";
     LdapError::new(LdapResultCode::UnwillingToPerform, why)
 }
 

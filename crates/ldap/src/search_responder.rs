@@ -56,7 +56,8 @@ impl LdapSearchResponder<'_> {
             return Err(Failure::Gone);
         }
         if Instant::now() > self.deadline {
-            let why = "the search takes too long: use a more specific filter, or an attribute with an index";
+            let why =
+                "the search took too long: use a more specific filter or an indexed attribute";
             return Err(LdapError::new(LdapResultCode::TimeLimitExceeded, why).into());
         }
         Ok(())

@@ -372,7 +372,7 @@ impl LdapServerSession {
         };
         match asked.name.as_str() {
             START_TLS if self.is_encrypted => {
-                let why = "this connection has TLS already";
+                let why = "this connection already uses TLS";
                 Err(LdapError::new(LdapResultCode::OperationsError, why).into())
             }
             START_TLS => Ok((
@@ -405,11 +405,12 @@ impl LdapServerSession {
 
     async fn bind(&mut self, asked: LdapBindRequest) -> Result<(), Failure> {
         if asked.version != 3 {
-            let why = "this server speaks version 3 of LDAP";
+            let why = "this server only supports LDAP version 3";
             return Err(LdapError::new(LdapResultCode::ProtocolError, why).into());
         }
         let wrong = || {
-            let why = "the password is wrong, or no such account can log in now";
+            let why =
+                "the password is wrong, or the account does not exist or cannot log in right now";
             LdapError::new(LdapResultCode::InvalidCredentials, why)
         };
         match asked.cred {
@@ -417,7 +418,7 @@ impl LdapServerSession {
             LdapBindCred::Simple(password) if password.is_empty() => {
                 // Some programs send a bind with an empty password that a user entered, and would interpret success as
                 // a login (RFC 4513, 5.1.2).
-                let why = "a bind with a name needs a password";
+                let why = "a bind with a name requires a password";
                 return Err(LdapError::new(LdapResultCode::UnwillingToPerform, why).into());
             }
             LdapBindCred::Simple(password) => {
@@ -434,12 +435,13 @@ impl LdapServerSession {
             }
             LdapBindCred::SASL(asked) if asked.mechanism.eq_ignore_ascii_case("EXTERNAL") => {
                 let Holder::Operator(name) = &self.remote.holder else {
-                    let why = "EXTERNAL needs an operator's certificate on the connection";
+                    let why = "EXTERNAL requires an admin certificate on the connection";
                     return Err(LdapError::new(LdapResultCode::InvalidCredentials, why).into());
                 };
                 let name = CommonName::of_certificate(name);
                 if !self.names_operator(&asked.credentials, &name) {
-                    let why = "EXTERNAL acts as the certificate's operator only: send no other authorization identity";
+                    let why = "EXTERNAL can only act as the admin named in the certificate: do not send a different \
+                        authorization identity";
                     return Err(LdapError::new(LdapResultCode::InvalidCredentials, why).into());
                 }
                 self.identity = LdapBindIdentity::Operator(name);

@@ -109,7 +109,7 @@ pub fn make_ca(dir: &Path, days: u32) -> Result<CertPaths, CertError> {
     let files = CertPaths::authority(dir);
     refuse_overwriting(
         &files,
-        ": every certificate of its cluster depends on it; name another directory with --out",
+        ": every certificate in its cluster depends on it; choose another directory with --out",
     )?;
     let authority = Authority::generate(days)?;
     authority.save_key(dir)?;

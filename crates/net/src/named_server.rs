@@ -60,15 +60,17 @@ impl fmt::Display for NamedServer {
 pub enum NamedServerError {
     /// The server name has characters that are not allowed.
     #[error(
-        "`{0}` cannot name a server; use 1 to 63 lower-case letters, digits and hyphens, no hyphen \
-         first or last"
+        "`{0}` is not a valid server name; use 1 to 63 lowercase letters, digits and hyphens, with no leading or \
+         trailing hyphen"
     )]
     Name(String),
     /// An address of the server cannot be parsed.
-    #[error("{0}; write host:port, such as 10.0.0.1:7400 or [::1]:7400")]
+    #[error("{0}; use host:port, such as 10.0.0.1:7400 or [::1]:7400")]
     Address(#[from] InvalidServer),
     /// The address is only valid for listening, not for connecting, as `0.0.0.0:7400` is.
-    #[error("nobody can connect to `{0}`; write the address that others use")]
+    #[error(
+        "`{0}` is not an address that others can connect to; specify the address that they use"
+    )]
     Unspecified(Endpoint),
 }
 

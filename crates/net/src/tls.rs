@@ -453,7 +453,7 @@ struct ClientCertificateVerifier {
 
 #[derive(Debug, thiserror::Error)]
 enum WrongHolder {
-    #[error("the certificate belongs to operator `{0}`; this port is for servers only")]
+    #[error("the certificate belongs to admin `{0}`; this port is for servers only")]
     Operator(String),
     #[error("the certificate isn't a server's; this port is for servers only")]
     Other,

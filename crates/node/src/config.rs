@@ -47,7 +47,7 @@ pub enum RaftTimingPreset {
     Lan,
     /// Raft timing for round trips of up to 375 ms.
     Wan,
-    /// Raft timing for round trips of up to 150 ms, and for machines that may stall for a second or two.
+    /// Raft timing for round trips of up to 150 ms, and for hosts that may stall for a second or two.
     Busy,
 }
 

@@ -82,8 +82,8 @@ pub enum ServerStartError {
     /// The server's state is damaged or missing, its log is too short to restore the state, and the server knows no
     /// other member.
     #[error(
-        "the state of this server is damaged or gone, its log begins after entry {purged}, and it knows no other \
-         server that could have it"
+        "the state of this server is damaged or missing, its log begins after entry {purged}, and it knows of no \
+         other server that could have the state"
     )]
     StateGone {
         /// Log index of the last entry that was removed from the beginning of the log.
@@ -101,8 +101,8 @@ pub enum ServerStartError {
 
 impl ServerStartError {
     /// Advice for a server whose state neither its log nor another server can replace.
-    pub const RESTORE_ADVICE: &str = "move the data directory aside and keep it; restore a backup by quorid restore; if the old directory has a \
-         file cluster-secrets, copy it into the new one as cluster-secrets.copy";
+    pub const RESTORE_ADVICE: &str = "move the data directory aside and keep it; restore a backup with quorid \
+        restore; if the old directory has a cluster-secrets file, copy it into the new one as cluster-secrets.copy";
 
     /// Advice for the operator of the server that did not start.
     #[must_use]

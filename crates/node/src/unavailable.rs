@@ -12,8 +12,8 @@ use super::cluster::ClusterMember;
 pub enum ServerUnavailable {
     /// This server is not the leader, so it cannot execute the request. Another server may be the
     /// leader.
-    #[error("this server does not lead{}", match leader {
-        Some(leader) => format!("; {} at {} does, in term {term}", leader.server.name, leader.server.client_address),
+    #[error("this server is not the leader{}", match leader {
+        Some(leader) => format!("; the leader is {} at {}, in term {term}", leader.server.name, leader.server.client_address),
         // Without a known leader, the server cannot tell whether an election is running or the
         // majority is lost.
         None => ", and knows of no leader".to_owned(),
@@ -25,13 +25,13 @@ pub enum ServerUnavailable {
         term: u64,
     },
     /// This server leads, but no majority answers it.
-    #[error("no majority of the servers answers this one")]
+    #[error("this server cannot reach a majority of the servers")]
     NoQuorum,
     /// The client's command was proposed, and may or may not be committed.
-    #[error("the outcome is not known yet; try again with the same request id to learn it")]
+    #[error("the outcome is not known yet; retry with the same request id to find out")]
     OutcomeUnknown,
     /// The server has not yet applied the revision that the client has already seen.
-    #[error("this server is at revision {applied}, and revision {wanted} was asked for")]
+    #[error("this server is at revision {applied}, but revision {wanted} was requested")]
     Behind {
         /// The revision that the client wants to read.
         wanted: Revision,

@@ -52,7 +52,7 @@ impl RegistrationRequest {
         };
         apps.find(fits).ok_or_else(|| {
             let text = format!(
-                "An admin must allow registration with these redirect URIs first (quorid app add --registration): {}",
+                "An admin must allow registration with these redirect URIs first (quorid app create --registration): {}",
                 self.redirect_uris.join(" ")
             );
             OauthError::new(OauthErrorCode::InvalidRedirectUri, &text)

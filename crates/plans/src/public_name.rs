@@ -219,10 +219,7 @@ impl Person {
                 "with open access, anyone could take over an account that has no password and \
                 no passkey",
             )
-            .hint(
-                "quorid \
-                factor reset NAME --link, and hand over the link immediately",
-            ));
+            .hint("quorid mfa reset NAME --link, and hand over the link immediately"));
         }
         let account = [AccountName::meant_by(&self.id)];
         // Fails without a mail server, before anything is removed.

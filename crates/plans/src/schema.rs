@@ -14,28 +14,28 @@ use crate::Result;
 #[cfg_attr(test, derive(schemars::JsonSchema), schemars(rename = "Attribute"))]
 #[serde(default, deny_unknown_fields)]
 pub struct AttributeSpec {
-    /// Name of the new attribute: up to 63 of the characters a-z, 0-9 and _, beginning with a letter
+    /// Name of the new attribute: up to 63 characters from a-z, 0-9 and _, starting with a letter
     name: String,
     /// Syntax of the attribute's values: line, text, mail, phone, language, zone, flag, time, path, gecos, ssh_key or
     /// reference
     #[arg(long, default_value = "line")]
     syntax: String,
-    /// Maximum number of values of the attribute that one account or group may have
+    /// Maximum number of values per account or group
     #[arg(long, value_name = "NUMBER", default_value_t = 1)]
     multi: u32,
-    /// Do not let two accounts or groups have the same value of the attribute
+    /// Require values to be unique across accounts and groups
     #[arg(long)]
     unique: bool,
-    /// Index the attribute's values, so that searches do not read all accounts
+    /// Index the attribute's values, so that searches do not scan all accounts
     #[arg(long)]
     index: bool,
-    /// Kinds of objects that may have the attribute
+    /// Object types that can have the attribute
     #[arg(long, value_enum, value_delimiter = ',', default_value = "accounts")]
     of: Vec<Holders>,
-    /// Accounts that may change the attribute: owner, manager or operator
+    /// Who can change the attribute: owner, manager or operator (the Admin role)
     #[arg(long, value_name = "WHO", default_value = "manager")]
     changed_by: String,
-    /// Accounts that may read the attribute in a closed directory: everyone who may log in, or staff
+    /// Who can read the attribute in a closed directory: everyone (who can log in) or staff
     #[arg(long, value_name = "WHO", default_value = "everyone")]
     read_by: String,
 }

@@ -81,7 +81,7 @@ fn notes(preset: &SsoAppPreset, app: &SnippetValues<'_>) -> Vec<String> {
     let mut notes = vec![format!("A disabled user {}.", preset.disabled)];
     if !preset.logout_notice.is_empty() && !app.takes_logout_notices {
         notes.push(format!(
-            "The app has no back-channel logout URL yet. Set it in the app's options, or run: quorid app add {} \
+            "The app has no back-channel logout URL yet. Set it in the app's options, or run: quorid app modify {} \
              --backchannel-logout '{}'",
             app.name, preset.logout_notice
         ));

@@ -8,12 +8,12 @@ use serde::Deserialize;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Deserialize, clap::ValueEnum)]
 #[serde(rename_all = "lowercase")]
 pub enum AccessMode {
-    /// Closed directory: reading requires the login of an account or an operator's certificate.
-    /// Accounts are created by operators and user managers.
+    /// Closed directory: reading requires a login or an admin certificate. Accounts are created by
+    /// admins and user managers.
     #[default]
     Closed,
-    /// Open directory: unauthenticated clients may read accounts and groups, create accounts of
-    /// persons, and change or delete those that have no password.
+    /// Open directory: unauthenticated clients may read accounts and groups, create users, and
+    /// change or delete users who have no password.
     Open,
 }
 
@@ -53,26 +53,23 @@ impl AccessMode {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum AccessDenied {
     /// The directory is closed, and a client without a login tried to read the directory.
-    #[error(
-        "this directory is closed: reading it needs the login of an account or an operator's \
-         certificate"
-    )]
+    #[error("this directory is closed: reading it requires a login or an admin certificate")]
     LoginNeeded,
     /// The `authorization` header of the request cannot be parsed.
     #[error(
-        "the authorization header must be `Basic` and the base64 of `login name:password`, or `Bearer` and a \
-         token"
+        "the authorization header must be `Basic` followed by the base64 of `username:password`, or `Bearer` \
+         followed by a token"
     )]
     MalformedLogin,
     /// The client lacks the right that the operation needs. Operators have it.
-    #[error("{what} needs an operator's certificate")]
+    #[error("{what} requires an admin certificate")]
     OperatorNeeded {
         /// Name of the refused operation, as the subject of the error message.
         what: &'static str,
     },
     /// A search found nothing, and could find no other person because it needs a hidden attribute.
     #[error(
-        "you cannot search other persons by `{attribute}`, because the setting visible_attributes hides it from persons \
+        "you cannot search other users by `{attribute}`, because the visible_attributes setting hides it from users \
          without a role"
     )]
     HiddenAttribute {
@@ -86,32 +83,32 @@ pub enum AccessDenied {
     CertificateRevoked,
     /// The account has a password, and the request to change or delete it did not include that
     /// password.
-    #[error("changing or removing this account needs its password")]
+    #[error("changing or removing this account requires its password")]
     PasswordNeeded,
     /// The login failed because the password is wrong or the account cannot log in now. A closed
     /// directory also returns this if there is no such account.
-    #[error("the password is wrong, or no such account can log in now")]
+    #[error("the password is wrong, or the account does not exist or cannot log in right now")]
     WrongPassword,
     /// The password is right, but the person needs a second factor, for which this interface cannot ask.
     #[error(
-        "this account needs a second factor, so its password alone is not accepted here; create a token in the web \
-         console, and use it instead of the password"
+        "this account requires MFA, so its password alone is not accepted here; create a token in the web console, \
+         and use it instead of the password"
     )]
     SecondFactorNeeded,
     /// The password is right, but the person has a second factor, without which this action is refused.
     #[error(
-        "this account has a second factor, so its password alone is not enough for this; use the web console, or \
-         create a token there and use it instead of the password"
+        "this account has MFA enabled, so its password alone is not enough for this; use the web console, or create \
+         a token there and use it instead of the password"
     )]
     BarePassword,
     /// The API token does not exist, has expired, was revoked or belongs to another account, or the
     /// token's account cannot log in now.
-    #[error("the token is invalid or no longer valid, or its account cannot log in now")]
+    #[error("the token is invalid or no longer valid, or its account cannot log in right now")]
     WrongToken,
     /// The account got a new password after the server had checked the old one and before the
     /// change was made.
     #[error(
-        "the account's password was changed while this request was under way; give the new one"
+        "the account's password was changed while this request was in progress; use the new one"
     )]
     PasswordChanged,
 }

@@ -33,7 +33,7 @@ pub struct AtomicFileWriter {
 #[derive(Debug, thiserror::Error)]
 pub enum AtomicFileError {
     /// A file with this path already exists and must not be replaced.
-    #[error("`{0}` exists already")]
+    #[error("`{0}` already exists")]
     Exists(String),
     /// The path for the new file is that of a directory.
     #[error("`{0}` is a directory")]
@@ -41,7 +41,7 @@ pub enum AtomicFileError {
     /// The path is a device, a pipe or an open file of a process, such as `/dev/stdout`. Renaming a
     /// file to this path would delete the device or pipe. The caller can write to the path
     /// directly.
-    #[error("`{0}` is not a regular file, and is not replaced")]
+    #[error("`{0}` is not a regular file, so it was not replaced")]
     Special(String),
     /// Another process is currently writing the same file.
     #[error("`{0}` is being written by another process")]

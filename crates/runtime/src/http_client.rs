@@ -80,7 +80,7 @@ pub struct Answer {
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// The URL has no host, or needs TLS that the client lacks.
-    #[error("its address is not valid")]
+    #[error("its URL is not valid")]
     Address,
     /// The connection or its TLS handshake failed.
     #[error("cannot connect: {0}")]
@@ -95,7 +95,7 @@ pub enum Error {
     #[error("it did not answer within {} s", .0.as_secs())]
     TimedOut(Duration),
     /// The body exceeds the limit.
-    #[error("its answer has more than {BODY_BYTES_MAX} bytes")]
+    #[error("its response is larger than {BODY_BYTES_MAX} bytes")]
     TooLarge,
 }
 

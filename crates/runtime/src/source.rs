@@ -62,7 +62,7 @@ fn customer(address: IpAddr) -> IpAddr {
 
 /// Error for a text that is not an IP network.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("`{given}` is not a network; write it like 10.1.0.0/16, 192.0.2.7 or 2001:db8::/48")]
+#[error("`{given}` is not a network; use a form such as 10.1.0.0/16, 192.0.2.7 or 2001:db8::/48")]
 pub struct InvalidIpNetwork {
     given: String,
 }

@@ -36,14 +36,14 @@ pub(super) fn config(base: &str) -> Json {
             {
                 "type": "oauthbearertoken",
                 "name": "Bearer token",
-                "description": "A token of an account, which `quorid token create` makes.",
+                "description": "An account's token, created with `quorid token create`.",
                 "specUri": "https://www.rfc-editor.org/info/rfc6750",
                 "primary": true,
             },
             {
                 "type": "httpbasic",
                 "name": "HTTP Basic",
-                "description": "The login name and the password of an account. Operators may show their certificate instead.",
+                "description": "An account's username and password. Admins can present their certificate instead.",
                 "specUri": "https://www.rfc-editor.org/info/rfc7617",
                 "primary": false,
             },

@@ -187,7 +187,7 @@ impl ScimRequest {
             if let (Err(refusal), Some(hold), Some(false)) = (&changed, &hold, is_active)
                 && refusal.status == StatusCode::FORBIDDEN
             {
-                left_out.push(format!("any attribute but active: {}", refusal.detail));
+                left_out.push(format!("all attributes except active: {}", refusal.detail));
                 changed = self.deactivate(id, hold).await.map(Some);
             }
             let (object, weakness, reading) = match changed {

@@ -280,7 +280,7 @@ impl ScimFilterConverter<'_> {
             _ => return Err(self.unsupported(path)),
         };
         let time = time(&value).ok_or_else(|| {
-            let why = format!("{value:?} is not a time; write it as 2026-12-31T18:00:00Z");
+            let why = format!("{value:?} is not a time; use the format 2026-12-31T18:00:00Z");
             ScimError::invalid_filter(why)
         })?;
         let (first, last) = (Time(0), Time(u64::MAX));

@@ -75,7 +75,7 @@ impl ScimDraftChanges {
             {
                 let place = ScimAttributePath::of(row, of);
                 self.left_out
-                    .push(format!("{place}: no account has that login name or id"));
+                    .push(format!("{place}: no account has that username or id"));
                 self.edits.retain(|it| it.attribute != row.number);
             }
         }
@@ -147,7 +147,7 @@ impl<'a> ScimResourceDraft<'a> {
         let Some(target) = SelectedScimAttribute::of(self.schema, self.of, path) else {
             return if named {
                 Err(ScimError::invalid_path(format!(
-                    "{}s have no {:?}; /Schemas lists what they have",
+                    "{}s have no {:?}; see /Schemas for their attributes",
                     self.of.name(),
                     path.attribute
                 )))
@@ -393,7 +393,9 @@ impl<'a> ScimResourceDraft<'a> {
                 [value] => Some(value),
                 _ => {
                     let place = ScimAttributePath::of(row, self.of);
-                    return Err(ScimError::invalid_value(format!("{place} has one value")));
+                    return Err(ScimError::invalid_value(format!(
+                        "{place} is single-valued"
+                    )));
                 }
             },
             other => other,
@@ -428,7 +430,7 @@ impl<'a> ScimResourceDraft<'a> {
             // all others.
             if given.len() > row.values_max || own.len() > row.values_max {
                 let (place, max) = (ScimAttributePath::of(row, self.of), row.values_max);
-                let why = format!("{place} has {max} values at most");
+                let why = format!("{place} can have at most {max} values");
                 return Err(ScimError::invalid_value(why));
             }
             match (action, value) {

@@ -102,7 +102,7 @@ impl ScimError {
     }
 
     pub(super) fn wrong_method(allow: String) -> Self {
-        let why = format!("this address takes {allow} only");
+        let why = format!("this endpoint only accepts {allow}");
         Self {
             allow: Some(allow),
             ..Self::new(StatusCode::METHOD_NOT_ALLOWED, why)
@@ -123,7 +123,7 @@ impl ScimError {
 
     pub(super) fn too_late(deadline: Duration) -> Self {
         let why = format!(
-            "no answer within {} s; a change may still be made: check before you send it again",
+            "no answer within {} s; the change may still be applied: check before you send it again",
             deadline.as_secs()
         );
         Self::new(StatusCode::GATEWAY_TIMEOUT, why)

@@ -91,7 +91,7 @@ impl<'t> ScimFilterParser<'t> {
     fn bounded(&self) -> Result<(), ScimError> {
         match self.text.len() {
             bytes if bytes > SearchFilter::BYTES_MAX => Err((self.refuse)(format!(
-                "the filter has {bytes} bytes; it may have {} at most",
+                "the filter is {bytes} bytes long; the maximum is {}",
                 SearchFilter::BYTES_MAX
             ))),
             _ => Ok(()),
@@ -140,7 +140,7 @@ impl<'t> ScimFilterParser<'t> {
         self.terms += 1;
         if self.terms > SearchFilter::TERMS_MAX {
             let why = format!(
-                "the filter has more than {} conditions; search for some of them at a time",
+                "the filter has more than {} conditions; split it into several searches",
                 SearchFilter::TERMS_MAX
             );
             return Err((self.refuse)(why));
@@ -267,7 +267,7 @@ impl<'t> ScimFilterParser<'t> {
     fn unexpected(&self, expected: &str) -> ScimError {
         let position = self.at + 1;
         (self.refuse)(format!(
-            "at position {position} there must be {expected}; for example: {EXAMPLE}"
+            "at position {position}: expected {expected}; for example: {EXAMPLE}"
         ))
     }
 }
@@ -341,13 +341,13 @@ mod tests {
         let deep = format!("{}title pr{}", "(".repeat(20), ")".repeat(20));
         let many = vec!["title pr"; 33].join(" or ");
         for (text, part) in [
-            ("", "position 1 there must be the name"),
-            ("userName", "position 9 there must be eq"),
-            ("userName eq ana", "position 13 there must be a value"),
-            ("userName eq \"ana", "position 13 there must be a value"),
-            ("(title pr", "position 10 there must be `)`"),
-            ("title pr title pr", "position 10 there must be `and`"),
-            ("emails[type eq 1", "position 17 there must be `]`"),
+            ("", "position 1: expected the name"),
+            ("userName", "position 9: expected eq"),
+            ("userName eq ana", "position 13: expected a value"),
+            ("userName eq \"ana", "position 13: expected a value"),
+            ("(title pr", "position 10: expected `)`"),
+            ("title pr title pr", "position 10: expected `and`"),
+            ("emails[type eq 1", "position 17: expected `]`"),
             (deep.as_str(), "16 deep"),
             (many.as_str(), "32 conditions"),
         ] {

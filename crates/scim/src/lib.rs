@@ -315,10 +315,11 @@ fn no_route(why: HttpRouteError, steps: &[&str]) -> ScimError {
     match why {
         HttpRouteError::Method(allowed) => ScimError::wrong_method(allowed),
         HttpRouteError::Path if matches!(steps, [] | ["Bulk" | "Me" | SEARCH]) => {
-            let why = "this server has no Bulk, no Me and no searches of all types at once; use Users and Groups";
+            let why = "this server does not support Bulk, Me or searches across all resource types; use Users and \
+                Groups";
             ScimError::new(StatusCode::NOT_IMPLEMENTED, why)
         }
-        HttpRouteError::Path => ScimError::not_found("such address"),
+        HttpRouteError::Path => ScimError::not_found("such endpoint"),
     }
 }
 
@@ -341,7 +342,7 @@ fn about(
         return Ok(json(StatusCode::OK, &about::list(&all)));
     }
     let one = all.iter().find(|it| it["id"] == *id);
-    let one = one.ok_or_else(|| ScimError::not_found("such address"))?;
+    let one = one.ok_or_else(|| ScimError::not_found("such endpoint"))?;
     Ok(json(StatusCode::OK, one))
 }
 
@@ -469,7 +470,7 @@ impl ScimRequest {
             .iter()
             .any(|it| it.eq_ignore_ascii_case(kind))
         {
-            let why = format!("the header Content-Type must be {SCIM_JSON}");
+            let why = format!("the Content-Type header must be {SCIM_JSON}");
             return Err(ScimError::new(StatusCode::UNSUPPORTED_MEDIA_TYPE, why));
         }
         let length = self.headers.get(header::CONTENT_LENGTH);

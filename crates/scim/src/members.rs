@@ -50,7 +50,7 @@ impl ScimMemberChanges {
         let mut named: Vec<_> = entries.iter().map(text).collect();
         if let Some(which) = &path.which {
             named = ids(which).ok_or_else(|| {
-                ScimError::invalid_path("write members[value eq \"…\"] with an id".to_owned())
+                ScimError::invalid_path("use members[value eq \"…\"] with an id".to_owned())
             })?;
         }
         let mut members = BTreeSet::new();

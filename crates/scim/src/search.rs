@@ -86,7 +86,7 @@ pub(super) async fn search(
     let mut found = ScimSearchResult::default();
     match (part, sorted) {
         (ScimPageStart::Cursor(_), Some(_)) => {
-            let why = "a search with a cursor cannot be sorted: leave out sortBy";
+            let why = "a search with a cursor cannot be sorted: omit sortBy";
             return Err(ScimError::invalid_value(why));
         }
         (ScimPageStart::Cursor(_), None) => {
@@ -109,8 +109,7 @@ pub(super) async fn search(
                 all.extend(next.iter().map(|object| by.key(object)));
                 if all.len() > SORTED_MAX {
                     let why = format!(
-                        "more than {SORTED_MAX} resources were found, too many to sort: leave out sortBy, or use a \
-                         filter"
+                        "more than {SORTED_MAX} resources were found, too many to sort: omit sortBy, or use a filter"
                     );
                     return Err(ScimError::too_many(why));
                 }

@@ -208,11 +208,11 @@ fn state_advice(log: Option<&RaftLogFilesSummary>, is_alone: bool, is_detected: 
     } else if is_alone {
         return ServerStartError::RESTORE_ADVICE.to_owned();
     } else {
-        "takes the state from another server"
+        "fetches the state from another server"
     };
     if is_detected {
         format!("start the server again: it detects the damage and {source}")
     } else {
-        format!("give state.redb another name and start the server again: it {source}")
+        format!("rename state.redb and start the server again: it {source}")
     }
 }

@@ -64,7 +64,7 @@ const TEBIBYTE: u64 = 1 << 40;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Deserialize, clap::ValueEnum)]
 #[serde(rename_all = "lowercase")]
 pub enum LogMessageFormat {
-    /// Log lines are sentences for people.
+    /// Log lines are human-readable sentences.
     #[default]
     Human,
     /// Each log line is one JSON object with all fields of the event.

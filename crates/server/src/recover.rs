@@ -81,7 +81,7 @@ pub enum ClusterRecoveryError {
     #[error(transparent)]
     Directory(#[from] DataDirError),
     /// The server never was a member of a cluster.
-    #[error("data directory {0} has no state: its server never was a member of a cluster")]
+    #[error("data directory {0} has no state: its server was never a member of a cluster")]
     Nobody(String),
     /// The data directory does not have the addresses of its own server.
     #[error("data directory {0} does not contain the addresses of its server")]
@@ -99,7 +99,7 @@ pub enum ClusterRecoveryError {
         level: FeatureLevel,
     },
     /// The surviving server's log or state is damaged, or a disk failed.
-    #[error("cannot recover what is in the data directory: {0}")]
+    #[error("cannot recover the contents of the data directory: {0}")]
     Fault(#[from] Fault),
 }
 

@@ -122,8 +122,8 @@ pub enum BackupRestoreError {
     },
     /// The data directory already belongs to a server.
     #[error(
-        "data directory {path} belongs to server {server_id}, {name}, of cluster {cluster_id}; a backup is restored \
-         into an empty one"
+        "data directory {path} belongs to server {server_id}, {name}, of cluster {cluster_id}; a backup can only be \
+         restored into an empty one"
     )]
     Taken {
         /// Path of the data directory that was chosen for the restore, although it belongs to a server.
@@ -139,7 +139,7 @@ pub enum BackupRestoreError {
     #[error(transparent)]
     Directory(#[from] DataDirError),
     /// The disk has too little free space for the restored state.
-    #[error("{needed} bytes are to be restored, and the disk of {path} has room for {free}")]
+    #[error("the restore needs {needed} bytes, but the disk of {path} has room for {free}")]
     Room {
         /// Path of the data directory on the full disk.
         path: String,
@@ -149,7 +149,7 @@ pub enum BackupRestoreError {
         free: u64,
     },
     /// A disk failed, or the rows of the backup are inconsistent.
-    #[error("cannot make the data directory: {0}")]
+    #[error("cannot create the data directory: {0}")]
     Fault(#[from] Fault),
 }
 
@@ -163,7 +163,7 @@ impl BackupRestoreError {
                 "another --data-dir; or move this one elsewhere, if its server is no longer needed",
             ),
             Self::Directory(error) => Some(error.hint()),
-            Self::Room { .. } => Some("another disk, or make room on this one"),
+            Self::Room { .. } => Some("another disk, or free up space on this one"),
             Self::Server(_) | Self::File { .. } | Self::Fault(_) => None,
         }
     }

@@ -206,7 +206,7 @@ async fn leads(State(web): State<Arc<Web>>) -> Response {
     } else {
         (
             StatusCode::SERVICE_UNAVAILABLE,
-            "another server leads, or none\n",
+            "another server is the leader, or there is none\n",
         )
             .into_response()
     }
@@ -218,7 +218,7 @@ fn serves(service: &DirectoryService) -> String {
     let mut text = "ready\n".to_owned();
     if let Some(shortage) = service.cluster().shortage() {
         text += &format!(
-            "new accounts, groups and members are refused: too little free disk space on {}\n",
+            "new accounts, groups and members are rejected: too little free disk space on {}\n",
             shortage.servers()
         );
     } else if service.cluster().is_disk_low() {
@@ -234,13 +234,13 @@ async fn metrics(State(web): State<Arc<Web>>, request: Request) -> Response {
     {
         return (
             StatusCode::FORBIDDEN,
-            "your address is not in the setting metrics_from\n",
+            "your IP address is not in the metrics_from setting\n",
         )
             .into_response();
     }
     let under_way = remote.map(Remote::begin);
     if let Some(None) = under_way {
-        let text = "too many requests from your address are still being processed; try again in a moment\n";
+        let text = "too many requests from your IP address are still being processed; try again in a moment\n";
         return (StatusCode::TOO_MANY_REQUESTS, text).into_response();
     }
     let service = &web.service;

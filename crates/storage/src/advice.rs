@@ -10,12 +10,12 @@ use crate::damage::is_wrong_data;
 #[must_use]
 pub fn damage_advice(is_alone: bool) -> &'static str {
     if is_alone {
-        "keep the data directory, because no other server has a copy; this saves what it has, and says first if \
-         anything is lost: quorid recover DATA_DIR"
+        "keep the data directory, because no other server has a copy; to recover its data, with a warning first if \
+         anything is lost, run: quorid recover DATA_DIR"
     } else {
-        "keep the data directory; if no majority of other servers can come back, run: quorid recover DATA_DIR; if the \
-         others have a leader, move the directory aside, start this server with --join, and then run: quorid cluster \
-         replace"
+        "keep the data directory; if the other servers cannot form a majority again, run: quorid recover DATA_DIR; \
+         if the others have a leader, move the directory aside, start this server with --join, and then run: quorid \
+         cluster replace"
     }
 }
 
@@ -25,8 +25,8 @@ pub fn remedy(error: &io::Error, is_alone: bool) -> &'static str {
     if is_wrong_data(error) {
         damage_advice(is_alone)
     } else if error.kind() == io::ErrorKind::PermissionDenied {
-        "give the data directory, and all that is in it, to the user who runs the server, and start it again; \
-         there is no sign that its content is damaged"
+        "make the user who runs the server the owner of the data directory and everything in it, and start the \
+         server again; there is no sign that its content is damaged"
     } else {
         "fix the error that the operating system reports, and start the server again; there is no sign that the \
          content of the data directory is damaged"

@@ -155,7 +155,7 @@ pub enum DataDirError {
     },
     /// The data directory has a format version that this program does not read.
     #[error(
-        "data directory {path} has format version {found}; this program reads {DIRECTORY_FORMATS}"
+        "data directory {path} has format version {found}; this binary reads {DIRECTORY_FORMATS}"
     )]
     Format {
         /// Path of the data directory with the unsupported format version.
@@ -198,12 +198,15 @@ impl DataDirError {
     #[must_use]
     pub fn hint(&self) -> &'static str {
         match self {
-            Self::Locked { .. } => "stop that server first; two servers need a data directory each",
+            Self::Locked { .. } => {
+                "stop that server first; each server needs its own data directory"
+            }
             Self::Foreign { .. } => {
-                "the directory that `data_dir` names in the server's configuration, such as /var/lib/quorid"
+                "the directory set as `data_dir` in the server's configuration, such as /var/lib/quorid"
             }
             Self::Format { found: 1, .. } => {
-                "make a new cluster of it, with all accounts and passwords: quorid restore DATA_DIR --server-config FILE"
+                "restore it as a new cluster, with all accounts and passwords: quorid restore DATA_DIR \
+                 --server-config FILE"
             }
             Self::Format { .. } => "run the version of quorid that wrote it, or a newer one",
             Self::Io { remedy, .. } => remedy,
@@ -218,13 +221,14 @@ fn with_cause(path: &Path, error: &io::Error) -> io::Error {
         let this = geteuid().as_raw();
         find_foreign_file(path, this).map(|(path, owner)| {
             let path = path.display();
-            format!("{path} belongs to user {owner}, and the server runs as user {this}")
+            format!("{path} belongs to user {owner}, but the server runs as user {this}")
         })
     } else {
         (error.raw_os_error() == Some(Errno::MFILE.raw_os_error())).then(|| {
             let limit = getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX);
             format!(
-                "this process may have {limit} files open; LimitNOFILE= in its unit, or ulimit -n, sets the limit"
+                "this process is limited to {limit} open files; set the limit with LimitNOFILE= in its unit, or with \
+                 ulimit -n"
             )
         })
     };
@@ -292,19 +296,18 @@ pub(super) const IDENTITY: &str = "identity.json";
 const CHECKSUM: &str = "checksum";
 pub(super) const LOCK: &str = "lock";
 /// Advice for the operator when the data directory itself cannot be used.
-const ACCESS_ADVICE: &str = "check that the directory belongs to the user who runs the server \
-                      and that its disk has room";
+const ACCESS_ADVICE: &str = "check that the directory belongs to the user who runs the server and that its disk has \
+    free space";
 /// Advice for the operator when the disk of the data directory is full.
-pub const FULL_DISK_ADVICE: &str = "free space on that disk, or make it larger, and start the server again; remove nothing \
-                             from the data directory";
+pub const FULL_DISK_ADVICE: &str = "free space on that disk, or make it larger, and start the server again; do not \
+    remove anything from the data directory";
 pub(super) const LOG: &str = "log";
 
 impl DataDirectory {
     /// Opens and locks a data directory. Creates it if it does not exist. The directory gets the mode 0700.
     pub fn open(path: &Path) -> Result<Self, DataDirError> {
         let lock = make_and_lock(path)?;
-        create_directory(&path.join(LOG))
-            .map_err(inaccessible(path, "make the folder of the log"))?;
+        create_directory(&path.join(LOG)).map_err(inaccessible(path, "create its log folder"))?;
         let directory = Self {
             path: path.to_owned(),
             lock,
@@ -383,7 +386,7 @@ fn inaccessible(path: &Path, action: &'static str) -> impl FnOnce(io::Error) -> 
 /// Creates a data directory if it does not exist, and locks it. If an earlier process was interrupted while it replaced
 /// the directory's content, finishes the replacement.
 pub(super) fn make_and_lock(path: &Path) -> Result<File, DataDirError> {
-    create_directory(path).map_err(inaccessible(path, "make it"))?;
+    create_directory(path).map_err(inaccessible(path, "create it"))?;
     fs::set_permissions(path, Permissions::from_mode(0o700))
         .map_err(inaccessible(path, "set its mode to 0700"))?;
     let lock = private().create(true).truncate(false).open(path.join(LOCK));
@@ -400,7 +403,7 @@ pub(super) fn lock_existing(path: &Path) -> Result<File, DataDirError> {
     if !path.join(LOCK).exists() && path.join(IDENTITY).exists() && path.join(STATE).exists() {
         let made = private().create(true).truncate(false).open(path.join(LOCK));
         made.and_then(|_| replacement::give_to_owner_of(path, &path.join(LOCK)))
-            .map_err(inaccessible(path, "make its lock file"))?;
+            .map_err(inaccessible(path, "create its lock file"))?;
     }
     let lock = OpenOptions::new().read(true).open(path.join(LOCK));
     let is_none = |error: &io::Error| {
@@ -633,7 +636,7 @@ impl Disk for DataDirectory {
         if (held.dev(), held.ino()) != (found.dev(), found.ino()) {
             return Err(gone(
                 "",
-                io::Error::other("another directory is in its place"),
+                io::Error::other("it was replaced by another directory"),
             ));
         }
         metadata(LOG)?;

@@ -34,7 +34,7 @@ const CACHE_BYTES: usize = 16 << 20;
 const OTHER_COPY: &str =
     "another copy of it, or the data directory of another server of its cluster";
 const START_ONCE: &str = "start the servers of its cluster once more with the version of quorid that they ran, stop \
-                          them by SIGTERM, and run this again";
+    them with SIGTERM, and run this again";
 
 /// A data directory of format version 1 whose server was stopped regularly, so that its state has every change in its
 /// log.
@@ -116,9 +116,11 @@ fn check_version(path: &Path) -> Result<(), DataDirError> {
     match identity.format_version {
         VERSION => Ok(()),
         found => {
-            let why =
-                format!("it has format version {found}, and only version {VERSION} is restored");
-            let remedy = "start a server with it, and restore a backup of that: quorid backup FILE";
+            let why = format!(
+                "it has format version {found}, and only version {VERSION} can be restored"
+            );
+            let remedy =
+                "start a server with it, then take a backup and restore that: quorid backup FILE";
             Err(DataDirError::io(
                 path,
                 "restore it",
@@ -198,14 +200,14 @@ fn check_log(path: &Path, state: &StateReadView) -> Result<RaftLogPosition, Data
     };
     if log.last < Some(applied) || log.purged > Some(applied) {
         let why =
-            "its log does not connect to its state: log files are missing, or from another time"
+            "its log does not connect to its state: log files are missing, or date from a different time"
                 .to_owned();
         return refused(why, OTHER_COPY);
     }
     if !lacking.is_empty() {
         let count = lacking.len();
         let why = format!(
-            "its server was killed, and its state lacks changes that its log has ({count})"
+            "its server was killed, and its state is missing changes that are in its log ({count})"
         );
         return refused(why, START_ONCE);
     }

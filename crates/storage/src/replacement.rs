@@ -53,12 +53,13 @@ impl DataDirectoryReplacement {
             let why =
                 format!("`{REPLACED}` in it still has the content from an earlier replacement");
             let error = io::Error::new(io::ErrorKind::AlreadyExists, why);
-            let remedy = "move that folder elsewhere, or remove it if nobody needs it";
+            let remedy = "move that folder elsewhere, or remove it if it is no longer needed";
             return Err(DataDirError::io(path, "replace its content", error, remedy));
         }
         disk::create_directory(&begun.partial()).map_err(|error| {
-            let remedy = "check that the directory belongs to this user and that its disk has room";
-            DataDirError::io(path, "make a folder for its new content", error, remedy)
+            let remedy =
+                "check that the directory belongs to this user and that its disk has free space";
+            DataDirError::io(path, "create a folder for its new content", error, remedy)
         })?;
         Ok(begun)
     }

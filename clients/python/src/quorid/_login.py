@@ -22,7 +22,7 @@ def addresses(servers: str | Iterable[str]) -> list[str]:
         if not host or not port.isdigit() or "/" in host:
             raise ValueError(f"`{text}` is not a server address: it must be host:port, such as 10.0.0.1:7400")
     if not given:
-        raise ValueError("no server is given")
+        raise ValueError("no server configured")
     return given
 
 

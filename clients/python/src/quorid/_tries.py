@@ -69,7 +69,7 @@ class Tries:
             self._tried.clear()
             server = self._cluster.choose(self._tried, to_leader=self._to_leader)
         if self.time_left <= 0:
-            raise self._unavailable("no server gave an answer")
+            raise self._unavailable("no server responded")
         self._tried.add(server)
         self._term = self._cluster.term
         return server

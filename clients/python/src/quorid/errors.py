@@ -134,7 +134,7 @@ class Unauthenticated(Rejected):
 class LoginNeeded(Unauthenticated):
     """Reading the directory requires a login."""
 
-    hint = "Client(..., user=, password=), or token=, or an operator's cert= and key="
+    hint = "Client(..., user=, password=), or token=, or an admin's cert= and key="
 
 
 class PasswordNeeded(Unauthenticated):
@@ -160,7 +160,7 @@ class PermissionDenied(Rejected):
 class OperatorNeeded(PermissionDenied):
     """The request needs an operator, or a login with a role."""
 
-    hint = "an operator's cert= and key=, or the login of an account with a role"
+    hint = "an admin's cert= and key=, or the login of an account with a role"
 
 
 class NotPermitted(PermissionDenied):
@@ -172,7 +172,7 @@ class NotPermitted(PermissionDenied):
 class SecondFactorNeeded(PermissionDenied):
     """The account needs a second factor, so its password alone is not enough."""
 
-    hint = "Client(..., token=) with a token of the account; an operator creates one with `quorid token create`"
+    hint = "Client(..., token=) with a token of the account; an admin creates one with `quorid token create`"
 
 
 class EtagMismatch(Rejected):
@@ -216,7 +216,7 @@ class ReferenceInvalid(Rejected):
 class FeatureLevel(Rejected):
     """The request needs a higher feature level than the directory has."""
 
-    hint = "quorid cluster raise-level, as an operator"
+    hint = "quorid cluster raise-level, as an admin"
 
 
 class TooManyFailures(Rejected):

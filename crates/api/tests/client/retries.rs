@@ -324,7 +324,7 @@ async fn the_error_names_the_main_obstacle_whichever_server_was_tried_last() {
             None as OtherServersResponse<'_>,
             Read::Linearizable,
             Obstacle::NoLeader,
-            "elected no leader",
+            "no leader was elected",
         ),
         (
             &[1, 3],
@@ -340,7 +340,7 @@ async fn the_error_names_the_main_obstacle_whichever_server_was_tried_last() {
             None,
             Read::Linearizable,
             Obstacle::LeaderSilent,
-            "the leader gave no answer",
+            "the leader did not respond",
         ),
         (
             &[1],

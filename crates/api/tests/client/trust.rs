@@ -179,11 +179,14 @@ async fn a_missing_or_untrusted_client_certificate_is_reported() {
     let address = serve(leaf(&ours, "127.0.0.1", false), asks_for(&ours)).await;
 
     let told = refused(&client(dir.path(), [&*address], &ours, None)).await;
-    assert!(told.contains("asks for a client certificate"), "{told}");
+    assert!(told.contains("requires a client certificate"), "{told}");
 
     let own = leaf(&theirs, "operator", false);
     let told = refused(&client(dir.path(), [&*address], &ours, Some(&own))).await;
-    assert!(told.contains("refuses this client's certificate"), "{told}");
+    assert!(
+        told.contains("rejected this client's certificate"),
+        "{told}"
+    );
 }
 
 #[tokio::test]

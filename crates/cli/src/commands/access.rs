@@ -23,44 +23,46 @@ use crate::shared::{
 pub(crate) const EXAMPLES: &str = "\
 Examples:
   quorid access ana                          her apps, APIs and roles
-  quorid access ana --app payroll            why she gets in, or why not
+  quorid access ana --app payroll            why she has access, or why not
   quorid access --app payroll --at 2026-03-03
   quorid access --app payroll --since 2026-01-01
-  quorid access --group staff                its people, also those of nested groups
+  quorid access --group staff                its users, including those of nested groups
   quorid access --unused 90d
   quorid access --privileged --csv privileged.csv
 
-For auditors, user managers and operators. The help desk may ask about the present access of one account.";
+For auditors, user managers and admins. The help desk can view the current access of a single account.";
 
 const TIME: &str =
-    "it is not a date such as 2026-03-31, or a time such as 2026-03-31T14:30:00+01:00";
+    "expected a date such as 2026-03-31, or a time such as 2026-03-31T14:30:00+01:00";
 
 #[derive(Args, Debug)]
 pub(crate) struct AccessArgs {
-    /// Login name or UUID of a person or a machine; without it, all accounts
+    /// Username, email address or UUID of a user or an M2M app [default: all accounts]
     account: Option<String>,
     /// Only this app or API
     #[arg(long, value_name = "NAME")]
     app: Option<String>,
-    /// List the members of this group, at any depth
+    /// List the members of this group, including those of nested groups
     #[arg(long, value_name = "NAME", conflicts_with = "app")]
     group: Option<String>,
-    /// Show the access at this time, or at the end of this day (UTC); with --since, the end of the period
+    /// Show access as of this time, or the end of this day (UTC); with --since, the end of the
+    /// period
     #[arg(long, value_name = "DATE", value_parser = end)]
     at: Option<Timestamp>,
     /// List who gained and lost access since this time or day (UTC), and who made each change
     #[arg(long, value_name = "DATE", value_parser = beginning, conflicts_with = "refused")]
     since: Option<Timestamp>,
-    /// With --since, also list each access that was extended
+    /// With --since, also list access extensions
     #[arg(long, requires = "since")]
     renewals: bool,
-    /// Also list refusals, with their reasons
+    /// Also list denied access, with the reasons
     #[arg(long = "denied", alias = "refused")]
     refused: bool,
-    /// Only accounts that have a role, or can give themselves one; and the admin certificates in use
+    /// Only accounts that have a role or can grant themselves one, and the admin certificates in
+    /// use
     #[arg(long)]
     privileged: bool,
-    /// Only apps that their person has not opened for this long, such as 90d
+    /// Only apps that the user has not opened for this long, such as 90d
     #[arg(long, value_name = "DURATION", value_parser = ago, conflicts_with_all = ["at", "since", "group"])]
     unused: Option<Timestamp>,
     /// Write the report to this file as CSV; `-` for standard output
@@ -177,5 +179,5 @@ fn ago(text: &str) -> Result<Timestamp, &'static str> {
         .ok()
         .and_then(|duration| SystemTime::now().checked_sub(duration));
     then.map(Timestamp::from)
-        .ok_or("it is not a duration such as 90d")
+        .ok_or("expected a duration such as 90d")
 }

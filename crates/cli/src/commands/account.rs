@@ -25,10 +25,10 @@ use crate::shared::{
 
 const LIST_EXAMPLES: &str = "\
 Examples:
-  quorid user list                        the login names, one per line
+  quorid user list                        usernames, one per line
   quorid user list --where department=Sales
 
-`quorid service list` lists the accounts of programs, and `quorid get all` prints all fields.";
+`quorid service list` lists service accounts, and `quorid get all` prints all fields.";
 
 /// The commands that also work without the noun.
 #[derive(Debug, Subcommand)]
@@ -36,13 +36,13 @@ pub(crate) enum Verb {
     /// Creates an account and prints its UUID
     #[command(after_help = create::EXAMPLES)]
     Create(ClientArgs<create::CreateAccountArgs>),
-    /// Changes an account: names, attributes or password
+    /// Modifies an account's names, attributes or password
     #[command(after_help = modify::EXAMPLES)]
     Modify(Box<ClientArgs<modify::ModifyAccountArgs>>),
-    /// Disables an account and ends its sessions
+    /// Disables an account and revokes its sessions
     #[command(after_help = disable::DISABLE_EXAMPLES)]
     Disable(ClientArgs<disable::DisableArgs>),
-    /// Lets a disabled account log in again
+    /// Enables a disabled account
     #[command(after_help = disable::ENABLE_EXAMPLES)]
     Enable(ClientArgs<disable::ActivationArgs>),
     /// Deletes an account
@@ -52,13 +52,13 @@ pub(crate) enum Verb {
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum AccountCommand {
-    /// Lists the login names of all persons
+    /// Lists the usernames of all users
     #[command(after_help = LIST_EXAMPLES)]
     List(ClientArgs<ListArgs>),
-    /// Shows the account with a login name, a mail address or a UUID
+    /// Shows an account by username, email address or UUID
     #[command(after_help = lookup::EXAMPLES)]
     Show(ClientArgs<lookup::LookupAccountArgs>),
-    /// Lists the persons who have not logged in for long
+    /// Lists users who have not logged in recently
     #[command(name = "inactive", alias = "dormant", after_help = dormant::EXAMPLES)]
     Dormant(ClientArgs<dormant::DormantArgs>),
     #[command(flatten)]
@@ -67,7 +67,7 @@ pub(crate) enum AccountCommand {
 
 #[derive(Args, Debug)]
 pub(crate) struct ListArgs {
-    /// List only persons who match this condition, such as department=Sales
+    /// List only users who match this condition, such as department=Sales
     #[arg(long = "where", value_name = "CONDITION")]
     filter: Option<String>,
     #[command(flatten)]

@@ -34,7 +34,7 @@ Examples:
   quorid acme set --agree-tos --directory https://ca.example.org/acme/directory --root root.crt
   quorid acme set --profile shortlived
 
-All servers then serve the public URL, and redirect port 80 to it. Needs single sign-on and feature level 15.";
+All servers then serve the public URL, and redirect port 80 to it. Requires single sign-on and feature level 15.";
 const SHOW_EXAMPLES: &str = "\
 Examples:
   quorid acme show";
@@ -67,7 +67,7 @@ pub(crate) enum AcmeCommand {
 pub(crate) struct SetArgs {
     #[command(flatten)]
     options: AcmeOptions,
-    /// Do not wait for the certificate, such as before DNS points to the servers
+    /// Do not wait for the certificate, for example if DNS does not point to the servers yet
     #[arg(long)]
     no_wait: bool,
 }
@@ -78,16 +78,16 @@ pub(crate) struct AcmeOptions {
     /// Accept the CA's terms of service
     #[arg(long)]
     pub(crate) agree_tos: bool,
-    /// Contact address for the CA, which also gets expiry warnings; '' for none
+    /// Contact email address for the CA, which also receives expiry warnings; '' for none
     #[arg(long, value_name = "ADDRESS")]
     pub(crate) email: Option<String>,
     /// Directory URL of the CA [default: Let's Encrypt]
     #[arg(long, value_name = "URL")]
     pub(crate) directory: Option<String>,
-    /// Private root that signed the HTTPS certificate of the directory, PEM
+    /// Private root CA certificate (PEM) that signed the ACME directory's HTTPS certificate
     #[arg(long, value_name = "FILE")]
     pub(crate) root: Option<PathBuf>,
-    /// Key id for external account binding
+    /// Key ID for external account binding
     #[arg(long, value_name = "ID")]
     pub(crate) eab_id: Option<String>,
     /// File with the MAC key for external account binding
@@ -161,7 +161,7 @@ impl AcmeOptions {
         let root = root.transpose()?;
         if root.as_ref().is_some_and(|root| root.trim().is_empty()) {
             return Err(CommandFailure::input(
-                "the file with the ACME root is empty",
+                "the ACME root certificate file is empty",
             ));
         }
         let eab_key = self

@@ -85,7 +85,7 @@ fn recover(args: &RecoverArgs, out: CliOutputWriter) -> CommandResult {
         ..ServeArgs::default()
     });
     let config = config.map_err(|error| {
-        CommandFailure::from(error).hint("run this as root on a server, or give --dir")
+        CommandFailure::from(error).hint("run this as root on a server, or pass --dir")
     })?;
     let name = args
         .name
@@ -97,7 +97,7 @@ fn recover(args: &RecoverArgs, out: CliOutputWriter) -> CommandResult {
     if sealed.is_empty() {
         return Err(
             CommandFailure::usage("this server has no encrypted copy of the CA key")
-                .hint("another server; or quorid cert manage, where ca.key is"),
+                .hint("another server; or quorid cert manage, on the host that has ca.key"),
         );
     }
     let authority = ca_key::recover(sealed.iter().map(Vec::as_slice), &args.keys, &config.tls.ca)?;

@@ -51,18 +51,18 @@ Examples:
   quorid app create crm --metadata crm.xml   an app that uses SAML
   quorid app create gitea --url https://git.example.org --output json | jq -r .client_secret
   quorid app create billing --api https://billing.example.org --scope billing:read=staff
-  quorid app create reports --calls billing  a machine, which gets tokens for that API
+  quorid app create reports --calls billing  an M2M app, which gets tokens for that API
   quorid app create assistant --document https://assistant.example.org/client.json --calls billing
 
-The command prints the settings to paste into the app. If it was interrupted, run it again: it continues.";
+The command prints the settings to paste into the app. If it was interrupted, run it again to resume.";
 
 const MODIFY_EXAMPLES: &str = "\
 Examples:
   quorid app modify wiki --flow authorization_code --flow refresh_token --pkce
-  quorid app modify wiki --everybody         takes it from its groups, and opens it to all
+  quorid app modify wiki --everybody         grants access to everyone instead of its groups
   quorid app modify wiki --calls billing --role admin=engineers --claim dept=department
 
-Options for lists, such as --group and --redirect-uri, add to what the app has.";
+List options, such as --group and --redirect-uri, add to the app's current values.";
 
 const ADD_EXAMPLES: &str = "\
 Examples:
@@ -101,14 +101,14 @@ Examples:
 
 const SHOW_EXAMPLES: &str = "\
 Examples:
-  quorid app show gitea                      also its client secrets, and when they were last used
-  quorid app show wiki --preset nginx        with the lines for this reverse proxy";
+  quorid app show gitea                      includes its client secrets, and when they were last used
+  quorid app show wiki --preset nginx        includes the configuration for this reverse proxy";
 
 const PREVIEW_EXAMPLES: &str = "\
 Examples:
-  quorid app preview wiki ana                her claims, or why she may not open the app
+  quorid app preview wiki ana                her claims, or why she is denied access
   quorid app preview wiki ana --scope \"openid billing:read\"
-  quorid app preview reports                 the token that this machine gets
+  quorid app preview reports                 the token that this M2M app gets
   quorid app preview wiki ana --output json | jq -e .allowed";
 
 const ICON_EXAMPLES: &str = "\
@@ -118,7 +118,7 @@ Examples:
 
 const DELETE_EXAMPLES: &str = "\
 Examples:
-  quorid app delete gitea                    nobody can log in to it any more
+  quorid app delete gitea                    users can no longer log in to it
   quorid restore gitea                       restores it, without its client secrets";
 
 const SECRET_EXAMPLES: &str = "\
@@ -126,35 +126,35 @@ Examples:
   quorid app secret gitea                    adds a client secret; the old one still works
   quorid app secret gitea --revoke 3f9c2a7b1d0e4c55
 
-To replace a client secret without an interruption: add one, put it into the app, and revoke the old one.";
+To rotate a client secret without downtime, add a new one, configure the app with it, and revoke the old one.";
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum SsoAppSubcommand {
-    /// Registers an app, an API or a machine, and prints the settings to paste into it
+    /// Registers an app, an API or an M2M app, and prints the settings to paste into it
     #[command(after_help = CREATE_EXAMPLES)]
     Create(Box<ClientArgs<AddAppArgs>>),
-    /// Changes an app, an API or a machine
+    /// Modifies an app, an API or an M2M app
     #[command(after_help = MODIFY_EXAMPLES)]
     Modify(Box<ClientArgs<AddAppArgs>>),
-    /// Registers or changes an app, an API or a machine
+    /// Registers or modifies an app, an API or an M2M app
     #[command(hide = true, after_help = ADD_EXAMPLES)]
     Add(Box<ClientArgs<AddAppArgs>>),
     /// Registers or updates the apps listed in a TOML or JSON file
     #[command(after_help = APPLY_EXAMPLES)]
     Apply(ClientArgs<ApplyAppsArgs>),
-    /// Lists all apps, APIs and machines, with the groups that may open them
+    /// Lists all apps, APIs and M2M apps, with the groups that have access
     #[command(after_help = LIST_EXAMPLES)]
     List(ClientArgs<ConsistencyOptions>),
     /// Shows an app, the settings to paste into it, and its client secrets without their values
     #[command(after_help = SHOW_EXAMPLES)]
     Show(ClientArgs<ShowAppArgs>),
-    /// Shows the claims that a person would get from an app, or why they may not open it
+    /// Shows the claims that an app would receive for a user, or why access is denied
     #[command(after_help = PREVIEW_EXAMPLES)]
     Preview(ClientArgs<PreviewArgs>),
-    /// Sets or removes the icon that people see for an app
+    /// Sets or removes an app's icon
     #[command(after_help = ICON_EXAMPLES)]
     Icon(ClientArgs<IconArgs>),
-    /// Deletes an app with its service account
+    /// Deletes an app and its service account
     #[command(alias = "remove", after_help = DELETE_EXAMPLES)]
     Delete(ClientArgs<RemoveAppArgs>),
     /// Adds a client secret to an app, or revokes one
@@ -164,7 +164,7 @@ pub(crate) enum SsoAppSubcommand {
 
 #[derive(Args, Debug)]
 pub(crate) struct RemoveAppArgs {
-    /// Name of the app, which is its client id
+    /// Name (client ID) of the app
     name: String,
     /// Change nothing, and print what would be done
     #[arg(long)]
@@ -201,7 +201,7 @@ const COLUMNS: &[TextColumn<SsoAppCliOutput>] = &[
     ("address", |it| {
         if_empty(&it.address, if_empty(&it.api, "-")).into()
     }),
-    ("open to", SsoAppCliOutput::open_to),
+    ("assigned to", SsoAppCliOutput::open_to),
 ];
 
 async fn list(read: ConsistencyOptions, context: &Context) -> CommandResult {

@@ -27,39 +27,41 @@ use crate::{
 
 pub(crate) const EXAMPLES: &str = "\
 Examples:
-  quorid export --format toml > quorid.toml  a first file
+  quorid export --format toml > quorid.toml  creates an initial file
   quorid apply quorid.toml --dry-run
   quorid apply quorid.toml teams/*.toml --prune
-  quorid apply quorid.toml --check           exit code 1 if somebody has changed something
+  quorid apply quorid.toml --check           exit code 1 if the configuration has drifted
   quorid apply --schema > quorid.schema.json for editors
 
-The file has [settings] and [sso], and lists of attribute, group, service, provider, app, receiver and source. Users come by
-`quorid import` or SCIM. With managed_by = \"NAME\" in its first line, the file owns its objects: --prune deletes those that
-it no longer has. With whole = \"entries\" or \"directory\", a line that is removed revokes.";
+The file contains [settings], [sso] and the lists attribute, group, service, provider, app, receiver and source. Users
+are added with `quorid import` or via SCIM. With managed_by = \"NAME\" as its first line, the file owns its objects, and
+--prune deletes those that it no longer lists. With whole = \"entries\" or \"directory\", removing a line revokes what it
+granted.";
 
 const FOREIGN: &str = "was exported from another cluster, so applying it keeps whatever it omits; \
     to remove that too, delete its exported_from line";
-const EQUAL: &str = "the directory equals the file";
+const EQUAL: &str = "the directory matches the file";
 const NEVER_COMPARED: &str =
-    "not compared: the persons of groups without `members`, passwords and tokens";
-const PARTLY_COMPARED: &str = "not compared: what the file leaves out, members with an end, passwords and tokens; \
-    whole = \"directory\" compares more";
+    "not compared: the users of groups without `members`, passwords and tokens";
+const PARTLY_COMPARED: &str = "not compared: what the file omits, expiring memberships, passwords and tokens; whole \
+    = \"directory\" compares more";
 
 #[derive(Args, Debug)]
 pub(crate) struct ApplyArgs {
-    /// TOML or JSON files, which count as one; `-` is standard input
+    /// TOML or JSON files, which are merged; `-` is standard input
     #[arg(required_unless_present = "schema")]
     file: Vec<PathBuf>,
     /// Change nothing, and print what would be done
     #[arg(long)]
     dry_run: bool,
-    /// Delete the objects that the file owns and no longer has
+    /// Delete objects that the file owns but no longer lists
     #[arg(long)]
     prune: bool,
-    /// Apply a whole file although it takes much away, or locks out the last operator or this command
+    /// Apply a file that sets `whole` even if it removes a lot, or locks out the last admin or this
+    /// command
     #[arg(long)]
     force: bool,
-    /// Change nothing, name who made each difference, and fail if there is one
+    /// Change nothing, show each difference and who caused it, and fail if there are any
     #[arg(long, conflicts_with = "dry_run")]
     check: bool,
     /// Print the JSON Schema of the file
@@ -97,9 +99,9 @@ pub(crate) async fn run(args: ApplyArgs, context: &Context) -> CommandResult {
     };
     let plan = Plan::new(&document, options, &context.client, &LocalFiles).await?;
     for name in plan.absent_persons() {
-        context
-            .out
-            .warn(&format!("there is no person `{name}`, whom the file lists"));
+        context.out.warn(&format!(
+            "the file lists the user `{name}`, who does not exist"
+        ));
     }
     if args.check || document.managed_by.is_some() {
         context.out.warn_all(plan.uncompared());
@@ -110,10 +112,9 @@ pub(crate) async fn run(args: ApplyArgs, context: &Context) -> CommandResult {
     plan.validate(&context.client).await?;
     context.out.warn_all(plan.warnings());
     for difference in plan.leftovers() {
-        context.out.warn(&document::to_text(
-            difference,
-            "the file does not have this, which stays:",
-        ));
+        context
+            .out
+            .warn(&document::to_text(difference, "not in the file, but kept:"));
     }
     if plan.differences().next().is_none() {
         context.out.note(if plan.leftovers().is_empty() {
@@ -137,7 +138,7 @@ pub(crate) async fn run(args: ApplyArgs, context: &Context) -> CommandResult {
     if document.declares_whole() && !args.force && !dangers.is_empty() {
         return Err(
             CommandFailure::input(format!("nothing was changed: {}", dangers.join("; ")))
-                .hint("the same command with --force, if that is meant"),
+                .hint("the same command with --force, if this is intended"),
         );
     }
     context.out.warn_all(&dangers);
@@ -176,11 +177,11 @@ async fn check(
         return Ok(());
     }
     let why = format!(
-        "the directory differs from the file in {} of its parts",
+        "the directory differs from the file; differences: {}",
         differences.len()
     );
     let hint = if plan.differences().next().is_none() {
-        "change the file, or undo these changes by hand"
+        "change the file, or undo these changes manually"
     } else if is_foreign {
         "the same command without --check; to also reset what the file omits, delete its \
          exported_from line"
@@ -215,7 +216,7 @@ fn show_found(
             time(change.time),
             change.revision
         ),
-        None => "the history has no such change, so the file has changed".to_owned(),
+        None => "no such change is in the history, so the file has changed".to_owned(),
     };
     let text = document::to_text(difference, state) + &change_lines(&difference.changes);
     context.out.result(&json, format!("{text}\n  {author}"))

@@ -46,12 +46,12 @@ Examples:
   quorid backup verify monday.backup
   quorid init --from-backup monday.backup --identity key.txt
 
-A backup contains ids, password hashes, groups and history, but no private keys of servers. Only an encrypted backup
-contains the cluster secret, which decrypts the keys of single sign-on. The cluster keeps serving requests during a
+A backup contains IDs, password hashes, groups and history, but no server private keys. Only an encrypted backup
+contains the cluster secret, which decrypts the single sign-on keys. The cluster keeps serving requests during a
 backup. A follower sends the backup, if one is available. To write a file that is named like a subcommand, give its
 path, such as ./list.";
 
-const CONSEQUENCE: &str = "so it alone restores no signing keys and no authenticator apps";
+const CONSEQUENCE: &str = "so it cannot restore signing keys or authenticator apps on its own";
 
 const VERIFY_EXAMPLES: &str = "\
 Examples:
@@ -97,7 +97,7 @@ impl BackupSubcommand {
 pub(crate) enum BackupSubcommand {
     #[command(flatten)]
     Scheduled(scheduled::BackupsCommand),
-    /// Lists the scheduled backups; with a place, also the periods that can be restored
+    /// Lists the scheduled backups; with a location, also the periods that can be restored
     #[command(after_help = list::EXAMPLES)]
     List(Box<ClientArgs<list::ListArgs>>),
     /// Checks whether a backup file is complete and intact
@@ -107,13 +107,14 @@ pub(crate) enum BackupSubcommand {
 
 #[derive(Args, Debug)]
 pub(crate) struct CreateBackupArgs {
-    /// File for the backup, which gets this name when it is complete and verified; `-` for standard output
+    /// Backup file to write, which appears once it is complete and verified; `-` for standard
+    /// output
     #[arg(value_name = "FILE", required = true)]
     file: Option<PathBuf>,
-    /// Encrypt the backup for this age public key; may be given several times
+    /// Encrypt the backup to this age public key; can be repeated
     #[arg(long = "recipient", value_name = "AGE1...")]
     recipients: Vec<BackupPublicKey>,
-    /// Leave the cluster secret out of an encrypted backup, which otherwise fails if no server has it
+    /// Omit the cluster secret from an encrypted backup, which otherwise fails if no server has it
     #[arg(long)]
     without_secret: bool,
     /// Replace the backup file if it exists
@@ -135,7 +136,7 @@ pub(crate) struct BackupVerifyArgs {
 /// Options with the private keys that decrypt a backup.
 #[derive(Args, Debug, Default)]
 pub(crate) struct BackupDecryptionOptions {
-    /// File with the backup key, which is an age private key; may be given several times
+    /// File with the backup key, which is an age private key; can be repeated
     #[arg(long = "identity", value_name = "FILE")]
     pub(crate) identities: Vec<PathBuf>,
 }
@@ -171,7 +172,7 @@ impl BackupDecryptionOptions {
 pub(crate) fn ask_key(keys: &mut BackupDecryptionKeys) -> CommandResult {
     let key = crate::shared::password::ask("Backup key: ", "--identity FILE")?;
     keys.add_text(key.reveal()).map_err(|_| {
-        CommandFailure::input("that is not a backup key, which begins with AGE-SECRET-KEY-")
+        CommandFailure::input("not a backup key: backup keys begin with AGE-SECRET-KEY-")
     })
 }
 
@@ -248,7 +249,10 @@ pub(crate) async fn run(args: CreateBackupArgs, context: &Context) -> CommandRes
     to.finish()?;
     progress.finish_and_clear();
     if has_sso && !wants_secret {
-        context.out.warn(&format!("this backup lacks the cluster secret, {CONSEQUENCE}; it has the secret only with --recipient AGE1..., and without --without-secret"));
+        context.out.warn(&format!(
+            "this backup does not contain the cluster secret, {CONSEQUENCE}; to include it, \
+            pass --recipient AGE1... and omit --without-secret"
+        ));
     }
     let (Some(path), Some((checked, bytes))) = (&file, checked) else {
         return Ok(());
@@ -261,7 +265,7 @@ pub(crate) async fn run(args: CreateBackupArgs, context: &Context) -> CommandRes
         return out.json(&shown);
     }
     out.line(format!(
-        "{}\n{} written to {} and checked",
+        "{}\n{} written to {} and verified",
         to_text(&checked),
         HumanBytes(bytes),
         escape(&path.display().to_string())
@@ -283,19 +287,19 @@ pub(crate) fn verify(args: &BackupVerifyArgs, out: CliOutputWriter) -> CommandRe
     } else {
         "all"
     };
-    let text = format!("{}\n{whole} is whole", to_text(&checked));
+    let text = format!("{}\n{whole} is intact", to_text(&checked));
     out.result(&to_json(&checked), text)
 }
 
 fn to_text(backup: &VerifiedBackupSummary) -> String {
     let head = &backup.head;
     let secret = if backup.lacks_secret {
-        "\nMISSING   the cluster secret: this backup alone restores no signing keys and no authenticator apps"
+        "\nMISSING   the cluster secret: this backup cannot restore signing keys or authenticator apps on its own"
     } else {
         ""
     };
     let mail = if backup.issuer.is_some() && !backup.has_mail {
-        "\nwithout   mail settings: a backup has only those of `quorid email set`"
+        "\nwithout   email settings: a backup contains only those saved with `quorid email set`"
     } else {
         ""
     };

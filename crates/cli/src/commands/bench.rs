@@ -30,32 +30,32 @@ Examples:
   quorid bench lookup --clients 256 --connections 4
   quorid bench lookup --consistency stale
   quorid bench mixed --reads 90 --output json
-  quorid bench member --names 100000         adds members to a large group, compared with changes of accounts
+  quorid bench member --names 100000         adds members to a large group, compared with account changes
   quorid bench groups                        lookups with 1,000 groups, compared with lookups without them
-  quorid bench mail --names 1000000          lookups by mail address, compared with lookups by login name
-  quorid bench title --names 100000          searches by title, compared with lookups by login name
+  quorid bench mail --names 1000000          lookups by email address, compared with lookups by username
+  quorid bench title --names 100000          searches by title, compared with lookups by username
 
-The accounts it creates stay. They have about 250 bytes, and names <prefix>-<key> in random order.
-`member`, `groups`, `mail` and `title` need an operator. They compare two kinds of requests in
-alternating rounds. RATIO is the time of the second kind over that of the first, the median of the rounds.
+The created accounts are not deleted. They are about 250 bytes each, named <prefix>-<key> in random order.
+`member`, `groups`, `mail` and `title` require an admin. They compare two kinds of requests in
+alternating rounds. RATIO is the second kind's time divided by the first's, as the median of all rounds.
 LONGEST GAP is the longest time in which no request at all succeeded.";
 
 /// Kind of requests that `quorid bench` sends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 enum BenchmarkWorkloadKind {
-    /// Create accounts without password
+    /// Create accounts without a password
     Create,
-    /// Look up accounts chosen at random by login name
+    /// Look up random accounts by username
     Lookup,
-    /// Look up accounts and create others, in the proportion that --reads gives
+    /// Look up accounts and create others, in the ratio set by --reads
     Mixed,
     /// Compare adding members to a large group with changing accounts
     Member,
-    /// Compare lookups of an account with its groups and lookups without them
+    /// Compare account lookups with and without groups
     Groups,
-    /// Compare lookups by mail address with lookups by login name
+    /// Compare lookups by email address with lookups by username
     Mail,
-    /// Compare searches by title, which an index answers, with lookups by login name
+    /// Compare indexed searches by title with lookups by username
     Title,
 }
 
@@ -80,7 +80,7 @@ pub(crate) struct BenchArgs {
     /// Number of connections that all clients share [default: one for every 16 clients]
     #[arg(long, value_name = "NUMBER", value_parser = clap::value_parser!(u32).range(1..=16_384))]
     connections: Option<u32>,
-    /// Prefix of the login names of created accounts
+    /// Username prefix for the created accounts
     #[arg(long, default_value = "bench")]
     prefix: String,
     /// Percentage of lookups among the requests of `mixed`
@@ -144,8 +144,8 @@ async fn load(
 ) -> CommandResult {
     if args.rounds.is_some() {
         return Err(CommandFailure::usage(
-            "--rounds is for `member`, `groups`, `mail` and `title`, which compare two kinds of requests; \
-             give --seconds or --count",
+            "--rounds is for `member`, `groups`, `mail` and `title`, which compare two kinds of requests; use \
+             --seconds or --count",
         ));
     }
     let options = LoadTestOptions {
@@ -173,8 +173,8 @@ async fn load(
     report::show(args, &measured, context.out)?;
     if connections.created_names_only() {
         context.out.warn(
-            "the accounts were created without attributes, which is faster; \
-             run `bench` as an operator to measure whole accounts",
+            "the accounts were created without attributes, which is faster; run `bench` as an admin to measure \
+             complete accounts",
         );
     }
     measured
@@ -190,16 +190,14 @@ async fn compare(
 ) -> CommandResult {
     if args.seconds.is_some() {
         return Err(CommandFailure::usage(format!(
-            "--seconds is not for `{}`, which makes as many requests of one kind as of the other; \
-             give --count and --rounds",
+            "--seconds is not for `{}`, which sends the same number of requests of each kind; use --count and --rounds",
             value_name(&args.kind)
         )));
     }
     let count = args.count.unwrap_or_else(|| pair.usual_requests());
     if count > COMPARED_MAX {
         return Err(CommandFailure::usage(format!(
-            "--count {count} is more than the {COMPARED_MAX} requests that a round may have; \
-             give fewer and more --rounds"
+            "--count {count} exceeds the limit of {COMPARED_MAX} requests per round; lower it, and raise --rounds"
         )));
     }
     let options = ComparisonBenchmarkOptions {

@@ -33,7 +33,7 @@ pub(crate) enum CertCliCommand {
     /// Creates a server's certificate
     #[command(after_help = SERVER_EXAMPLES)]
     Server(OfflineCommandArgs<ServerCertArgs>),
-    /// Creates an operator's certificate
+    /// Creates an admin certificate
     #[command(name = "admin", alias = "operator", after_help = OPERATOR_EXAMPLES)]
     Operator(OfflineCommandArgs<OperatorCertArgs>),
     /// Turns on automatic renewal of server certificates, and CA recovery
@@ -48,7 +48,7 @@ const CA_EXAMPLES: &str = "\
 Examples:
   quorid cert ca --out certs                 certs/ca.crt and certs/ca.key
 
-Keep ca.key away from the servers: anyone who has it can issue certificates for servers and operators.";
+Keep ca.key away from the servers: anyone who has it can issue certificates for servers and admins.";
 const SERVER_EXAMPLES: &str = "\
 Examples:
   quorid cert server s1 --host s1.example --host 10.0.0.1 --ca certs --out certs
@@ -63,10 +63,10 @@ Examples:
 
 #[derive(Args, Debug)]
 pub(crate) struct CreateCaCertificateArgs {
-    /// Directory for the authority's certificate ca.crt and private key ca.key
+    /// Directory for the CA certificate (ca.crt) and private key (ca.key)
     #[arg(long, value_name = "DIR")]
     out: PathBuf,
-    /// Days until the authority's certificate expires
+    /// Days until the CA certificate expires
     #[arg(long, value_name = "NUMBER", default_value_t = AUTHORITY_DAYS,
         value_parser = clap::value_parser!(u32).range(1..=i64::from(DAYS_MAX)))]
     days: u32,
@@ -75,14 +75,14 @@ pub(crate) struct CreateCaCertificateArgs {
 /// Arguments that `quorid cert server` and `quorid cert admin` share.
 #[derive(Args, Debug)]
 pub(crate) struct SharedLeafCertificateArgs {
-    /// Directory with the certificate authority's ca.crt and ca.key [default: the current one if it has ca.crt, else that
-    /// of QUORID_CA, else ~/.config/quorid]
+    /// Directory with the CA's ca.crt and ca.key [default: the current directory if it has ca.crt,
+    /// else the directory of QUORID_CA, else ~/.config/quorid]
     #[arg(long, value_name = "DIR")]
     ca: Option<PathBuf>,
-    /// Directory for the new certificate and its private key [default: that of --ca]
+    /// Directory for the new certificate and its private key [default: same as --ca]
     #[arg(long, value_name = "DIR")]
     out: Option<PathBuf>,
-    /// Days until the new certificate expires; never longer than the authority is valid
+    /// Days until the new certificate expires; capped at the CA's expiry
     #[arg(long, value_name = "NUMBER", default_value_t = LEAF_DAYS,
         value_parser = clap::value_parser!(u32).range(1..=i64::from(DAYS_MAX)))]
     days: u32,
@@ -95,8 +95,8 @@ pub(crate) struct SharedLeafCertificateArgs {
 pub(crate) struct ServerCertArgs {
     /// Name of the server, as given to `quorid serve`
     name: String,
-    /// A host name or IP address under which clients reach the server; may be given more than once [default with
-    /// --force: those of the certificate that is replaced]
+    /// Hostname or IP address at which clients reach the server; can be repeated [default with
+    /// --force: the hosts of the replaced certificate]
     #[arg(long = "host", value_name = "HOST", required_unless_present = "force")]
     hosts: Vec<String>,
     #[command(flatten)]
@@ -105,7 +105,7 @@ pub(crate) struct ServerCertArgs {
 
 #[derive(Args, Debug)]
 pub(crate) struct OperatorCertArgs {
-    /// Name of the operator, which appears in logs
+    /// Name of the admin, which appears in logs
     name: String,
     #[command(flatten)]
     leaf: SharedLeafCertificateArgs,
@@ -187,16 +187,16 @@ fn has_authority(dir: &Path) -> bool {
 /// would refuse its certificates.
 fn authority_hint(tried: &Path, own: Option<&Path>) -> String {
     if has_authority(tried) {
-        return "run this where the authority's ca.key is, or name its directory with --ca; on a server, \
-            `quorid admin recover --save-ca-key` writes it"
+        return "run this on the host that has ca.key, or pass its directory with --ca; on a server, `quorid admin \
+            recover --save-ca-key` writes it"
             .to_owned();
     }
     let Some(own) = own else {
         let hint = "--ca DIR, with the directory of your cluster's ca.crt and ca.key";
-        return format!("{hint}; only for a new cluster, quorid cert ca");
+        return format!("{hint}; or, for a new cluster only, quorid cert ca");
     };
     format!(
-        "the same without --ca: your authority is in {}",
+        "the same command without --ca: your CA is in {}",
         own.display()
     )
 }

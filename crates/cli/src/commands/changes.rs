@@ -33,13 +33,13 @@ Examples:
   quorid changes --since 4711 --output json  one JSON object per line
   quorid changes --since 2026-12-01
   quorid changes --follow                    new changes, until Ctrl-C
-  quorid changes --since 4711 --follow       continues at another server if one stops";
+  quorid changes --since 4711 --follow       fails over to another server if one stops";
 
 pub(crate) const HISTORY_EXAMPLES: &str = "\
 Examples:
-  quorid history ana                         the newest change first
+  quorid history ana                         newest change first
   quorid history group:staff
-  quorid history 0199e0f2-7c3a-7b52-9a4e-0c5f3f1f2a10   also long after it was deleted
+  quorid history 0199e0f2-7c3a-7b52-9a4e-0c5f3f1f2a10   works even long after deletion
   quorid history ana --limit 10 --output json";
 
 pub(crate) const REVERT_EXAMPLES: &str = "\
@@ -49,7 +49,8 @@ Examples:
 
 #[derive(Args, Debug)]
 pub(crate) struct ListChangesArgs {
-    /// Show only changes after this revision of the directory, or from this date or time on (UTC, unless it has an offset)
+    /// Show only changes after this revision, or since this date or time (UTC, unless it has an
+    /// offset)
     #[arg(long, value_name = "REVISION|DATE")]
     since: Option<Start>,
     /// Keep running and show each new change; without --since, show only changes made from now on
@@ -61,7 +62,8 @@ pub(crate) struct ListChangesArgs {
 
 #[derive(Args, Debug)]
 pub(crate) struct ShowObjectHistoryArgs {
-    /// Account or group whose changes are shown: a login name, `group:` with the name of a group, or a UUID
+    /// Account or group whose changes are shown: a username, an email address, `group:NAME` or a
+    /// UUID
     #[arg(value_name = "NAME")]
     of: String,
     /// Maximum number of changes to show
@@ -73,7 +75,7 @@ pub(crate) struct ShowObjectHistoryArgs {
 
 #[derive(Args, Debug)]
 pub(crate) struct RevertChangeArgs {
-    /// Revision of the change to undo, as `history` and `changes` show it
+    /// Revision of the change to undo, as shown by `history` and `changes`
     revision: u64,
 }
 
@@ -92,8 +94,8 @@ pub(crate) async fn changes(args: ListChangesArgs, context: &Context) -> Command
     if args.follow {
         if read != Read::Linearizable {
             return Err(CommandFailure::usage(
-                "--follow cannot be used with --min-revision, or with --consistency session or stale; \
-                 give --since to begin at a revision",
+                "--follow cannot be used with --min-revision, or with --consistency session or stale; use --since to \
+                 start at a revision",
             ));
         }
         return follow(since, context).await;
@@ -158,7 +160,7 @@ pub(crate) async fn history(args: ShowObjectHistoryArgs, context: &Context) -> C
         token = page.next_page_token;
         if token.is_empty() {
             if page.older_are_gone {
-                context.out.note("older changes are not kept any more");
+                context.out.note("older changes are no longer retained");
             }
             break;
         }
@@ -392,7 +394,7 @@ pub(crate) fn token_detail(token: &TokenChange) -> String {
         "totp" => format!("authenticator app {factor_done}"),
         "recovery_code" => format!("recovery codes {done}"),
         "remembered_device" => format!("remembered device {name} {factor_done}"),
-        "password_link" => format!("link for a new password {name} {done}"),
+        "password_link" => format!("password reset link {name} {done}"),
         _ => format!("token {name} {done}"),
     }
 }

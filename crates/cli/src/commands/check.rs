@@ -60,7 +60,7 @@ fn to_text(report: &DataDirectoryCheckReport) -> String {
             ),
         };
         lines.push(format!(
-            "log       behind entry {} up to entry {}, {} bytes in {} files{torn}",
+            "log       after entry {} up to entry {}, {} bytes in {} files{torn}",
             index(log.purged),
             index(log.last),
             log.bytes,
@@ -80,7 +80,7 @@ fn to_text(report: &DataDirectoryCheckReport) -> String {
         lines.push(format!("PROBLEM   {}", escape(&problem.what)));
     }
     if report.problems.is_empty() {
-        lines.push("all is whole".to_owned());
+        lines.push("all is intact".to_owned());
     }
     lines.join("\n")
 }

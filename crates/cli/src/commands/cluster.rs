@@ -37,10 +37,10 @@ pub(crate) enum ClusterCliCommand {
     /// Permanently removes a server from the cluster
     #[command(after_help = members::REMOVE_EXAMPLES)]
     Remove(ClientArgs<members::RemoveServerArgs>),
-    /// Replaces a lost server by a new one
+    /// Replaces a lost server with a new one
     #[command(after_help = members::REPLACE_EXAMPLES)]
     Replace(ClientArgs<members::ReplaceServerArgs>),
-    /// Records new addresses of a server that has moved to another host or port
+    /// Updates the addresses of a server that has moved to another host or port
     #[command(after_help = members::MOVE_EXAMPLES)]
     Move(ClientArgs<members::ChangeServerAddressesArgs>),
     /// Makes another server the leader of the cluster
@@ -49,10 +49,10 @@ pub(crate) enum ClusterCliCommand {
     /// Checks every server's copy of the directory, and compares them
     #[command(after_help = verify::EXAMPLES)]
     Verify(ClientArgs<NoArgs>),
-    /// Shows and changes the settings of the directory, which apply to all servers
+    /// Shows and changes the directory settings, which apply to all servers
     #[command(after_help = settings::EXAMPLES)]
     Settings(ClientArgs<settings::SettingsArgs>),
-    /// Revokes certificates of servers and operators, and shows which ones are revoked
+    /// Revokes server and admin certificates, and lists revocations
     #[command(after_help = revoke::EXAMPLES)]
     Revoke(ClientArgs<revoke::RevokeCertificatesArgs>),
     /// Raises the feature level after an upgrade, which enables the new version's features

@@ -28,7 +28,7 @@ use crate::{
 pub(crate) const RESTORE_EXAMPLES: &str = "\
 Examples:
   quorid get deleted                         lists what can be restored
-  quorid restore ana                         with her id, password, groups and numbers
+  quorid restore ana                         with her ID, password, groups and numbers
   quorid restore group:staff                 with its members
   quorid restore 0199e0f2-7c3a-7b52-9a4e-0c5f3f1f2a10
 
@@ -43,24 +43,25 @@ Examples:
   quorid restore /var/lib/quorid --server-config s1.toml
 
 With --server-config or --data-dir, the command creates the data directory for the first server of a new cluster. Its
-source is a backup file, a bucket or directory with scheduled backups, or a data directory of format version 1. Servers of the old cluster can join the new one only with an empty data directory.";
+source is a backup file, a bucket or directory with scheduled backups, or a data directory of format version 1.
+Servers of the old cluster can join the new one only with an empty data directory.";
 
 pub(crate) const PURGE_EXAMPLES: &str = "\
 Examples:
-  quorid user delete ana && quorid purge ana  asks for a confirmation
+  quorid user delete ana && quorid purge ana  asks for confirmation
   quorid purge group:staff --yes
 
 A purged object cannot be restored, and its names can be used again. Older logs and backups still contain it.";
 
 pub(crate) const FREE_NAME_EXAMPLES: &str = "\
 Examples:
-  quorid get reserved                        lists the names that are reserved
+  quorid get reserved                        lists the reserved usernames
   quorid free-name ana                       any account can use the name from now on";
 
 #[derive(Args, Debug)]
 pub(crate) struct RestoreArgs {
-    /// Deleted account or group: a login name, `group:` with the name of a group, or a UUID; with --server-config or
-    /// --data-dir, a backup file, a bucket's URL or a directory
+    /// Deleted account or group: a username, `group:NAME` or a UUID; with --server-config or
+    /// --data-dir, a backup file, a bucket URL or a directory
     #[arg(value_name = "NAME")]
     pub(crate) of: String,
     #[command(flatten)]
@@ -69,17 +70,17 @@ pub(crate) struct RestoreArgs {
 
 #[derive(Args, Debug)]
 pub(crate) struct PurgeObjectArgs {
-    /// Deleted account or group to erase: a login name, `group:` with the name of a group, or a UUID
+    /// Deleted account or group to erase: a username, `group:NAME` or a UUID
     #[arg(value_name = "NAME")]
     of: String,
-    /// Do not ask for a confirmation before the deleted object is erased
+    /// Do not ask for confirmation
     #[arg(long)]
     yes: bool,
 }
 
 #[derive(Args, Debug)]
 pub(crate) struct ReleaseArgs {
-    /// Reserved login name that becomes available again
+    /// Reserved username to release
     #[arg(value_name = "USERNAME")]
     login_name: String,
 }
@@ -103,7 +104,7 @@ pub(crate) async fn restore(args: RestoreArgs, context: &Context) -> CommandResu
         }
         Some(restore_response::Object::Group(group)) => group::shown(group, context),
         None => Err(CommandFailure::fault(
-            "the server's answer does not say what was restored",
+            "the server's response does not say what was restored",
         )),
     }
 }
@@ -111,7 +112,7 @@ pub(crate) async fn restore(args: RestoreArgs, context: &Context) -> CommandResu
 pub(crate) async fn purge(args: PurgeObjectArgs, context: &Context) -> CommandResult {
     if !args.yes {
         let question = format!("Permanently erase {}?", args.of);
-        let refusal = "nothing was erased: this cannot be undone, so it needs a confirmation";
+        let refusal = "nothing was erased: this cannot be undone, so it needs confirmation";
         require_confirmation(
             std::io::stdin().is_terminal() && ask_yes_no(&question),
             refusal,
@@ -259,7 +260,7 @@ impl From<ReservedName> for ReservedLoginNameJson {
 impl ReservedLoginNameJson {
     fn to_text(&self) -> String {
         let owner = match self.owner_login_name.as_str() {
-            "" => "an account that is gone".to_owned(),
+            "" => "an account that no longer exists".to_owned(),
             name => format!("account {}", escape(name)),
         };
         format!(

@@ -30,7 +30,8 @@ Examples:
   quorid provisioning create chat --preset zulip --scim https://chat.example.org/scim/v2 --secret-file token
   quorid provisioning create audit --webhook https://audit.example.org/hook  prints the secret once
 
-By SCIM, an app gets everybody who may open it, and the groups that open it. A webhook gets every change of the directory.";
+A SCIM target receives all users who have access to the app, and the groups that grant it. A webhook receives every
+directory change.";
 
 const LIST_EXAMPLES: &str = "\
 Examples:
@@ -43,7 +44,7 @@ Examples:
 
 const PLAN_EXAMPLES: &str = "\
 Examples:
-  quorid provisioning plan wiki                  a dry run, as before `resume` or `approve`";
+  quorid provisioning plan wiki                  a dry run, useful before `resume` or `approve`";
 
 const EXISTING_EXAMPLES: &str = "\
 Examples:
@@ -61,12 +62,12 @@ Examples:
 
 const TEST_EXAMPLES: &str = "\
 Examples:
-  quorid provisioning test wiki                  works while the receiver is paused";
+  quorid provisioning test wiki                  works while the endpoint is paused";
 
 const PAUSE_EXAMPLES: &str = "\
 Examples:
   quorid provisioning pause wiki
-  quorid provisioning resume wiki                also tries failed objects again";
+  quorid provisioning resume wiki                also retries failed objects";
 
 const COMPARE_EXAMPLES: &str = "\
 Examples:
@@ -83,66 +84,66 @@ Examples:
 const SECRET_EXAMPLES: &str = "\
 Examples:
   quorid provisioning secret wiki --secret-file token
-  quorid provisioning secret audit               prints a new secret; the old one signs too for a day";
+  quorid provisioning secret audit               prints a new secret; webhooks are signed with both for a day";
 
 const DELETE_EXAMPLES: &str = "\
 Examples:
-  quorid provisioning delete wiki                the accounts at the app stay as they are";
+  quorid provisioning delete wiki                accounts in the app are left unchanged";
 
 const RECEIPT_EXAMPLES: &str = "\
 Examples:
   quorid provisioning status ana
-  quorid provisioning status ana --wait         as `quorid user disable --wait` does; also after a deletion
-  quorid provisioning status ana --strict       also fails while something is left to do by hand";
+  quorid provisioning status ana --wait         like `quorid user disable --wait`; also works after deletion
+  quorid provisioning status ana --strict       also fails if manual steps remain";
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum DeliveryCommand {
-    /// Begins to send changes to an app
+    /// Adds a SCIM target or a webhook to an app
     #[command(alias = "add", after_help = CREATE_EXAMPLES)]
     Create(Box<ClientArgs<add::AddArgs>>),
-    /// Lists all receivers with their state
+    /// Lists all SCIM targets and webhooks with their state
     #[command(after_help = LIST_EXAMPLES)]
     List(ClientArgs<show::ListArgs>),
-    /// Shows the receivers of an app
+    /// Shows an app's SCIM target and webhook
     #[command(after_help = SHOW_EXAMPLES)]
     Show(ClientArgs<Selection>),
-    /// Lists what a receiver would get next, and sends nothing
+    /// Lists what would be sent to an endpoint next, without sending it
     #[command(after_help = PLAN_EXAMPLES)]
     Plan(ClientArgs<Selection>),
-    /// Lists the persons who have an account at the app that is not managed from here
+    /// Lists users who have an account in the app that Quorid does not manage
     #[command(after_help = EXISTING_EXAMPLES)]
     Existing(ClientArgs<AppArgs>),
-    /// Sends requests that change nothing, and says what the app lacks
+    /// Tests an endpoint without changing anything, and lists unsupported features
     #[command(after_help = TEST_EXAMPLES)]
     Test(ClientArgs<Selection>),
-    /// Stops the deliveries to an app
+    /// Pauses provisioning to an app
     #[command(after_help = PAUSE_EXAMPLES)]
     Pause(ClientArgs<Selection>),
-    /// Continues the deliveries to an app
+    /// Resumes provisioning to an app
     #[command(after_help = PAUSE_EXAMPLES)]
     Resume(ClientArgs<Selection>),
-    /// Reads a SCIM receiver's users and groups, and repairs the differences
+    /// Reads a SCIM target's users and groups, and repairs the differences
     #[command(after_help = COMPARE_EXAMPLES)]
     Compare(ClientArgs<AppArgs>),
-    /// Allows the deactivations and creations that the brake holds
+    /// Approves deactivations and creations held by the deletion threshold
     #[command(after_help = APPROVE_EXAMPLES)]
     Approve(ClientArgs<ApproveArgs>),
-    /// Sends webhooks again from a revision on, or skips to it
+    /// Resends webhooks from a revision, or skips ahead to it
     #[command(after_help = REWIND_EXAMPLES)]
     Rewind(ClientArgs<RewindArgs>),
-    /// Replaces the secret of a receiver
+    /// Replaces an endpoint's secret
     #[command(after_help = SECRET_EXAMPLES)]
     Secret(ClientArgs<add::SecretArgs>),
-    /// Sets the header for a login that webhooks carry
+    /// Sets the authentication header that is sent with webhooks
     #[command(after_help = HEADER_EXAMPLES)]
     Header(ClientArgs<add::HeaderArgs>),
-    /// Ends the deliveries to an app
+    /// Removes an app's SCIM target or webhook
     #[command(alias = "remove", after_help = DELETE_EXAMPLES)]
     Delete(ClientArgs<Selection>),
-    /// Says which apps have confirmed the present state of an account
+    /// Shows which apps have confirmed an account's current state
     #[command(name = "status", alias = "receipt", after_help = RECEIPT_EXAMPLES)]
     Receipt(ClientArgs<receipt::ReceiptArgs>),
-    /// Ticks off apps on the receipt of a person who has left
+    /// Marks apps as done on a user's offboarding checklist
     #[command(name = "mark-done", alias = "tick", after_help = TICK_EXAMPLES)]
     Tick(ClientArgs<receipt::TickArgs>),
 }
@@ -158,7 +159,7 @@ pub(crate) struct AppArgs {
 pub(crate) struct Selection {
     #[command(flatten)]
     app: AppArgs,
-    /// Only the receiver of this protocol, if the app has both
+    /// Only the endpoint with this protocol, if the app has both
     #[arg(long, value_parser = ["scim", "webhook"])]
     protocol: Option<String>,
 }
@@ -167,7 +168,7 @@ pub(crate) struct Selection {
 pub(crate) struct ApproveArgs {
     #[command(flatten)]
     app: AppArgs,
-    /// Highest number of deactivations and creations to allow
+    /// Maximum number of deactivations and creations to approve
     count: u64,
 }
 
@@ -175,7 +176,7 @@ pub(crate) struct ApproveArgs {
 pub(crate) struct RewindArgs {
     #[command(flatten)]
     app: AppArgs,
-    /// Last revision that the receiver need not get
+    /// Last revision to skip; webhooks continue after it
     revision: u64,
 }
 
@@ -242,7 +243,7 @@ impl Selection {
                 .protocol
                 .as_ref()
                 .map_or(String::new(), |it| format!("{it} "));
-            let message = format!("{} has no {kind}receiver", self.app.app);
+            let message = format!("{} has no {kind}endpoint", self.app.app);
             return Err(CommandFailure::not_found(Cause::NoReceiver, message)
                 .hint("quorid provisioning list"));
         }
@@ -275,9 +276,11 @@ async fn approve(args: ApproveArgs, context: &Context) -> CommandResult {
             "deactivations"
         };
         let hint = format!("quorid provisioning plan {}", selection.app.app);
-        return Err(
-            CommandFailure::usage(format!("{held} {what} wait, not {}", args.count)).hint(hint),
-        );
+        return Err(CommandFailure::usage(format!(
+            "{held} {what} are awaiting approval, not {}",
+            args.count
+        ))
+        .hint(hint));
     }
     control(selection, Control::Approve(args.count), context).await
 }
@@ -295,7 +298,7 @@ async fn test(selection: Selection, context: &Context) -> CommandResult {
             ));
         }
         let mut lines = vec![format!(
-            "{app} ({protocol}): the receiver has accepted the test"
+            "{app} ({protocol}): the endpoint accepted the test"
         )];
         lines.extend(
             describe_findings(&findings)
@@ -335,6 +338,6 @@ async fn remove(selection: Selection, context: &Context) -> CommandResult {
     context.report(
         "removed",
         &app,
-        format!("the deliveries to {} have ended", escape(&app)),
+        format!("stopped provisioning to {}", escape(&app)),
     )
 }

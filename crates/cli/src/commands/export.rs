@@ -44,7 +44,7 @@ Examples:
   quorid export --out all.ldif --base dc=example,dc=org
   quorid export --format toml > quorid.toml  the configuration, for `quorid apply`
 
-An LDIF export also contains the groups, and other LDAP servers can load it. Password hashes and the secrets of second factors
+An LDIF export also contains the groups, and other LDAP servers can load it. Password hashes and MFA secrets
 are not exported: only `quorid backup` saves them.";
 
 /// Number of accounts whose last logins are requested at once.
@@ -62,20 +62,21 @@ struct Line<'a> {
 /// Format of an exported file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 enum ExportFormat {
-    /// Comma-separated values by RFC 4180, with a header line
+    /// Comma-separated values (RFC 4180), with a header line
     Csv,
-    /// One JSON object on each line
+    /// One JSON object per line
     Jsonl,
-    /// Entries of an LDAP server by RFC 2849: accounts and groups
+    /// LDAP entries (RFC 2849) for accounts and groups
     Ldif,
-    /// The configuration for `quorid apply`, without persons
+    /// The configuration for `quorid apply`, without users
     Toml,
 }
 
 /// Options of the commands that export accounts or groups to a file.
 #[derive(Args, Debug)]
 pub(crate) struct ExportFileCliOptions {
-    /// Format of the exported file [default: by the extension of --out; on standard output csv, for groups jsonl]
+    /// Format of the exported file [default: from the extension of --out; on standard output csv,
+    /// or jsonl for groups]
     #[arg(long, value_enum)]
     format: Option<ExportFormat>,
     /// Write the export to this file, which is replaced when the export is complete, or to this device or pipe; `-` for
@@ -94,7 +95,7 @@ pub(crate) struct ExportAccountsArgs {
     /// Base DN of an LDIF export: all entries are below this name
     #[arg(long, value_name = "DN", default_value = "dc=example,dc=org")]
     base: String,
-    /// Further columns of CSV, or fields of JSON, separated by commas
+    /// Additional CSV columns or JSON fields, separated by commas
     #[arg(long, value_enum, value_delimiter = ',', value_name = "EXTRA")]
     with: Vec<Extra>,
     /// Write a CSV report of the users for auditors, with status, MFA and all current memberships. It cannot be imported
@@ -129,8 +130,10 @@ impl ExportFileCliOptions {
         {
             let why = format!("`{}` would not be a valid spreadsheet", out.display());
             let csv = out.with_extension("csv");
-            return Err(CommandFailure::usage(why)
-                .hint(format!("--out {}, which spreadsheets open", csv.display())));
+            return Err(CommandFailure::usage(why).hint(format!(
+                "--out {}, which spreadsheet apps can open",
+                csv.display()
+            )));
         }
         Ok(match self.format {
             Some(ExportFormat::Csv) => AccountFileFormat::Csv,
@@ -138,7 +141,7 @@ impl ExportFileCliOptions {
             Some(ExportFormat::Ldif) => AccountFileFormat::Ldif,
             Some(ExportFormat::Toml) => {
                 return Err(CommandFailure::usage(
-                    "TOML has the whole configuration, not only groups",
+                    "a TOML export contains the whole configuration, not only groups",
                 )
                 .hint("quorid export --format toml"));
             }

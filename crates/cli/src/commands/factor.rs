@@ -26,55 +26,55 @@ const LIST_EXAMPLES: &str = "\
 Examples:
   quorid mfa list ana
   quorid mfa list ana --output json | jq .recovery_codes_left
-  quorid get users --where 'not second_factors=*'    persons without a second factor";
+  quorid get users --where 'not second_factors=*'    users without MFA";
 
 const RESET_EXAMPLES: &str = "\
 Examples:
   quorid mfa reset ana --dry-run
   quorid mfa reset ana
-  quorid mfa reset ana --link             for a lost passkey, also your own
+  quorid mfa reset ana --link             for a lost passkey, including your own
 
-First verify that the request comes from the account's owner: after a reset, the password alone is enough to log in.
-The owner's sessions end, and the owner gets a mail. The help desk can reset accounts without a role; operators can
-reset all accounts. A person without a password then needs the link.";
+First verify that the request comes from the user: after a reset, the password alone is enough to log in.
+The user's sessions are revoked, and the user is notified by email. The help desk can reset users without a role;
+admins can reset all users. A user without a password then needs the link.";
 
 const REQUIRE_EXAMPLES: &str = "\
 Examples:
-  quorid mfa require --group staff --dry-run      lists the affected persons
-  quorid mfa require --group staff                asks first, if somebody is affected
+  quorid mfa require --group staff --dry-run      lists the affected users
+  quorid mfa require --group staff                asks first if any users are affected
   quorid mfa require --roles --yes
   quorid mfa require --everybody
   quorid mfa require --app vault --reauthenticate
 
-Persons without a second factor must add one at their next login in a browser. Except with --app, LDAP, SCIM and
-the API refuse the passwords of the affected persons, who need tokens there. Needs an operator, and single sign-on.";
+Users without an MFA method must add one at their next browser login. Unless you use --app, the affected users need
+tokens for LDAP, SCIM and the API, which reject their passwords. Requires an admin, and single sign-on.";
 
 const WAIVE_EXAMPLES: &str = "\
 Examples:
   quorid mfa waive --group staff
   quorid mfa waive --app vault --reauthenticate
 
-Requirements of other groups, apps and roles stay. People keep their second factors, and are still asked for them.";
+Requirements for other groups, apps and roles still apply. Users keep their MFA methods, and are still asked for them.";
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum FactorCliCommand {
-    /// Lists the second factors and remembered devices of a person
+    /// Lists a user's MFA methods and remembered devices
     #[command(after_help = LIST_EXAMPLES)]
     List(ClientArgs<ListFactorsArgs>),
-    /// Removes all second factors of a person who has lost them
+    /// Removes all MFA methods of a user who has lost them
     #[command(after_help = RESET_EXAMPLES)]
     Reset(ClientArgs<ResetFactorsArgs>),
-    /// Requires a second factor or a fresh login for a group, an app or all roles
+    /// Requires MFA or re-authentication for a group, an app or all roles
     #[command(after_help = REQUIRE_EXAMPLES)]
     Require(ClientArgs<RequireLoginArgs>),
-    /// Ends a requirement for a second factor or a fresh login
+    /// Removes an MFA or re-authentication requirement
     #[command(after_help = WAIVE_EXAMPLES)]
     Waive(ClientArgs<RequirementOptions>),
 }
 
 #[derive(Args, Debug)]
 pub(crate) struct ListFactorsArgs {
-    /// Login name or UUID of the person whose second factors are listed
+    /// Username, email address or UUID of the user whose MFA methods are listed
     account: String,
     #[command(flatten)]
     read: ConsistencyOptions,
@@ -82,9 +82,9 @@ pub(crate) struct ListFactorsArgs {
 
 #[derive(Args, Debug)]
 pub(crate) struct ResetFactorsArgs {
-    /// Login name or UUID of the person whose second factors are removed
+    /// Username, email address or UUID of the user whose MFA methods are removed
     account: String,
-    /// Also print a link at which the person chooses a new passkey or password
+    /// Also print a link with which the user sets up a new passkey or password
     #[arg(long, conflicts_with = "dry_run")]
     link: bool,
     /// Change nothing, and print what would be done
@@ -182,7 +182,7 @@ async fn reset(args: ResetFactorsArgs, context: &Context) -> CommandResult {
     let reset = client.reset_factors(&account, None).await?;
     if !reset.mail_error.is_empty() {
         let (name, why) = (&reset.login_name, &reset.mail_error);
-        let warning = format!("no mail was sent: {why}; tell {name} about the reset yourself");
+        let warning = format!("no email was sent: {why}; tell {name} about the reset yourself");
         context.out.warn(&warning);
     }
     let mut link = None;
@@ -207,13 +207,13 @@ async fn reset(args: ResetFactorsArgs, context: &Context) -> CommandResult {
     }
     let (name, address) = (escape(&reset.login_name), escape(&reset.mail_address));
     context.out.line(if !reset.had_factors {
-        format!("{name} has no second factor")
+        format!("{name} has no MFA methods")
     } else if args.dry_run {
-        format!("would reset the second factors of {name}")
+        format!("would reset MFA for {name}")
     } else if reset.mail_sent {
-        format!("reset the second factors of {name}, and sent a mail to {address}")
+        format!("reset MFA for {name}, and sent an email to {address}")
     } else {
-        format!("reset the second factors of {name}")
+        format!("reset MFA for {name}")
     })?;
     link.map_or(Ok(()), |link| password_link::show(&link, context))
 }

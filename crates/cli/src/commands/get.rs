@@ -19,21 +19,21 @@ use crate::{
 
 pub(crate) const EXAMPLES: &str = "\
 Examples:
-  quorid get users                           the login names, one per line
-  quorid get users --where mail=ana@example.org
+  quorid get users                           the usernames, one per line
+  quorid get users --where email=ana@example.org
   quorid get all --where 'department=Sales and not (title=head* or phone=*)'
   quorid get uuids | wc -l
   quorid get all --output json               one JSON object per line
   quorid get groups                          the names of the groups, one per line
   quorid get deleted                         what can be restored, and until when
-  quorid get reserved                        reserved login names";
+  quorid get reserved                        reserved usernames";
 
 #[derive(Args, Debug)]
 pub(crate) struct ListObjectsArgs {
     /// Kind of objects to list
     #[arg(value_enum)]
     what: ListedObjectKind,
-    /// List only accounts that match this condition, such as mail=ana@example.org
+    /// List only accounts that match this condition, such as email=ana@example.org
     #[arg(long = "where", value_name = "CONDITION")]
     filter: Option<String>,
     #[command(flatten)]
@@ -62,11 +62,11 @@ impl ListObjectsArgs {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 enum ListedObjectKind {
-    /// List the login names of persons
+    /// List the usernames of all users
     Users,
-    /// List the login names of service accounts
+    /// List the usernames of service accounts
     Services,
-    /// List the UUIDs of all accounts, of persons and of services
+    /// List the UUIDs of all users and service accounts
     Uuids,
     /// List all fields of the accounts, except the password hashes
     All,
@@ -74,7 +74,7 @@ enum ListedObjectKind {
     Groups,
     /// List accounts and groups that were deleted and can be restored
     Deleted,
-    /// List reserved login names, which belong to no account
+    /// List reserved usernames, which belong to no account
     Reserved,
 }
 

@@ -38,7 +38,7 @@ Examples:
   quorid group create staff                  prints the new group's UUID
   quorid group create wheel --posix
   quorid group create staff --member ana --member group:developers
-  quorid group create \"Head office\" --set description=\"Everybody in Lisbon\"";
+  quorid group create \"Head office\" --set description=\"Everyone in Lisbon\"";
 
 const LIST_EXAMPLES: &str = "\
 Examples:
@@ -63,7 +63,7 @@ Examples:
 const DELETE_EXAMPLES: &str = "\
 Examples:
   quorid group delete staff
-  quorid group delete staff --etag 12f3      only if nobody changed it since";
+  quorid group delete staff --etag 12f3      only if it has not changed since";
 
 const MEMBERS_EXAMPLES: &str = "\
 Examples:
@@ -80,7 +80,7 @@ pub(crate) enum GroupCliCommand {
     /// Lists the names of all groups
     #[command(after_help = LIST_EXAMPLES)]
     List(ClientArgs<ConsistencyOptions>),
-    /// Renames a group; its UUID and its members stay
+    /// Renames a group, keeping its UUID and members
     #[command(after_help = RENAME_EXAMPLES)]
     Rename(ClientArgs<RenameGroupArgs>),
     /// Changes a group's attributes and members atomically
@@ -98,39 +98,39 @@ pub(crate) enum GroupCliCommand {
     /// Removes members from a group atomically
     #[command(after_help = MEMBERS_EXAMPLES)]
     Remove(ClientArgs<MembershipArgs>),
-    /// Asks a group's owners for membership
+    /// Requests to join a group
     #[command(after_help = requests::EXAMPLES)]
     Request(ClientArgs<requests::RequestArgs>),
-    /// Takes back your request for membership
+    /// Withdraws your membership request
     #[command(after_help = requests::EXAMPLES)]
     Withdraw(ClientArgs<requests::WithdrawArgs>),
-    /// Lists your requests for membership, and those that wait for your answer
+    /// Lists your membership requests, and those awaiting your approval
     #[command(after_help = requests::EXAMPLES)]
     Requests(ClientArgs<ConsistencyOptions>),
-    /// Approves a request, which adds the person to the group
+    /// Approves a request, which adds the user to the group
     #[command(after_help = requests::EXAMPLES)]
     Approve(ClientArgs<requests::AnswerArgs>),
-    /// Refuses a request for membership
+    /// Denies a membership request
     #[command(name = "deny", alias = "refuse", after_help = requests::EXAMPLES)]
     Refuse(ClientArgs<requests::AnswerArgs>),
-    /// Lets a rule such as department=Sales decide which persons are in a group
+    /// Sets a member rule, such as department=Sales, that determines a group's users
     #[command(after_help = rule::EXAMPLES)]
     Rule(ClientArgs<rule::RuleArgs>),
     /// Writes all groups and their members to a CSV or JSON lines file
     #[command(after_help = files::EXPORT_EXAMPLES)]
     Export(ClientArgs<ExportFileCliOptions>),
-    /// Creates the groups of a CSV or JSON lines file and adds their members
+    /// Imports groups and their members from a CSV or JSON lines file
     #[command(after_help = files::IMPORT_EXAMPLES)]
     Import(ClientArgs<ImportGroupsArgs>),
 }
 
 #[derive(Args, Debug)]
 pub(crate) struct CreateGroupArgs {
-    /// Name of the group, unique without regard to case
+    /// Name of the group; must be unique (case-insensitive)
     group_name: String,
     #[command(flatten)]
     attributes: InitialAttributes,
-    /// Login name of a member, or `group:` and the name of a group; may be given more than once
+    /// Member to add: a username, or `group:` followed by a group name; may be given more than once
     #[arg(long = "member", value_name = "NAME", value_parser = member_name)]
     members: Vec<MemberName>,
     /// Change nothing, and print what would be done
@@ -154,10 +154,12 @@ pub(crate) struct ModifyGroupArgs {
     group_name: String,
     #[command(flatten)]
     attributes: AttributeChangeCliOptions,
-    /// Add this member: a login name, or `group:` and the name of a group; may be given more than once
+    /// Add this member: a username, or `group:` followed by a group name; may be given more than
+    /// once
     #[arg(long = "add-member", value_name = "NAME", value_parser = member_name)]
     add_members: Vec<MemberName>,
-    /// Remove this member: a login name, or `group:` and the name of a group; may be given more than once
+    /// Remove this member: a username, or `group:` followed by a group name; may be given more than
+    /// once
     #[arg(long = "remove-member", value_name = "NAME", value_parser = member_name)]
     remove_members: Vec<MemberName>,
     #[command(flatten)]
@@ -184,7 +186,7 @@ pub(crate) struct ShowGroupArgs {
 pub(crate) struct MembershipArgs {
     /// The group's name or UUID
     group_name: String,
-    /// Login names or UUIDs of accounts
+    /// Usernames, email addresses or UUIDs of the accounts
     #[arg(value_name = "USERNAME", required_unless_present = "groups")]
     accounts: Vec<String>,
     /// Name or UUID of a nested group to add or remove; may be given more than once
@@ -199,13 +201,15 @@ pub(crate) struct MembershipArgs {
 pub(crate) struct AddMembersArgs {
     #[command(flatten)]
     members: MembershipArgs,
-    /// End the memberships after this time, such as 2h or 30d; also those that exist
+    /// Make the memberships expire after this time, such as 2h or 30d; also applies to existing
+    /// ones
     #[arg(long = "for", value_name = "DURATION", value_parser = seconds)]
     seconds: Option<u32>,
-    /// Remove the ends of these memberships. Without --for and --permanent, a member keeps its end
+    /// Remove the expiry of these memberships. Without --for or --permanent, a member keeps its
+    /// expiry
     #[arg(long)]
     permanent: bool,
-    /// One line for the history and the audit log
+    /// One-line reason for the history and the audit log
     #[arg(long, value_name = "TEXT", requires = "term")]
     reason: Option<String>,
 }
@@ -216,13 +220,13 @@ fn seconds(text: &str) -> Result<u32, String> {
         .and_then(|it| u32::try_from(it.as_secs()).ok());
     seconds
         .filter(|it| *it > 0)
-        .ok_or_else(|| format!("`{text}` is not a duration: write it as in 90m, 2h or 30d"))
+        .ok_or_else(|| format!("`{text}` is not a duration: use a value such as 90m, 2h or 30d"))
 }
 
 /// Options of the commands that change an existing group.
 #[derive(Args, Debug)]
 struct GroupChangeOptions {
-    /// Change the group only if it still has this etag, as `group show` shows it
+    /// Change the group only if it still has this etag, as shown by `group show`
     #[arg(long)]
     etag: Option<String>,
     /// Change nothing, and print what would be done
@@ -271,7 +275,7 @@ async fn modify(args: ModifyGroupArgs, context: &Context) -> CommandResult {
         remove: context.members(args.remove_members).await?,
     };
     if edits.is_empty() && members == MemberChanges::default() {
-        return Err(CommandFailure::usage("no change is given")
+        return Err(CommandFailure::usage("no changes specified")
             .hint("--set, --clear, --add-member or --remove-member"));
     }
     update(args.group_name, edits, members, args.only, context).await
@@ -382,7 +386,7 @@ async fn change(
         // This program sends well-formed messages, so the message was too large.
         Err(Error::Rejected(why)) if why.reason == Reason::InvalidMessage => {
             Err(CommandFailure::from(why).hint(
-                "fewer names in each command, as with `xargs -n 1000`; `quorid group import` adds any number",
+                "pass fewer names per command, such as with `xargs -n 1000`; `quorid group import` has no limit",
             ))
         }
         Err(error) => Err(error.into()),

@@ -54,52 +54,54 @@ Examples:
   quorid import people.csv --map 'Hash=password_hash'
   quorid import people.csv --update          also changes existing accounts
   quorid import people.csv --update --dry-run
-  quorid import people.csv --sync hr         also disables those who have left
+  quorid import people.csv --sync hr         also disables users who have left
   quorid import report.csv --sync hr --preset bamboohr --date-format mdy --time-zone America/Denver
   quorid import staff.csv --username '{given_name}.{family_name}' --map 'End Date=last_day'
-  quorid import people.csv --invite          mails an invitation to each person
+  quorid import people.csv --invite          emails an invitation to each user
   quorid import slapcat.ldif --ignore jpegPhoto
-  quorid import .htpasswd                    also Authelia's users, and JSON of Auth0 and Okta
+  quorid import .htpasswd                    also Authelia users files, and Auth0 and Okta JSON
   quorid export | quorid import - --servers other:7400 --ca other/ca.crt
 
-A CSV file begins with a header that names the columns: login_name, real_name and, optionally, password and
-attributes such as mail, in any order. Write several values of an attribute on separate lines within one quoted field.
-Commas, semicolons or tabs separate the columns. A JSON file has one object per line, or an array of objects, with
-login_name, real_name, password and attributes. Files are UTF-8 or UTF-16. CSV may also be Windows-1252, or what
---encoding names.
+A CSV file begins with a header that names the columns: login_name, real_name and, optionally, password and attributes
+such as mail, in any order. Put multiple values of an attribute on separate lines within one quoted field. Commas,
+semicolons or tabs separate the columns. A JSON file has one object per line, or an array of objects, with login_name,
+real_name, password and attributes. Files are UTF-8 or UTF-16. CSV may also be Windows-1252, or the encoding specified
+with --encoding.
 
 Special columns:
-  real_name                 if it is missing, the given and family name, or the login name
-  posix_number              the POSIX user id (UID), or auto for the next free one
+  real_name                 full name; defaults to the given and family name, or the username
+  posix_number              the POSIX user ID (UID), or auto for the next free one
   password_hash             argon2, bcrypt, yescrypt, pbkdf2, {SSHA} and the like
   totp_seed                 seed of an authenticator app, in base32
-  former_subject            the claim sub at an earlier identity server
+  former_subject            the sub claim at a previous identity server
   groups                    names separated by semicolons; missing groups are created
-  active, Enabled, Status   whether the account may log in
-  last_day                  last day of work; the account expires when it ends
+  active, Enabled, Status   whether the account can log in
+  last_day                  last day of work; the account expires at the end of that day
   manager_number            employee number of the manager
 
-Common column names such as E-mail and First Name are recognised. The read-only columns of an export are ignored. So is
-second_factors: only a backup restores second factors. Any other column is an error without --map, --ignore or
---ignore-others. --map compares column names without regard to case and surrounding spaces. A column whose name
-suggests that it says who must not log in needs --map to active, disabled, expires or last_day. Otherwise,
---ignore skips it with a warning. --ignore-others also skips columns such as subject and managed_by, unless --map names
-them or the file is an export of Quorid.
+Common column names such as E-mail and First Name are recognized. The read-only columns of an export are ignored. So
+is second_factors: only a backup restores MFA methods. Any other column is an error without --map, --ignore or
+--ignore-others. --map ignores case and surrounding spaces in column names. If a column's name suggests that it
+controls who can log in, map it to active, disabled, expires or last_day, or skip it with --ignore, which prints a
+warning. --ignore-others also skips columns such as subject and managed_by, unless --map names them or the file is a
+Quorid export.
 
-A file with names and email addresses but no usernames gets the addresses as usernames. --username takes a template
-with {email}, {email_local}, {given_name}, {family_name} and {employee_number}; {given_name:1} is the first letter.
+If a file has names and email addresses but no usernames, the email addresses become the usernames. --username takes a
+template with {email}, {email_local}, {given_name}, {family_name} and {employee_number}; {given_name:1} is the first
+letter.
 
-An LDIF file has the entries of an LDAP server. Its people become accounts, and its groups become groups with their
-members. Other entries are ignored. Attributes use their LDAP names.
+An LDIF file contains the entries of an LDAP server. Its users are imported, and so are its groups with their members.
+Other entries are ignored. Attributes use their LDAP names.
 
-With --update, a line changes the account with its id, or else with its login name. Empty fields do not change the
+With --update, each line is matched to an account by its id, or else by its username. Empty fields do not change the
 account, and a password is set only if the account has none.
 
-With --sync, the file owns its persons and the groups in its column groups. Who is missing in a later file is disabled,
-and a person leaves the groups that her line no longer names. An empty or cut-off file changes nothing.
+With --sync, the file is the source of truth for its users and for the groups in its groups column. Users missing from
+a later file are disabled, and users are removed from groups that their line no longer lists. An empty or truncated
+file changes nothing.
 
-With --invite, the persons of the file are invited as by `quorid invitation send`, after their groups are set. A repeated
-import mails nobody twice. A dry run invites nobody.
+With --invite, the users in the file are invited as with `quorid invitation send`, after their groups are set.
+Repeating an import does not email anyone twice. A dry run sends no invitations.
 
 With --dry-run, the servers validate each line and change nothing. The command prints what an import would do, and
 exits with the same code.
@@ -115,15 +117,15 @@ pub(crate) struct ImportAccountsArgs {
     how: AccountImportOptions,
     #[command(flatten)]
     layout: layout::LayoutArgs,
-    /// Change existing accounts to the values of the file
+    /// Update existing accounts with the values in the file
     #[arg(long)]
     update: bool,
     #[command(flatten)]
     sync: SyncOptions,
-    /// Mail an invitation to each person of the file who cannot log in yet
+    /// Email an invitation to each user in the file who cannot log in yet
     #[arg(long)]
     invite: bool,
-    /// With --invite, end as soon as the invitations are in the queue
+    /// With --invite, exit as soon as the invitations are queued
     #[arg(long, requires = "invite")]
     no_wait: bool,
 }
@@ -131,7 +133,7 @@ pub(crate) struct ImportAccountsArgs {
 /// Options of the commands that import accounts, from a file or from an LDAP server.
 #[derive(Args, Debug)]
 pub(crate) struct AccountImportOptions {
-    /// Number of accounts that are created at the same time
+    /// Number of accounts to create concurrently
     #[arg(long, value_name = "NUMBER", default_value_t = 64,
         value_parser = clap::value_parser!(u16).range(1..=4096))]
     in_flight: u16,
@@ -148,7 +150,7 @@ pub(crate) struct AccountImportOptions {
     /// Change nothing, and print what would be done for each line
     #[arg(long)]
     dry_run: bool,
-    /// Write rejected lines to this file, as CSV, and not to standard error; `-` for standard output
+    /// Write rejected lines to this CSV file instead of standard error; `-` for standard output
     #[arg(long, value_name = "FILE")]
     rejected: Option<PathBuf>,
 }

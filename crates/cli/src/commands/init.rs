@@ -53,15 +53,15 @@ Examples:
   quorid init --url https://id.example.org --acme --agree-tos
   quorid init --url https://id.example.org --behind-proxy
   quorid init --url https://id.example.org --public-cert fullchain.pem --public-key privkey.pem
-  quorid init s1 --host 10.0.0.1             without a public name
-  quorid init --from-backup monday.backup --identity key.txt     after the loss of all machines
+  quorid init s1 --host 10.0.0.1             without a public URL
+  quorid init --from-backup monday.backup --identity key.txt     after losing all hosts
   quorid init --from-backup https://s3.example.org/backups/quorid --access-key ID --identity key.txt
   quorid init --from-backup /mnt/backups --identity key.txt --until 2027-01-04T09:30:00Z --drill
   quorid cluster invite s2                   prints the command to run on the second server
 
-Creates the cluster's certificate authority (CA), installs and starts the first server, and makes you an operator
-(administrator) of the cluster. As root on a machine with systemd, the server also starts at boot. The server makes
-encrypted backups every day. Their key is shown once, and also decrypts the cluster's copy of the CA key. Without --acme,
+Creates the cluster's certificate authority (CA), installs and starts the first server, and makes you an admin of the
+cluster. If you run it as root on a host with systemd, the server also starts at boot. The server creates encrypted
+backups every day. The backup key is shown once, and also decrypts the cluster's copy of the CA key. Without --acme,
 the CA key is also written to ~/.config/quorid: see docs/operations/certificates.md for where to keep it.";
 
 /// Name of the operator that `quorid init` creates.
@@ -73,22 +73,24 @@ pub(crate) struct InitClusterArgs {
     /// Name of the new server
     #[arg(default_value = "s1")]
     name: String,
-    /// A host name or IP address under which clients and other servers reach this machine; may be given more than once:
-    /// the first is advertised to them, and all are in the server's certificate [default with --url: this machine's IP address]
+    /// Host name or IP address at which clients and other servers reach this host; may be given
+    /// more than once: the first is advertised to them, and all are in the server's certificate
+    /// [default with --url: this host's IP address]
     #[arg(long = "host", value_name = "HOST", required_unless_present_any = ["url", "from_backup"])]
     hosts: Vec<String>,
-    /// Who may look up and create accounts: with `open` anyone, with `closed` only operators and users who log in
+    /// Who can look up and create accounts: anyone with `open`, only admins and logged-in users
+    /// with `closed`
     #[arg(long, value_enum, default_value_t)]
     access: AccessMode,
-    /// Raft time-outs for round trips between servers of up to 30 ms (lan), 150 ms (busy) or 375 ms (wan); busy also suits
-    /// overloaded machines
+    /// Raft timeouts for round trips between servers of up to 30 ms (lan), 150 ms (busy) or 375 ms
+    /// (wan); busy also suits overloaded hosts
     #[arg(long, value_enum, default_value = "lan")]
     timing: RaftTimingPreset,
-    /// Language of pages and mails for people who ask for none that Quorid has [default: en]
+    /// Language of pages and emails for users who request no supported language [default: en]
     #[arg(long, value_parser = PossibleValuesParser::new(Language::all().map(Language::tag)))]
     language: Option<String>,
-    /// Also serve LDAP, on port 636 with TLS and on port 389 with StartTLS; BASE is the distinguished name above all
-    /// entries, such as dc=example,dc=org
+    /// Also serve LDAP, on port 636 with TLS and on port 389 with StartTLS; BASE is the base DN,
+    /// such as dc=example,dc=org
     #[arg(long, value_name = "BASE")]
     ldap: Option<String>,
     /// For containers: do nothing if the server is installed; otherwise save the backup key to a file, and stop the server
@@ -190,7 +192,7 @@ pub(crate) fn run(args: &InitClusterArgs, out: CliOutputWriter) -> CommandResult
             .is_some_and(|source| !source.supports_certificates())
     {
         return Err(CommandFailure::usage(
-            "--acme needs feature level 15, and the backup has a lower one",
+            "--acme needs feature level 15, but the backup is at a lower level",
         )
         .hint("restore without it, raise the feature level, then: quorid acme set"));
     }
@@ -409,7 +411,7 @@ impl Setup<'_> {
             if let Some(site) = self.site {
                 let changed = client.change_site(site).await;
                 changed.map_err(|error| {
-                    CommandFailure::from(error).hint("quorid email set, once the server runs")
+                    CommandFailure::from(error).hint("quorid email set, once the server is running")
                 })?;
             }
             report.link = Some(client.create_operator_link(None).await?);

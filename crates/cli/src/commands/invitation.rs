@@ -23,37 +23,37 @@ use selection::Selection;
 const SEND_EXAMPLES: &str = "\
 Examples:
   quorid invitation send ana ben
-  quorid invitation send --all --dry-run     counts who would be invited
+  quorid invitation send --all --dry-run     counts the users who would be invited
   quorid invitation send --where department=Sales
   quorid invitation send --group staff --no-wait
-  quorid invitation send --pending        another mail to all who have not answered
+  quorid invitation send --pending           resends all pending invitations
 
-Each person gets a mail with a link that is valid for a week, and chooses a passkey or a password there. Persons who can
-log in, have no mail address or were invited before are skipped and counted. The servers send the mails, also after this
-command has ended. Exit code 7 if a mail failed or is still waiting, or if a named person was not invited.";
+Each user gets an email with a link, valid for a week, to set up a passkey or a password. Users who can already log
+in, have no email address or were invited before are skipped and counted. The servers keep sending after this command
+exits. Exit code 7 if an email failed or is still waiting, or if a named user was not invited.";
 
 const LIST_EXAMPLES: &str = "\
 Examples:
-  quorid invitation list                     everybody who has not answered
+  quorid invitation list                     all pending invitations
   quorid invitation list --state failed
   quorid invitation list --output json | jq -r 'select(.state == \"expired\").login_name'";
 
 const CANCEL_EXAMPLES: &str = "\
 Examples:
   quorid invitation cancel ana
-  quorid invitation cancel --pending      empties the queue, and ends all links
+  quorid invitation cancel --pending         empties the queue, and revokes all links
 
-Mails that wait are not sent, and the links in sent mails become invalid.";
+Queued emails are not sent, and the links in sent emails stop working.";
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum InvitationCommand {
-    /// Mails a link to persons who cannot log in yet
+    /// Emails an invitation link to users who cannot log in yet
     #[command(after_help = SEND_EXAMPLES)]
     Send(ClientArgs<SendArgs>),
-    /// Lists the invited persons who have not answered
+    /// Lists the invitations that have not been accepted
     #[command(after_help = LIST_EXAMPLES)]
     List(ClientArgs<ListArgs>),
-    /// Cancels invitations, and ends their links
+    /// Cancels invitations, and revokes their links
     #[command(after_help = CANCEL_EXAMPLES)]
     Cancel(ClientArgs<CancelArgs>),
 }
@@ -62,10 +62,10 @@ pub(crate) enum InvitationCommand {
 pub(crate) struct SendArgs {
     #[command(flatten)]
     selection: Selection,
-    /// Also mail those who were sent an invitation before; their earlier link stays valid
+    /// Also email users who were invited before; their earlier link stays valid
     #[arg(long)]
     again: bool,
-    /// End as soon as the invitations are in the queue
+    /// Exit as soon as the invitations are queued
     #[arg(long)]
     no_wait: bool,
     /// Change nothing, and print what would be done
@@ -121,8 +121,8 @@ async fn list(args: ListArgs, context: &Context) -> CommandResult {
     let printed = context.out.table(
         invitations,
         &[
-            ("login name", |it| it.login_name.clone()),
-            ("mail", |it| it.mail_address.clone()),
+            ("username", |it| it.login_name.clone()),
+            ("email", |it| it.mail_address.clone()),
             ("state", |it| it.state.clone()),
             ("since", |it| time(it.update_time)),
             ("expires", |it| time(it.expire_time)),
@@ -132,7 +132,7 @@ async fn list(args: ListArgs, context: &Context) -> CommandResult {
     printed.await?;
     let all = client.invitation_counts(read).await?;
     context.out.note(&format!(
-        "{} waiting, {} deferred, {} sent, {} failed, {} answered",
+        "{} waiting, {} deferred, {} sent, {} failed, {} accepted",
         all.waiting, all.deferred, all.sent, all.failed, all.answered
     ));
     Ok(())
@@ -146,9 +146,9 @@ async fn cancel(args: CancelArgs, context: &Context) -> CommandResult {
     let (count, skipped) = (tally.accounts.len(), &tally.skipped);
     let json = serde_json::json!({"cancelled": count, "skipped": skipped, "dry_run": args.dry_run});
     let text = if args.dry_run {
-        format!("dry run: {count} would be cancelled{skipped}; nothing was changed")
+        format!("dry run: {count} would be canceled{skipped}; nothing was changed")
     } else {
-        format!("{count} cancelled{skipped}")
+        format!("{count} canceled{skipped}")
     };
     context.show(&json, text)?;
     tally.skipped.check(is_named)

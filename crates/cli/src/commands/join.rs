@@ -41,8 +41,8 @@ use crate::{
 
 pub(crate) const EXAMPLES: &str = "\
 Examples:
-  quorid join quorid1-...                    as root for a new server, as yourself for an operator
-  quorid join < token.txt                    hides the token from other users of this machine
+  quorid join quorid1-...                    as root for a new server, as yourself for an admin
+  quorid join < token.txt                    hides the token from other users of this host
 
 `quorid cluster invite` and `quorid admin invite` print the whole command. Keep the inviting command running until
 `quorid join` has finished. If `quorid join` is interrupted, run it again.";
@@ -61,8 +61,8 @@ const READY_WITHIN: Duration = Duration::from_secs(60);
 pub(crate) struct JoinClusterArgs {
     /// Invitation token; read from standard input if it is not given
     token: Option<String>,
-    /// For a server: a host name or IP address under which others reach this machine; the first is advertised to them
-    /// [default: the address from which this machine reaches the cluster]
+    /// For a server: a host name or IP address at which others reach this host; the first is
+    /// advertised to them [default: the IP address from which this host reaches the cluster]
     #[arg(long = "host", value_name = "HOST")]
     hosts: Vec<String>,
     #[command(flatten)]
@@ -78,7 +78,7 @@ pub(crate) fn run(args: &JoinClusterArgs, out: CliOutputWriter) -> Result<(), Co
     };
     let invitation = Invitation::parse(&token).map_err(|error| {
         CommandFailure::usage(error.to_string())
-            .hint("copy the whole line that the invitation printed")
+            .hint("copy the whole line that the invite command printed")
     })?;
     let runtime = Runtime::new().or_failure(CommandFailure::io, "cannot start")?;
     runtime.block_on(async {
@@ -93,7 +93,7 @@ pub(crate) fn run(args: &JoinClusterArgs, out: CliOutputWriter) -> Result<(), Co
 fn read_token() -> Result<String, CommandFailure> {
     if io::stdin().is_terminal() {
         return Err(CommandFailure::usage("the token is missing")
-            .hint("quorid cluster invite NAME, as an operator; it prints the token"));
+            .hint("quorid cluster invite NAME, as an admin; it prints the token"));
     }
     quorid_formats::text::read_text(io::stdin())
         .or_failure(CommandFailure::input, "cannot read the token")
@@ -126,7 +126,7 @@ async fn join(
         Some(Invited::Server(name)) => join_as_server(&guest, name, args, out).await,
         Some(Invited::Operator(name)) => join_as_operator(&guest, name, args, out).await,
         None => Err(CommandFailure::usage(
-            "the token names neither a server nor an operator",
+            "the token is for neither a server nor an admin",
         )),
     }
 }
@@ -322,7 +322,7 @@ async fn join_as_operator(
         out.json(&json!({ "operator": name, "config": config }))
     } else {
         out.line(format!(
-            "you are operator {name}, by {}; try: quorid cluster status",
+            "credentials for admin {name} saved to {}; try: quorid cluster status",
             escape(&config.display().to_string())
         ))
     }
@@ -388,8 +388,10 @@ impl InvitedMachineClient<'_> {
         };
         let mut found = self.invitation.servers.iter().filter_map(towards);
         found.next().ok_or_else(|| {
-            CommandFailure::usage("cannot find an address of this machine that reaches the cluster")
-                .hint("--host HOST")
+            CommandFailure::usage(
+                "cannot find an IP address from which this host can reach the cluster",
+            )
+            .hint("--host HOST")
         })
     }
 }
@@ -399,13 +401,13 @@ pub(crate) fn refusal(answer: &InvitedAnswer) -> Option<CommandFailure> {
         Refusal::Unspecified => return None,
         Refusal::Over => "ask for another invitation",
         Refusal::Hosts => {
-            "the same command with --host HOST, which is an address or a name of this machine"
+            "the same command with --host HOST, where HOST is this host's name or IP address"
         }
         Refusal::NotReady => {
             "correct that, and run the same command again: the invitation is still valid"
         }
     };
-    let why = format!("the invitation is refused: {}", answer.why);
+    let why = format!("the invitation was rejected: {}", answer.why);
     Some(CommandFailure::check_failed(Cause::Invitation, why).hint(hint))
 }
 
@@ -417,10 +419,10 @@ fn connection_failure(error: Error) -> CommandFailure {
             remedy: Remedy::Authority,
             ..
         }) => {
-            "ask for another invitation: this one is for another cluster, or the cluster's authority was replaced since"
+            "ask for another invitation: this one is for another cluster, or the cluster's CA has since been replaced"
         }
         Error::Unavailable(_) => {
-            "check that this machine reaches the servers, and run the same command again"
+            "check that this host can reach the servers, and run the same command again"
         }
         Error::Rejected(_) | Error::Tls(_) | Error::InvalidServer(_) => return error.into(),
     };
@@ -430,10 +432,10 @@ fn connection_failure(error: Error) -> CommandFailure {
 }
 
 fn unanswered() -> CommandFailure {
-    let why = "nobody answers for this invitation: it was used already, has expired, or the command \
-               that printed it has ended";
+    let why = "this invitation is not active: it was already used, has expired, or the command that printed it has \
+        exited";
     CommandFailure::check_failed(Cause::Invitation, why).hint(
-        "quorid cluster invite NAME or quorid admin invite NAME, as an operator; keep it running \
-         until this command has finished",
+        "quorid cluster invite NAME or quorid admin invite NAME, as an admin; keep it running until this command has \
+         finished",
     )
 }

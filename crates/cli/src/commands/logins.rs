@@ -18,18 +18,19 @@ use crate::shared::{
 
 pub(crate) const EXAMPLES: &str = "\
 Examples:
-  quorid logins ana                  why can ana not log in?
+  quorid logins ana                  why can't ana log in?
   quorid logins                      logins and failures in each of the last 24 hours
-  quorid logins --all --failed       everybody's failed logins
+  quorid logins --all --failed       failed logins of all accounts
   quorid logins ana --output json | jq '.logins[] | select(.failure != \"\")'
 
 Servers keep logins for 7 days. The audit log is the complete record.";
 
-const COLUMNS: [&str; 6] = ["last time", "count", "result", "way", "at", "address"];
+const COLUMNS: [&str; 6] = ["last time", "count", "result", "method", "at", "address"];
 
 #[derive(Args, Debug)]
 pub(crate) struct LoginsArgs {
-    /// Login name or UUID of the account; without it, the logins of all accounts are counted
+    /// Username, email address or UUID of the account; if omitted, counts the logins of all
+    /// accounts
     account: Option<String>,
     /// List the logins of all accounts
     #[arg(long, conflicts_with = "account")]
@@ -139,7 +140,7 @@ fn show_hours(counted: &CountLoginsResponse, context: &Context) -> CommandResult
 fn warn_of_missing(servers: &[String], context: &Context) {
     if !servers.is_empty() {
         let servers = servers.join(", ");
-        let warning = format!("logins may be missing: no answer from {servers}");
+        let warning = format!("logins may be missing: no response from {servers}");
         context.out.warn(&warning);
     }
 }

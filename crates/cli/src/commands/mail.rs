@@ -26,7 +26,7 @@ const TEST_EXAMPLES: &str = "\
 Examples:
   quorid email test you@example.org
 
-Each server sends one mail. The exit code is 1 if one of them fails.";
+Each server sends one email. The exit code is 1 if one of them fails.";
 
 const SET_EXAMPLES: &str = "\
 Examples:
@@ -34,8 +34,8 @@ Examples:
   quorid email set --host localhost:25 --tls none --from id@example.org
   quorid email set --secret-file new.txt      changes only the password
 
-The settings hold for all servers at once, and are stored only if the mail server accepts the login and the sender. A
-table [mail] in a server's configuration file wins. Needs single sign-on.";
+The settings apply to all servers, and are stored only if the mail server accepts the login and the sender. A [mail]
+table in a server's configuration file takes precedence. Requires single sign-on.";
 
 const SHOW_EXAMPLES: &str = "\
 Examples:
@@ -47,23 +47,23 @@ Examples:
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum MailCliCommand {
-    /// Shows the mail server for all servers
+    /// Shows the cluster-wide mail server
     #[command(after_help = SHOW_EXAMPLES)]
     Show(ClientArgs<NoArgs>),
-    /// Sets the mail server for all servers
+    /// Sets the cluster-wide mail server
     #[command(after_help = SET_EXAMPLES)]
     Set(ClientArgs<SetArgs>),
-    /// Removes that mail server
+    /// Removes the cluster-wide mail server
     #[command(after_help = REMOVE_EXAMPLES)]
     Remove(ClientArgs<NoArgs>),
-    /// Lets each server send a test mail, and shows why one fails
+    /// Sends a test email from each server, and reports any errors
     #[command(after_help = TEST_EXAMPLES)]
     Test(ClientArgs<TestMailArgs>),
 }
 
 #[derive(Args, Debug)]
 pub(crate) struct TestMailArgs {
-    /// Mail address of the recipient
+    /// Email address of the recipient
     address: String,
 }
 
@@ -73,31 +73,31 @@ pub(crate) struct SetArgs {
     /// Mail server, such as mail.example.org:587
     #[arg(long, value_name = "HOST:PORT")]
     host: Option<String>,
-    /// Sender address of mails
+    /// Sender email address
     #[arg(long, value_name = "ADDRESS")]
     from: Option<String>,
-    /// `starttls` for port 587, `implicit` for port 465, `none` for a relay on each server's machine
+    /// `starttls` for port 587, `implicit` for port 465, `none` for a relay on each server's host
     #[arg(long, value_enum)]
     tls: Option<MailTlsMode>,
-    /// User name at the mail server; '' for no login
+    /// Username for the mail server; '' for no authentication
     #[arg(long, value_name = "NAME")]
     mail_user: Option<String>,
     /// File with the password, or with the client secret for XOAUTH2
     #[arg(long, value_name = "FILE")]
     secret_file: Option<PathBuf>,
-    /// Token endpoint for a login by XOAUTH2; '' for a login by password
+    /// Token endpoint for XOAUTH2 authentication; '' for password authentication
     #[arg(long = "token-url", alias = "token-address", value_name = "URL")]
     token_address: Option<String>,
-    /// Client id at that endpoint
+    /// Client ID for the token endpoint
     #[arg(long, value_name = "ID")]
     client_id: Option<String>,
-    /// Scopes to ask that endpoint for, separated by spaces
+    /// Scopes to request from the token endpoint, separated by spaces
     #[arg(long, value_name = "SCOPES")]
     scope: Option<String>,
-    /// Maximum number of invitations that are mailed in a minute
+    /// Maximum number of invitations sent per minute
     #[arg(long, value_name = "NUMBER")]
     invitations_per_minute: Option<u32>,
-    /// Store the settings without trying them
+    /// Store the settings without testing them
     #[arg(long)]
     no_test: bool,
 }
@@ -155,7 +155,7 @@ async fn set(args: SetArgs, context: &Context) -> CommandResult {
     show(context.client.change_site(change).await?, context)?;
     context
         .out
-        .note("then let each server send a mail: quorid email test you@example.org");
+        .note("next, send a test email from each server: quorid email test you@example.org");
     Ok(())
 }
 
@@ -163,7 +163,7 @@ fn show(site: SiteSettings, context: &Context) -> CommandResult {
     let own = site.report.unwrap_or_default().servers_with_own_mail;
     if !own.is_empty() {
         context.out.warn(&format!(
-            "the table [mail] in the configuration file wins at: {}",
+            "the [mail] table in the configuration file takes precedence on: {}",
             own.join(", ")
         ));
     }
@@ -171,7 +171,7 @@ fn show(site: SiteSettings, context: &Context) -> CommandResult {
     let Some(mail) = site.mail else {
         return context
             .out
-            .result(&json, "no mail server is set for all servers");
+            .result(&json, "no cluster-wide mail server is configured");
     };
     let mut rows = Fields::default();
     rows.push("mail server", &mail.server);
@@ -204,8 +204,15 @@ async fn test(args: TestMailArgs, context: &Context) -> CommandResult {
     for (server, answer) in servers.iter().zip(join_all(sending).await) {
         match &answer {
             Ok(answer) if answer.error.is_empty() => {}
-            Ok(_) => _ = hints.insert("quorid email set; or, if that server has a table [mail] in its configuration, correct it and restart the server"),
-            Err(_) => _ = hints.insert("quorid cluster status, for the servers that do not answer"),
+            Ok(_) => {
+                _ = hints.insert(
+                    "quorid email set; or, if that server has a [mail] table in its configuration, \
+                correct it and restart the server",
+                )
+            }
+            Err(_) => {
+                _ = hints.insert("quorid cluster status, for the servers that are not responding")
+            }
         }
         let (mail_server, error) = match answer {
             Ok(answer) => (answer.mail_server, answer.error),
@@ -225,14 +232,14 @@ async fn test(args: TestMailArgs, context: &Context) -> CommandResult {
     if failed.is_empty() {
         return Ok(());
     }
-    let why = format!("no mail was sent by {}", failed.join(", "));
+    let why = format!("no email was sent by {}", failed.join(", "));
     Err(CommandFailure::check_failed(Cause::CheckFailed, why).hints(hints))
 }
 
 impl Outcome<'_> {
     fn to_text(&self) -> String {
         match (self.server, self.mail_server.as_str()) {
-            (name, through) if self.sent => format!("{name}: {through} has accepted the mail"),
+            (name, through) if self.sent => format!("{name}: {through} accepted the email"),
             (name, "") => format!("{name}: {}", self.error),
             (name, through) => format!("{name}: {through}: {}", self.error),
         }

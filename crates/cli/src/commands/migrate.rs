@@ -35,17 +35,17 @@ Examples:
   quorid migrate ldap ldap://ldap.example.org --user-filter '(&(objectClass=person)(!(ou=former)))'
   quorid migrate ldap ldaps://ldap.example.org --replace-passwords --delete
 
-People become accounts, with their password hashes if the --bind user may read them. Groups are copied
-with their members. Attributes are read as `quorid import` reads them from LDIF.
+Users are copied with their password hashes, if the --bind user can read them. Groups are copied with their members.
+Attributes are mapped as `quorid import` maps them from LDIF.
 
-You can repeat the migration until you switch to Quorid. Each account follows its entry's immutable id (objectGUID,
-nsUniqueId or entryUUID), also when it is renamed. Nothing is deleted without --delete, and no password is replaced
+You can repeat the migration until you switch to Quorid. Each user is matched by its entry's immutable ID (objectGUID,
+nsUniqueId or entryUUID), even after a rename. Nothing is deleted without --delete, and no password is replaced
 without --replace-passwords.
 Exit code 7 if entries were rejected; the rest is imported.";
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum MigrateCliCommand {
-    /// Copies the people and groups of an LDAP server to Quorid; may be repeated
+    /// Copies the users and groups of an LDAP server to Quorid; may be repeated
     #[command(after_help = LDAP_EXAMPLES)]
     Ldap(Box<ClientArgs<LdapMigrationArgs>>),
     /// Copies a realm from the files of `kc.sh export`; may be repeated
@@ -57,33 +57,33 @@ pub(crate) enum MigrateCliCommand {
 pub(crate) struct LdapMigrationArgs {
     /// The LDAP server: ldap://HOST[:PORT], which is used with StartTLS, or ldaps://HOST[:PORT]
     url: LdapServerAddress,
-    /// Certificate of the LDAP server's certificate authority (PEM) [default: the authorities that this machine trusts]
+    /// CA certificate of the LDAP server (PEM) [default: the CAs that this host trusts]
     #[arg(long, value_name = "FILE")]
     ldap_ca: Option<PathBuf>,
-    /// Use ldap:// without TLS: anybody on the network path can read everything, also passwords
+    /// Use ldap:// without TLS: anyone on the network path can read everything, including passwords
     #[arg(long)]
     without_tls: bool,
-    /// Distinguished name for the login (bind) at the LDAP server; its password is asked for, or read by
-    /// --bind-password-file or --bind-password-stdin
+    /// Bind DN for the LDAP server; prompts for its password unless you use --bind-password-file or
+    /// --bind-password-stdin
     #[arg(long, value_name = "DN")]
     bind: Option<String>,
-    /// File with the password for the LDAP login of --bind
+    /// File with the bind password
     #[arg(long, value_name = "FILE", requires = "bind")]
     bind_password_file: Option<PathBuf>,
-    /// Read the password for the LDAP login of --bind from standard input
+    /// Read the bind password from standard input
     #[arg(long, requires = "bind", conflicts_with = "bind_password_file")]
     bind_password_stdin: bool,
-    /// Read the LDAP entries below this distinguished name [default: the base that the LDAP server reports]
+    /// Search base [default: the base DN that the LDAP server reports]
     #[arg(long, value_name = "DN")]
     base: Option<String>,
-    /// LDAP filter for the entries that become accounts
+    /// LDAP filter for users
     #[arg(
         long = "user-filter", alias = "people",
         value_name = "FILTER",
         default_value = reader::USERS
     )]
     people: String,
-    /// LDAP filter for the entries that become groups
+    /// LDAP filter for groups
     #[arg(
         long,
         value_name = "FILTER",
@@ -92,20 +92,23 @@ pub(crate) struct LdapMigrationArgs {
     groups: String,
     #[command(flatten)]
     how: AccountImportOptions,
-    /// Replace passwords in Quorid by those of the LDAP server
+    /// Replace passwords in Quorid with those from the LDAP server
     #[arg(long)]
     replace_passwords: bool,
-    /// Delete all persons from Quorid who were not read from the LDAP server, and remove group members who are not in
-    /// the LDAP server's group
+    /// Delete all users from Quorid who were not read from the LDAP server, and remove group
+    /// members who are not in the LDAP server's group
     #[arg(long)]
     delete: bool,
-    /// Allow --delete although the LDAP server refers to other servers, whose users are not read
+    /// Allow --delete even if the LDAP server returns referrals to other servers, whose users are
+    /// not read
     #[arg(long)]
     ignore_referrals: bool,
-    /// Name under which accounts keep the ids of their entries; use another one for another or a rebuilt LDAP server
+    /// Name under which users store their entry IDs; use a new name for a different or rebuilt LDAP
+    /// server
     #[arg(long, value_name = "NAME", default_value = "ldap", value_parser = source_name)]
     source: String,
-    /// Let entries take over accounts that have credentials after the first run, and rename and enable an account at once
+    /// Let entries take over accounts that have credentials after the first run, and rename and
+    /// enable an account in the same run
     #[arg(long)]
     adopt: bool,
 }
@@ -157,12 +160,12 @@ pub(crate) async fn ldap(args: LdapMigrationArgs, context: &Context) -> Result<(
         found.delete_others().map_err(|error| match error {
             LdifLoginNamesError::Nameless(entry) => {
                 let why = format!(
-                    "entry {entry} of {name} has no login name, so it is unknown which accounts to delete"
+                    "entry {entry} of {name} has no username, so it is unknown which users to delete"
                 );
                 CommandFailure::usage(why).hint("run the same command without --delete, which reports what is wrong with the entry")
             }
             LdifLoginNamesError::Empty => {
-                let why = format!("{name} shows no users below `{base}`, so --delete would delete everybody");
+                let why = format!("{name} returned no users under `{base}`, so --delete would delete all users");
                 CommandFailure::usage(why).hint("check --user-filter, --base and the permissions of --bind")
             }
             LdifLoginNamesError::Unreadable(error) => CommandFailure::input(format!("{name}: {error}")),
@@ -201,7 +204,7 @@ fn bind_password(args: &LdapMigrationArgs) -> Result<Password, CommandFailure> {
         (Some(file), _) => password::from_file(file),
         (None, true) => password::from_line(&mut std::io::stdin().lock()),
         (None, false) => password::ask(
-            "Password of --bind: ",
+            "Bind password: ",
             "--bind-password-file or --bind-password-stdin",
         ),
     }

@@ -28,19 +28,19 @@ Examples:
   quorid provider create partner --issuer https://id.partner.example --client-id ID --secret-file secret
   quorid provider create k8s --issuer https://kubernetes.default.svc --keys-file jwks.json  for workloads
 
-An equal mail address never links accounts.";
+Accounts are never linked by a matching email address.";
 
 const MODIFY_EXAMPLES: &str = "\
 Examples:
   quorid provider modify google --secret-file new-secret
 
-Only the given options change. `quorid user disable NAME` switches a provider off.";
+Only the given options change. `quorid disable NAME` disables an identity provider.";
 
 const ADD_EXAMPLES: &str = "\
 Examples:
   quorid provider add google --client-id ID --secret-file secret
 
-It acts as `quorid provider create` for a new provider, and as `quorid provider modify` for one that exists.";
+Acts as `quorid provider create` for a new identity provider, and as `quorid provider modify` for one that exists.";
 
 const LIST_EXAMPLES: &str = "\
 Examples:
@@ -65,55 +65,55 @@ Examples:
 
 const UNLINK_EXAMPLES: &str = "\
 Examples:
-  quorid provider unlink google ana          also ends her sessions";
+  quorid provider unlink google ana          also revokes her sessions";
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum ProviderCommand {
-    /// Adds a provider
+    /// Creates an identity provider
     #[command(after_help = CREATE_EXAMPLES)]
     Create(Box<ClientArgs<add::AddArgs>>),
-    /// Changes the settings of a provider
+    /// Changes the settings of an identity provider
     #[command(after_help = MODIFY_EXAMPLES)]
     Modify(Box<ClientArgs<add::AddArgs>>),
-    /// Adds a provider, or changes one
+    /// Creates or changes an identity provider
     #[command(hide = true, after_help = ADD_EXAMPLES)]
     Add(Box<ClientArgs<add::AddArgs>>),
-    /// Lists the providers with their state
+    /// Lists the identity providers with their state
     #[command(after_help = LIST_EXAMPLES)]
     List(ClientArgs<show::ListArgs>),
-    /// Shows the settings of a provider, and those of its accounts that get in without it
+    /// Shows an identity provider's settings, and which of its users can log in without it
     #[command(after_help = SHOW_EXAMPLES)]
     Show(ClientArgs<NameArgs>),
-    /// Lets the leader fetch the endpoints and keys of a provider
+    /// Tests that the leader can fetch an identity provider's endpoints and keys
     #[command(after_help = TEST_EXAMPLES)]
     Test(ClientArgs<NameArgs>),
-    /// Deletes a provider
+    /// Deletes an identity provider
     #[command(alias = "remove", after_help = DELETE_EXAMPLES)]
     Delete(ClientArgs<NameArgs>),
-    /// Lists the providers to which a person is linked
+    /// Lists the identity providers that a user is linked to
     #[command(after_help = LINKS_EXAMPLES)]
     Links(ClientArgs<PersonArgs>),
-    /// Removes the link of a person to a provider
+    /// Unlinks a user from an identity provider
     #[command(after_help = UNLINK_EXAMPLES)]
     Unlink(ClientArgs<UnlinkArgs>),
 }
 
 #[derive(Args, Debug)]
 pub(crate) struct NameArgs {
-    /// Name of the provider
+    /// Name of the identity provider
     name: String,
 }
 
 #[derive(Args, Debug)]
 pub(crate) struct PersonArgs {
-    /// Login name or UUID of the person
+    /// Username, email address or UUID of the user
     #[arg(value_name = "USERNAME")]
     login_name: String,
 }
 
 #[derive(Args, Debug)]
 pub(crate) struct UnlinkArgs {
-    /// Name of the provider, or its UUID if it is deleted
+    /// Name of the identity provider, or its UUID if it was deleted
     provider: String,
     #[command(flatten)]
     person: PersonArgs,
@@ -154,7 +154,7 @@ async fn test(NameArgs { name }: NameArgs, context: &Context) -> CommandResult {
     );
     let result = match skipped {
         Some(why) => format!("its settings are valid, and nothing was fetched: {why}"),
-        None => "the leader has its endpoints and keys".to_owned(),
+        None => "the leader fetched its endpoints and keys".to_owned(),
     };
     context.show(
         &json!({"name": name, "passed": true, "fetched": skipped.is_none()}),
@@ -171,11 +171,15 @@ async fn remove(NameArgs { name }: NameArgs, context: &Context) -> CommandResult
     let name = escape(&name);
     if provider.links > 0 {
         context.out.warn(&format!(
-            "{} accounts were linked to it, and need another way to log in; to undo this: quorid restore {name}",
+            "{} users were linked to it, and need another login method; to undo this: quorid restore {name}",
             provider.links
         ));
     }
-    context.report("removed", &name, format!("removed the provider {name}"))
+    context.report(
+        "removed",
+        &name,
+        format!("deleted identity provider {name}"),
+    )
 }
 
 async fn unlink(UnlinkArgs { provider, person }: UnlinkArgs, context: &Context) -> CommandResult {
@@ -196,7 +200,7 @@ async fn unlink(UnlinkArgs { provider, person }: UnlinkArgs, context: &Context) 
     let Some(link) = link else {
         let failure = CommandFailure::not_found(
             Cause::NoProvider,
-            format!("{name} has no link to `{provider}`"),
+            format!("{name} is not linked to `{provider}`"),
         );
         return Err(failure.hint(format!("quorid provider links {name}")));
     };
@@ -208,7 +212,7 @@ async fn unlink(UnlinkArgs { provider, person }: UnlinkArgs, context: &Context) 
         "unlinked",
         &person.login_name,
         format!(
-            "unlinked {name} from {}, and ended the sessions",
+            "unlinked {name} from {}, and revoked the user's sessions",
             escape(&provider)
         ),
     )

@@ -34,7 +34,7 @@ Examples:
 
 Use this only if a majority of the servers is permanently lost, or if the only server has a damaged log or identity. If
 the others may come back, wait for them: then no change is lost. The server must be stopped. If several servers survive,
-choose the one whose log ends with the highest entry, as `quorid check` shows it.
+choose the one whose log ends with the highest entry, as shown by `quorid check`.
 
 With --addresses, the command only records new addresses: it creates no new cluster, and nothing is lost. Run it on
 every server while all are stopped. If only some members move, use `quorid cluster move` instead.";
@@ -49,13 +49,14 @@ pub(crate) struct RecoverClusterArgs {
     /// Data directory of a stopped server
     #[arg(value_name = "DIR")]
     directory: PathBuf,
-    /// Do not ask for a confirmation that the other servers are lost
+    /// Do not ask for confirmation that the other servers are lost
     #[arg(long)]
     yes: bool,
-    /// Go on if the log is damaged after the last checkpoint, without the changes from the damage on
+    /// Continue if the log is damaged after the last checkpoint, discarding all changes from the
+    /// damaged point onward
     #[arg(long, conflicts_with = "addresses")]
     accept_loss: bool,
-    /// End all sessions, logins to apps, remembered devices and password links
+    /// Revoke all sessions, app logins, remembered devices and password reset links
     #[arg(
         long = "revoke-sessions",
         alias = "end-sessions",
@@ -93,7 +94,8 @@ fn tell_addresses(args: &RecoverClusterArgs, out: CliOutputWriter) -> CommandRes
         return out.json(&json!({ "data_dir": args.directory, "servers": servers }));
     }
     out.line(
-        "recorded; do the same on the other servers, put these addresses into their configurations, and start them",
+        "addresses saved; do the same on the other servers, update the addresses in their configuration files, and \
+         start them",
     )
 }
 
@@ -102,16 +104,17 @@ fn warning(survivor: &SurvivingServerSummary, ends_sessions: bool) -> String {
     let committed = survivor.committed.map_or(0, |at| at.index);
     let cluster = match &survivor.cluster_id {
         Some(id) => format!("cluster {id}"),
-        None => "a cluster whose id is lost".to_owned(),
+        None => "a cluster whose ID is lost".to_owned(),
     };
     let others = match survivor.others.as_slice() {
         [] => "no other servers".to_owned(),
         others => others.join(", "),
     };
     let mut lines = vec![format!(
-        "This creates a new cluster from the data of {}, server {} of {cluster}. Other servers of the old cluster: {others}.\n\
-         - Kept: everything up to entry {} of term {}. It knows that a majority had the entries up to \
-         {committed}. Some of the later ones may never have been acknowledged; they are kept too, because others were.",
+        "This creates a new cluster from the data of {}, server {} of {cluster}. Other servers of the old cluster: \
+         {others}.\n- Kept: everything up to entry {} of term {}. Entries up to {committed} are known to have \
+         reached a majority. Some later entries may never have been acknowledged; they are kept too, because others \
+         were.",
         survivor.server.name, survivor.server_id, last.index, last.term,
     )];
     if let Some(loss) = &survivor.loss {
@@ -122,30 +125,31 @@ fn warning(survivor: &SurvivingServerSummary, ends_sessions: bool) -> String {
         lines.push("- Nothing is lost.".to_owned());
     } else if survivor.others.is_empty() {
         lines.push(
-            "- No loss is known. Damage at the very end of this log would look like a power cut, so check the last \
-             changes."
+            "- No loss is known. Damage at the very end of this log would look like a power failure, so check the \
+             most recent changes."
                 .to_owned(),
         );
     }
     if !survivor.others.is_empty() {
         lines.push(
-            "- Missing: changes that the lost servers acknowledged and this one never received. Nobody can tell whether \
-             there are any.\n\
-             - The other servers of the old cluster can never come back with their data. Their directories have to be \
-             moved aside before they join the new one."
+            "- Missing: changes that the lost servers acknowledged and this one never received. There is no way to \
+             tell whether there are any.\n- The other servers of the old cluster can never come back with their \
+             data. Move their data directories aside before they join the new one."
                 .to_owned(),
         );
     }
     if survivor.may_lack_changes() {
         lines.push(format!(
-            "- What a missing change has ended or used works again: {REVIVED}. Repeat those changes from the audit log."
+            "- Anything revoked or used up by a missing change is valid again: {REVIVED}. Repeat those changes from \
+             the audit log."
         ));
     }
     if ends_sessions {
-        lines.push(format!("- All {LOGINS} end."));
+        lines.push(format!("- All {LOGINS} will be revoked."));
     } else if survivor.may_lack_changes() {
         lines.push(format!(
-            "- So do {LOGINS}. To end all of these, run this command with --revoke-sessions, before other servers join."
+            "- The same applies to {LOGINS}. To revoke all of these, run this command with --revoke-sessions before \
+             other servers join."
         ));
     }
     lines.join("\n")
@@ -212,9 +216,9 @@ fn show(
         )
     });
     out.line(format!(
-        "recovered revision {last}, last changed at {changed}: {accounts} accounts, {groups} groups, digest {digest}\n\
-         cluster   {}: new, with one server, {}, and going on at revision {revision}{replaced}\n\
-         ready     start the server, and add others with `quorid cluster add`",
+        "recovered revision {last}, last changed at {changed}: {accounts} accounts, {groups} groups, digest \
+         {digest}\ncluster   {}: new, with one server, {}, continuing at revision {revision}{replaced}\nready     \
+         start the server, and add others with `quorid cluster add`",
         identity.cluster_id,
         escape(&identity.name),
     ))

@@ -24,13 +24,13 @@ use crate::{
 };
 
 /// The ways in that work again when the changes that ended them are lost, besides [`LOGINS`].
-pub(crate) const REVIVED: &str = "old passwords, API tokens, client secrets, second factors, recovery codes, disabled and \
-    deleted accounts, group memberships, revoked certificates and replaced signing keys";
+pub(crate) const REVIVED: &str = "old passwords, API tokens, client secrets, MFA methods, recovery codes, disabled \
+    and deleted accounts, group memberships, revoked certificates and replaced signing keys";
 pub(crate) const DRILL: &str = "this is a drill: it opens no outgoing connections and makes no scheduled \
     backups; it has the real signing keys, so protect it like production and delete it afterwards";
 /// The credentials that `--revoke-sessions` ends.
 pub(crate) const LOGINS: &str =
-    "sessions, access and refresh tokens, remembered devices and password links";
+    "sessions, access and refresh tokens, remembered devices and password reset links";
 
 /// Options for the server whose data directory is made from a backup or an old data directory. This needs no running
 /// cluster.
@@ -59,7 +59,7 @@ pub(crate) struct TargetOptions {
 /// Options that open a backup, and choose what is restored.
 #[derive(Args, Debug, Default)]
 pub(crate) struct SourceOptions {
-    /// End all sessions, logins to apps, remembered devices and password links of the backup
+    /// Revoke all sessions, app logins, remembered devices and password reset links in the backup
     #[arg(long = "revoke-sessions", alias = "end-sessions")]
     end_sessions: bool,
     /// Restore a copy for testing, which opens no outgoing connections and says so on every page
@@ -151,7 +151,7 @@ pub(crate) fn restore_as(
     }
     if restored.lacks_secret {
         out.warn(&format!(
-            "the backup lacks the cluster secret, so nobody can open an app or use a second factor; {ADVICE}"
+            "the backup does not contain the cluster secret, so users cannot log in to apps or use MFA; {ADVICE}"
         ));
     }
     let BackupRestoreSummary {
@@ -165,8 +165,8 @@ pub(crate) fn restore_as(
     } = restored;
     for NonCanonicalAccount { id, login_name } in unreachable {
         out.warn(&format!(
-            "account {id} is not found by its login name, {login_name}, because names are normalised differently now; \
-             to rename it: quorid modify {id} NEW_USERNAME"
+            "account {id} cannot be found by its username, {login_name}, because usernames are now normalized \
+             differently; to rename it: quorid modify {id} NEW_USERNAME"
         ));
     }
     if out.is_json() {
@@ -190,8 +190,8 @@ pub(crate) fn restore_as(
     }
     let directory = directory.display().to_string();
     out.line(format!(
-        "restored  revision {}, {} accounts, {} groups, digest {}\ncluster   {}: new, with one server, {}, and going on \
-         at revision {revision}",
+        "restored  revision {}, {} accounts, {} groups, digest {}\ncluster   {}: new, with one server, {}, \
+         continuing at revision {revision}",
         content.revision,
         content.accounts,
         content.groups,
@@ -202,7 +202,7 @@ pub(crate) fn restore_as(
     if let Some(replaced) = replaced {
         let replaced = replaced.display().to_string();
         out.line(format!(
-            "kept      {}: the files that were there; remove them when the new cluster works",
+            "kept      {}: the previous files; remove them once the new cluster works",
             escape(&replaced),
         ))?;
     }
@@ -215,14 +215,15 @@ pub(crate) fn restore_as(
 /// Says what works again after the restore, what does not, and what to do about each.
 fn advise(restored: &BackupRestoreSummary, ended_sessions: bool, out: CliOutputWriter) {
     out.note(&format!(
-        "what was ended or used since the backup works again: {REVIVED}; repeat those changes from the audit log"
+        "anything revoked or used up since the backup is valid again: {REVIVED}; repeat those changes from the audit \
+         log"
     ));
     if ended_sessions {
-        out.note(&format!("all {LOGINS} have ended"));
+        out.note(&format!("all {LOGINS} were revoked"));
     } else {
         out.note(&format!(
-            "so do {LOGINS}; to end all of these, move the data directory aside and restore again with --revoke-sessions; \
-             once the server has been in use, do so with a new encrypted backup"
+            "the same applies to {LOGINS}; to revoke all of these, move the data directory aside and restore again \
+             with --revoke-sessions; if the server has already been in use, restore from a new encrypted backup"
         ));
     }
     if restored.has_sso && !restored.lacks_secret && !ended_sessions {
@@ -232,8 +233,8 @@ fn advise(restored: &BackupRestoreSummary, ended_sessions: bool, out: CliOutputW
             ""
         };
         out.note(&format!(
-            "on a running server, {first}`quorid sso rekey` ends all sessions and tokens of apps; it replaces the signing \
-             keys, and leaves devices and links"
+            "on a running server, {first}`quorid sso rekey` revokes all sessions and app tokens; it replaces the \
+             signing keys, but does not revoke remembered devices or password reset links"
         ));
     }
 }

@@ -28,13 +28,13 @@ use crate::{
 
 pub(crate) const EXAMPLES: &str = "\
 Examples:
-  quorid salvage /var/lib/quorid                  lists the changes that the cluster lacks
+  quorid salvage /var/lib/quorid                  lists the changes that the cluster is missing
   quorid salvage /var/lib/quorid --apply          reapplies them to the cluster
   quorid salvage /var/lib/quorid/differing.redb   reads a state file that a server has set aside
 
 Use this for a server that has stopped because it may have the only copy of acknowledged changes, or for one that
 `quorid recover` left out. Its files are only read. Values that have since been changed in the cluster are kept.
-Accounts and groups that are created again get new ids.";
+Accounts and groups that are recreated get new IDs.";
 
 const READING: &str = "cannot read the changes";
 
@@ -84,7 +84,7 @@ pub(crate) async fn run(args: SalvageChangesArgs, context: &Context) -> CommandR
     }
     out.flush()?;
     let (Some(last), count) = (difference.lost.last(), difference.lost.len()) else {
-        out.note("the cluster has every change of this data");
+        out.note("the cluster already has every change in this data");
         return Ok(());
     };
     let Revision(committed) = copy.committed;
@@ -95,7 +95,7 @@ pub(crate) async fn run(args: SalvageChangesArgs, context: &Context) -> CommandR
     }
     if !args.apply {
         out.note(&format!(
-            "the cluster lacks these changes ({count}); to reapply them, add --apply"
+            "the cluster is missing these changes ({count}); to reapply them, add --apply"
         ));
         return Ok(());
     }
@@ -105,7 +105,7 @@ pub(crate) async fn run(args: SalvageChangesArgs, context: &Context) -> CommandR
     }
     if warnings.is_empty() {
         out.note(&format!(
-            "the cluster has the effect of these changes ({count}) now"
+            "these changes ({count}) are now applied to the cluster"
         ));
         return Ok(());
     }
@@ -175,7 +175,8 @@ async fn compare(copy: &DirectoryCopy, client: &Client) -> CommandResult<History
     let has_older_changes = own_after(floor)?.is_some_and(|first| first.revision <= since);
     if has_older_changes && difference.last_common.is_none() {
         return Err(CommandFailure::input(format!(
-            "cannot tell which changes the cluster lacks, because its history begins after revision {since}; keep this data"
+            "cannot tell which changes the cluster is missing, because its history begins after revision {since}; \
+             keep this data"
         )));
     }
     while let Some(change) = own {

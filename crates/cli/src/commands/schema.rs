@@ -61,7 +61,8 @@ async fn add(args: AttributeSpec, context: &Context) -> CommandResult {
         // Older servers do not have the built-in attribute.
         if name != actual {
             context.out.warn(&format!(
-                "the built-in attribute {name} is now called {actual} in this directory; programs that mean it must use that name"
+                "the built-in attribute {name} is now called {actual} in this directory; clients must use that name \
+                 to refer to it"
             ));
         }
     }

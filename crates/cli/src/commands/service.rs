@@ -35,7 +35,7 @@ Examples:
 
 const LIST_EXAMPLES: &str = "\
 Examples:
-  quorid service list                        the login names, one per line
+  quorid service list                        the usernames, one per line
   quorid service list --where 'disabled=true'";
 
 const SHOW_EXAMPLES: &str = "\
@@ -46,12 +46,12 @@ Examples:
 const MODIFY_EXAMPLES: &str = "\
 Examples:
   quorid service modify gitea --set description=\"Code hosting\"
-  quorid service modify gitea forgejo        renames; the UUID and the tokens stay";
+  quorid service modify gitea forgejo        renames it, keeping its UUID and tokens";
 
 const DISABLE_EXAMPLES: &str = "\
 Examples:
-  quorid service disable gitea               its password and its tokens are refused from now on
-  quorid service enable gitea                and now they are accepted again";
+  quorid service disable gitea               its password and tokens are rejected from now on
+  quorid service enable gitea                they are accepted again";
 
 const DELETE_EXAMPLES: &str = "\
 Examples:
@@ -59,10 +59,10 @@ Examples:
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum ServiceAccountCliCommand {
-    /// Creates a service account, for a program, and prints its UUID
+    /// Creates a service account and prints its UUID
     #[command(after_help = CREATE_EXAMPLES)]
     Create(ClientArgs<CreateServiceAccountArgs>),
-    /// Lists the login names of all service accounts
+    /// Lists the usernames of all service accounts
     #[command(after_help = LIST_EXAMPLES)]
     List(ClientArgs<ListServiceAccountsArgs>),
     /// Shows a service account
@@ -84,7 +84,7 @@ pub(crate) enum ServiceAccountCliCommand {
 
 #[derive(Args, Debug)]
 pub(crate) struct CreateServiceAccountArgs {
-    /// Login name of the service account, unique among services and persons
+    /// Username of the service account, unique among service accounts and users
     #[arg(value_name = "USERNAME")]
     login_name: String,
     #[command(flatten)]
@@ -112,7 +112,7 @@ pub(crate) struct ShowServiceAccountArgs {
 
 #[derive(Args, Debug)]
 pub(crate) struct ServiceAccountNameArgs {
-    /// Login name or UUID of the service account
+    /// Username or UUID of the service account
     #[arg(value_name = "USERNAME")]
     login_name: String,
 }
@@ -172,8 +172,8 @@ async fn check_kind(args: &ServiceAccountNameArgs, read: Read, context: &Context
     }
     let name = escape(&args.login_name);
     Err(
-        CommandFailure::usage(format!("`{name}` is the account of a person"))
-            .hint("quorid user, which is for all accounts"),
+        CommandFailure::usage(format!("`{name}` is a user, not a service account"))
+            .hint("quorid user --help"),
     )
 }
 

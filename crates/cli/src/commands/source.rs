@@ -38,8 +38,8 @@ const REMOVE_EXAMPLES: &str = "\
 Examples:
   quorid source remove corp
 
-Users, groups and holds stay. Users of an LDAP source can then log in with a password only if one was
-stored (--store-passwords), or after a password reset.";
+Users, groups and holds are kept. Users of an LDAP source can then log in with a password only if one was stored
+(--store-passwords), or after a password reset.";
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum SourceCommand {
@@ -111,7 +111,7 @@ async fn remove(args: NameArgs, context: &Context) -> CommandResult {
     let name = &settings.name;
     let list = context.client.unstored_passwords(name).await?;
     context.client.remove_source(name).await?;
-    let text = format!("removed source {name}; its users, groups and holds stay");
+    let text = format!("removed source {name}; its users, groups and holds are kept");
     context.report("removed", name, escape(&text).into_owned())?;
     if list.unstored_count > 0 {
         context.out.warn(&format!(

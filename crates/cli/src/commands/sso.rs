@@ -28,13 +28,13 @@ use crate::{
 
 const INIT_EXAMPLES: &str = "\
 Examples:
-  quorid sso init                            at the address in the servers' setting `url`
+  quorid sso init                            uses the servers' `url` setting
   quorid sso init https://id.example.org
   quorid sso init https://id.example.org --name \"Example Ltd\" --accent '#1f5fa8' --logo logo.svg
-  quorid app add gitea --url https://git.example.org    then add an app
-  quorid sso init https://login.example.org --replace --dry-run    says whom a new name would lock out
+  quorid app create gitea --url https://git.example.org    then add an app
+  quorid sso init https://login.example.org --replace --dry-run    shows who would be locked out
 
-Browsers and apps must reach all servers under this address.";
+Browsers and apps must be able to reach all servers at this URL.";
 
 const SHOW_EXAMPLES: &str = "\
 Examples:
@@ -52,49 +52,51 @@ const REKEY_EXAMPLES: &str = "\
 Examples:
   quorid sso rekey                           if the keys may be compromised
 
-The servers rotate the keys automatically every 90 days, which logs nobody out. This command replaces them
-immediately: all sessions and all tokens of apps end, apps get logout notices, and people must log in again.";
+The servers rotate the keys automatically every 90 days, without logging anyone out. This command replaces them
+immediately: all sessions and app tokens are revoked, apps get a back-channel logout, and users must log in again.";
 
-pub(crate) const OPEN_ACCESS_WARNING: &str = "this directory has open access: strangers can create accounts and take \
-    those without a password, and everybody can take a free login name. Accounts of strangers open no app until a \
-    manager sets their password. Prefer `access = \"closed\"` on all servers, but check the accounts first: closed \
-    servers trust those that strangers made below feature level 13";
+pub(crate) const OPEN_ACCESS_WARNING: &str = "this directory has open access: anonymous clients can create accounts \
+    and take over those without a password, and anyone can claim an unused username. Anonymously created accounts \
+    have no access to apps until a manager sets their password. Prefer `access = \"closed\"` on all servers, but \
+    check the accounts first: closed servers trust accounts that were created anonymously below feature level 13";
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum SsoCliCommand {
-    /// Sets up single sign-on at a public address (the issuer URL)
+    /// Sets up single sign-on at a public URL (the issuer)
     #[command(after_help = INIT_EXAMPLES)]
     Init(ClientArgs<InitSsoArgs>),
-    /// Shows the address, the signing keys and the login page's appearance
+    /// Shows the public URL, the signing keys and the login page's appearance
     #[command(after_help = SHOW_EXAMPLES)]
     Show(ClientArgs<NoArgs>),
-    /// Changes the name, colour, logos and texts on the login page
+    /// Changes the name, color, logos and text on the login page
     #[command(alias = "set", after_help = MODIFY_EXAMPLES)]
     Modify(ClientArgs<AppearanceOptions>),
     /// Reinvites locked-out users and resends pending invitations after a change of domain
     #[command(after_help = public_name::EXAMPLES)]
     Reinvite(ClientArgs<public_name::ReinviteArgs>),
-    /// Replaces all keys at once, so that people must log in to their apps again
+    /// Replaces all keys immediately, so that users must log in to their apps again
     #[command(after_help = REKEY_EXAMPLES)]
     Rekey(ClientArgs<ConfirmationOption>),
-    /// Replaces the key for SAML, app by app
+    /// Rotates the SAML key, one app at a time
     #[command(subcommand, after_help = saml_keys::EXAMPLES)]
     SamlKey(saml_keys::Command),
 }
 
 #[derive(Args, Debug)]
 pub(crate) struct InitSsoArgs {
-    /// Address of the servers for browsers and apps, such as https://id.example.org [default: their setting `url`]
+    /// Public URL for browsers and apps, such as https://id.example.org [default: the servers'
+    /// `url` setting]
     url: Option<String>,
     #[command(flatten)]
     appearance: AppearanceOptions,
-    /// Replace an address that is already set; all apps must then be reconfigured, and passkeys do not work at another host
+    /// Replace the current public URL; all apps must then be reconfigured, and passkeys do not work
+    /// on a different domain
     #[arg(long)]
     replace: bool,
-    /// Change nothing, and say whom the new address would lock out
+    /// Change nothing, and show who would be locked out by the new URL
     #[arg(long, requires = "replace")]
     dry_run: bool,
-    /// Do not ask at a terminal, if the new address locks somebody out
+    /// Do not ask for confirmation if the new URL locks users out
     #[arg(long, requires = "replace")]
     yes: bool,
 }
@@ -102,19 +104,19 @@ pub(crate) struct InitSsoArgs {
 /// Options for the name, colour and logo on the login page. An empty value resets the property.
 #[derive(Args, Debug)]
 pub(crate) struct AppearanceOptions {
-    /// Name of your organisation on the login page
+    /// Name of your organization on the login page
     #[arg(long, value_name = "TEXT")]
     name: Option<String>,
-    /// Colour of buttons and links, as #rrggbb
+    /// Color of buttons and links, as #rrggbb
     #[arg(long, value_name = "COLOR")]
     accent: Option<String>,
     /// Logo: a PNG, JPEG, WebP or SVG file of up to 64 KiB
     #[arg(long, value_name = "FILE")]
     logo: Option<String>,
-    /// The logo for dark pages
+    /// Logo for dark mode
     #[arg(long, value_name = "FILE")]
     dark_logo: Option<String>,
-    /// Where people get help: a mail address, a URL or a line of text; every page shows it
+    /// Support contact shown on every page: an email address, a URL or a line of text
     #[arg(long, value_name = "TEXT")]
     help_contact: Option<String>,
     /// Link to your privacy policy
@@ -126,7 +128,7 @@ pub(crate) struct AppearanceOptions {
     /// Link to your legal notice
     #[arg(long, value_name = "URL")]
     imprint_url: Option<String>,
-    /// Your own words in invitations, after the greeting
+    /// Custom invitation message, shown after the greeting
     #[arg(long, value_name = "TEXT")]
     invitation_text: Option<String>,
 }
@@ -180,7 +182,7 @@ impl AppearanceOptions {
 async fn set(args: AppearanceOptions, context: &Context) -> CommandResult {
     let change = args.change()?;
     if change == ChangeSsoRequest::default() {
-        let failure = CommandFailure::usage("no change is given");
+        let failure = CommandFailure::usage("no changes specified");
         return Err(failure.hint("--name, --accent or --logo"));
     }
     show(&context.client.change_sso(change).await?, context)
@@ -190,12 +192,12 @@ async fn rekey(confirmation: ConfirmationOption, context: &Context) -> CommandRe
     match context.client.sso().await {
         Ok(sso) => {
             if !sso.issuer.is_empty() && !sso.ready {
-                context
-                    .out
-                    .warn(&format!("the leader lacks the cluster secret; {ADVICE}"));
+                context.out.warn(&format!(
+                    "the leader does not have the cluster secret; {ADVICE}"
+                ));
             }
             if !sso.saml_keys.is_empty() {
-                context.out.warn("this replaces the keys for SAML too: no SAML app works until it has the new certificate");
+                context.out.warn("this also replaces the SAML keys: no SAML app works until it has the new certificate");
             }
         }
         // The servers refuse the change too, with a reason that fits it.
@@ -203,7 +205,7 @@ async fn rekey(confirmation: ConfirmationOption, context: &Context) -> CommandRe
         Err(error) => return Err(error.into()),
     }
     confirmation
-        .require("everybody must log in to their apps again", context)
+        .require("all users must log in to their apps again", context)
         .await?;
     let change = ChangeSsoRequest {
         renew_keys: true,
@@ -213,8 +215,8 @@ async fn rekey(confirmation: ConfirmationOption, context: &Context) -> CommandRe
     let needed = FeatureLevel::GRANT_STATES;
     if matches!(level::of_leader(&context.client).await, Ok(Some((level, _))) if level < needed.0) {
         context.out.warn(&format!(
-            "sessions and refresh tokens go on below feature level {needed}; to end them, run `quorid cluster \
-             raise-level` and then this command again"
+            "sessions and refresh tokens remain valid below feature level {needed}; to revoke them, run `quorid \
+             cluster raise-level` and then this command again"
         ));
     }
     show(&sso, context)
@@ -245,12 +247,17 @@ async fn init(args: InitSsoArgs, context: &Context) -> CommandResult {
         out.warn(OPEN_ACCESS_WARNING);
     }
     out.note(&format!(
-        "make sure that browsers reach the servers at {issuer}"
+        "make sure that browsers can reach the servers at {issuer}"
     ));
     match affected {
-        None => out.note("then add an app, such as: quorid app add gitea --url https://git.example.org"),
+        None => out.note(
+            "then add an app, such as: quorid app create gitea --url https://git.example.org",
+        ),
         Some(0) => {}
-        Some(_) => out.note("once the new name works and is to stay, reinvite locked-out users and resend pending invitations: quorid sso reinvite"),
+        Some(_) => out.note(
+            "once the new URL works and is final, reinvite locked-out users and resend pending \
+            invitations: quorid sso reinvite",
+        ),
     }
     Ok(())
 }
@@ -258,7 +265,7 @@ async fn init(args: InitSsoArgs, context: &Context) -> CommandResult {
 async fn server_url(context: &Context) -> CommandResult<String> {
     let url = context.client.sso().await?.server_url;
     if url.is_empty() {
-        let why = "no address is given, and the leader has no setting `url`";
+        let why = "no URL specified, and the leader has no `url` setting";
         return Err(CommandFailure::usage(why).hint("quorid sso init https://id.example.org"));
     }
     Ok(url)
@@ -268,7 +275,8 @@ fn show(sso: &SsoConfiguration, context: &Context) -> CommandResult {
     let (issuer, url) = (&sso.issuer, &sso.server_url);
     if !issuer.is_empty() && !url.is_empty() && issuer != url {
         context.out.warn(&format!(
-            "links lead to the servers' setting url = {url:?}, but passkeys and apps work only at {issuer}; make them equal"
+            "links use the servers' setting url = {url:?}, but passkeys and apps work only at {issuer}; make them \
+             match"
         ));
     }
     if context.out.is_json() {
@@ -318,10 +326,10 @@ fn show(sso: &SsoConfiguration, context: &Context) -> CommandResult {
     for key in &sso.saml_keys {
         rows.push(
             "SAML key",
-            &format!("{}, made {}", key.id, day(&time(key.publish_time))),
+            &format!("{}, created {}", key.id, day(&time(key.publish_time))),
         );
     }
-    let waiting = &format!("no: the leader lacks the cluster secret; {ADVICE}");
+    let waiting = &format!("no: the leader does not have the cluster secret; {ADVICE}");
     rows.push("ready", if sso.ready { "yes" } else { waiting });
     context.out.line(rows.to_text())
 }
@@ -332,8 +340,11 @@ fn describe(key: &SsoSigningKey) -> String {
         time(key.sign_time).as_str(),
         time(key.replace_time).as_str(),
     ) {
-        ("", _) => format!("published {}, signs later", day(&time(key.publish_time))),
-        (since, "") => format!("signs since {}", day(since)),
+        ("", _) => format!(
+            "published {}, not signing yet",
+            day(&time(key.publish_time))
+        ),
+        (since, "") => format!("signing since {}", day(since)),
         (_, replaced) => format!("replaced {}", day(replaced)),
     };
     format!("{} ({}), {state}", key.id, key.algorithm)

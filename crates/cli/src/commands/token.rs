@@ -25,7 +25,7 @@ Examples:
   quorid token create gitea --scope write --expires 90d --label \"host web1\"
   quorid token create gitea --output json | jq -r .token
 
-A program sends the token as its password, also in an LDAP bind, or as `Authorization: Bearer`.";
+A client sends the token as its password, including in an LDAP bind, or as `Authorization: Bearer`.";
 
 const LIST_EXAMPLES: &str = "\
 Examples:
@@ -35,32 +35,32 @@ Examples:
 
 const REVOKE_EXAMPLES: &str = "\
 Examples:
-  quorid token revoke 3f9c2a7b1d0e4c55       by its id, as `quorid token list` shows it
+  quorid token revoke 3f9c2a7b1d0e4c55       by its ID, as shown by `quorid token list`
   quorid token revoke --all gitea            all tokens of the account
 
-Once the command has succeeded, all servers refuse the token.";
+Once the command has succeeded, all servers reject the token.";
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum AccessTokenSubcommand {
-    /// Creates a token with which a program logs in as an account, and prints the token once
+    /// Creates an API token for an account, and prints it once
     #[command(after_help = CREATE_EXAMPLES)]
     Create(ClientArgs<CreateTokenArgs>),
-    /// Lists tokens with their accounts, scopes and last uses
+    /// Lists tokens with their account, scope and last use
     #[command(after_help = LIST_EXAMPLES)]
     List(ClientArgs<ListTokensArgs>),
-    /// Revokes tokens, so that programs can no longer log in with them
+    /// Revokes tokens, so that clients can no longer log in with them
     #[command(after_help = REVOKE_EXAMPLES)]
     Revoke(ClientArgs<RevokeTokensArgs>),
 }
 
 #[derive(Args, Debug)]
 pub(crate) struct CreateTokenArgs {
-    /// Login name of the account that the token is for, such as a service account
+    /// Username of the account that the token is for, such as a service account
     account: String,
     /// Requests that the token allows
     #[arg(long, value_enum, default_value = "read")]
     scope: TokenScopeCliValue,
-    /// Validity of the token, such as 90d or 12h [default: until it is revoked]
+    /// Lifetime of the token, such as 90d or 12h [default: until it is revoked]
     #[arg(long, value_name = "TIME", value_parser = lifetime)]
     expires: Option<Duration>,
     /// Note about the token's use, such as the host that has it
@@ -75,15 +75,15 @@ pub(crate) struct CreateTokenArgs {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 enum TokenScopeCliValue {
-    /// Allow only reading the directory, for programs that log people in
+    /// Allow only reading the directory, for apps that log users in
     Read,
-    /// Allow everything that the account may do, for programs that change accounts
+    /// Allow everything that the account can do, for apps that change accounts
     Write,
 }
 
 #[derive(Args, Debug)]
 pub(crate) struct ListTokensArgs {
-    /// Login name of the account whose tokens are listed [default: all accounts]
+    /// Username of the account whose tokens to list [default: all accounts]
     account: Option<String>,
     #[command(flatten)]
     read: ConsistencyOptions,
@@ -91,11 +91,11 @@ pub(crate) struct ListTokensArgs {
 
 #[derive(Args, Debug)]
 pub(crate) struct RevokeTokensArgs {
-    /// Ids of the tokens to revoke, as `quorid token list` shows them
+    /// IDs of the tokens to revoke, as shown by `quorid token list`
     #[arg(value_name = "ID", required_unless_present = "all")]
     ids: Vec<String>,
-    /// Revoke all tokens of this account, and end its sessions
-    #[arg(long, value_name = "LOGIN NAME", conflicts_with = "ids")]
+    /// Revoke all tokens and sessions of this account
+    #[arg(long, value_name = "USERNAME", conflicts_with = "ids")]
     all: Option<String>,
 }
 
@@ -179,8 +179,9 @@ fn by_id(text: &str) -> TokenName {
 
 /// Parses the validity of an access token or a password link as people write it, such as `90d` or `12h`.
 pub(crate) fn lifetime(text: &str) -> Result<Duration, String> {
-    let lifetime = humantime::parse_duration(text)
-        .map_err(|_| format!("`{text}` is not a duration: write it as in 90d, 12h or 30min"))?;
+    let lifetime = humantime::parse_duration(text).map_err(|_| {
+        format!("`{text}` is not a duration: use a value such as 90d, 12h or 30min")
+    })?;
     match lifetime.as_secs() {
         0 => Err(format!("`{text}` is less than a second")),
         _ => Ok(lifetime),

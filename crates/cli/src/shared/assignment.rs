@@ -17,7 +17,7 @@ pub(crate) struct AttributeAssignment {
 pub(crate) fn assignment(text: &str) -> Result<AttributeAssignment, String> {
     let (name, value) = text
         .split_once('=')
-        .ok_or("the `=` is missing; write attribute=value, such as mail=ana@example.org")?;
+        .ok_or("the `=` is missing; write attribute=value, such as email=ana@example.org")?;
     Ok(AttributeAssignment {
         attribute: attribute_name(name)?,
         value: value.to_owned(),
@@ -29,7 +29,7 @@ pub(crate) fn assignment(text: &str) -> Result<AttributeAssignment, String> {
 pub(crate) fn attribute_name(text: &str) -> Result<String, String> {
     let text = text.trim();
     match text {
-        "" => Err("no attribute name before the `=`; write mail=ana@example.org".to_owned()),
+        "" => Err("no attribute name before the `=`; write email=ana@example.org".to_owned()),
         _ => Ok(text.replace('-', "_")),
     }
 }
@@ -46,10 +46,10 @@ pub(crate) fn looks_like_assignment(text: &str) -> bool {
 /// Options that set attributes of a new account or group.
 #[derive(Args, Debug)]
 pub(crate) struct InitialAttributes {
-    /// Set an attribute of the new account or group; may be given more than once
+    /// Set an attribute of the new account or group; may be repeated
     #[arg(long = "set", value_name = "ATTRIBUTE=VALUE", value_parser = assignment)]
     set: Vec<AttributeAssignment>,
-    /// Assign the next free POSIX user or group id (UID or GID)
+    /// Assign the next free POSIX user or group ID (UID or GID)
     #[arg(long)]
     pub(crate) posix: bool,
 }
@@ -67,10 +67,10 @@ impl InitialAttributes {
 /// Options that change attributes of an existing account or group.
 #[derive(Args, Debug)]
 pub(crate) struct AttributeChangeCliOptions {
-    /// Replace all values of an attribute by this value; repeat the option to set several values
+    /// Replace all values of an attribute with this value; repeat the option to set multiple values
     #[arg(long, value_name = "ATTRIBUTE=VALUE", value_parser = assignment)]
     set: Vec<AttributeAssignment>,
-    /// Add a value to an attribute, and keep its other values
+    /// Add a value to an attribute, keeping its existing values
     #[arg(long, value_name = "ATTRIBUTE=VALUE", value_parser = assignment)]
     add: Vec<AttributeAssignment>,
     /// Remove a value from an attribute
@@ -79,7 +79,8 @@ pub(crate) struct AttributeChangeCliOptions {
     /// Remove all values of an attribute
     #[arg(long, value_name = "ATTRIBUTE", value_parser = attribute_name)]
     clear: Vec<String>,
-    /// Assign the next free POSIX user or group id (UID or GID), unless the account or group has one
+    /// Assign the next free POSIX user or group ID (UID or GID), unless the account or group
+    /// already has one
     #[arg(long)]
     posix: bool,
 }
@@ -134,8 +135,8 @@ mod tests {
     #[test]
     fn an_invalid_assignment_is_refused_with_an_example() {
         let error = assignment("mail").expect_err("no value");
-        assert!(error.contains("mail=ana@example.org"), "{error}");
+        assert!(error.contains("email=ana@example.org"), "{error}");
         let error = assignment("=x").expect_err("no attribute");
-        assert!(error.contains("mail=ana@example.org"), "{error}");
+        assert!(error.contains("email=ana@example.org"), "{error}");
     }
 }

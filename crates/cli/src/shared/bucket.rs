@@ -25,10 +25,10 @@ pub(crate) struct BucketOptions {
     /// Region of the bucket, if it is not us-east-1
     #[arg(long, value_name = "NAME")]
     pub(crate) region: Option<String>,
-    /// ID of the access key for the bucket
+    /// Access key ID for the bucket
     #[arg(long, value_name = "ID")]
     pub(crate) access_key: Option<String>,
-    /// File with the secret of that key
+    /// File containing the secret access key
     #[arg(long, value_name = "FILE")]
     secret_file: Option<PathBuf>,
     /// Use the temporary credentials of an IAM role instead of an access key
@@ -36,7 +36,8 @@ pub(crate) struct BucketOptions {
         value_parser = PossibleValuesParser::new(BucketRole::ALL.map(BucketRole::as_str))
             .map(|name| BucketRole::named(&name).expect("clap has checked the name")))]
     pub(crate) role: Option<BucketRole>,
-    /// The URL's host name includes the bucket; detected for Amazon S3
+    /// Use virtual-hosted-style URLs, where the hostname includes the bucket; detected
+    /// automatically for Amazon S3
     #[arg(long)]
     pub(crate) virtual_hosted: bool,
 }
@@ -87,7 +88,7 @@ impl BucketOptions {
         let credentials = match (&self.access_key, self.secret()?) {
             (Some(key), Some(secret)) => Some(Credentials::new(key, secret.as_str())),
             (Some(key), None) if password::can_ask() => {
-                let secret = password::ask("Secret of the access key: ", "--secret-file FILE")?;
+                let secret = password::ask("Secret access key: ", "--secret-file FILE")?;
                 Some(Credentials::new(key, secret.reveal().trim()))
             }
             (Some(_), None) | (None, Some(_)) => None,

@@ -15,7 +15,7 @@ use crate::shared::{
 /// The option `--yes` of a command that cannot be undone.
 #[derive(Args, Debug)]
 pub(crate) struct ConfirmationOption {
-    /// Do not ask for a confirmation
+    /// Do not prompt for confirmation
     #[arg(long)]
     pub(crate) yes: bool,
 }
@@ -34,7 +34,7 @@ impl ConfirmationOption {
             Err(Error::Rejected(_)) => return Ok(()),
             Err(error) => return Err(error.into()),
         };
-        let refusal = format!("nothing was changed: {consequence}, so this needs a confirmation");
+        let refusal = format!("nothing was changed: {consequence}, so confirmation is required");
         if can_ask() {
             let question = format!("This cannot be undone: {consequence}. Continue?");
             return require_confirmation(ask_interruptibly(question).await?, &refusal);
@@ -44,7 +44,7 @@ impl ConfirmationOption {
             return require_confirmation(false, &refusal);
         }
         context.out.warn(&format!(
-            "{consequence}; with the setting {name}=1, this command needs --yes"
+            "{consequence}; with the setting {name}=1, this command requires --yes"
         ));
         Ok(())
     }

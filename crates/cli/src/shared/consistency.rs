@@ -10,26 +10,27 @@ use crate::shared::{
 
 /// Consistency options of every command that only reads the directory.
 #[derive(Args, Clone, Debug, Default)]
-#[command(next_help_heading = "Reading options")]
+#[command(next_help_heading = "Read options")]
 pub(crate) struct ConsistencyOptions {
-    /// Consistency of the answer: how recent its data must be [default: linearizable]
+    /// Read consistency: how up to date the data must be [default: linearizable]
     #[arg(long, value_enum, value_name = "LEVEL")]
     consistency: Option<ReadConsistencyCliValue>,
-    /// Answer from any server that has applied this revision; --output json shows revisions
+    /// Read from any server that has applied this revision; --output json shows revisions
     #[arg(long, value_name = "REVISION")]
     min_revision: Option<u64>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 enum ReadConsistencyCliValue {
-    /// The answer contains every change acknowledged before the request; the leader must confirm this
+    /// Includes every change acknowledged before the request; the leader must confirm this
     Linearizable,
-    /// The same, except for the latest logins; a server with a read lease answers alone
+    /// Like linearizable, except for the latest logins; a server with a read lease responds on its
+    /// own
     Leased,
-    /// The answer contains every change that earlier commands of this user on this machine saw or made; any server can
-    /// answer
+    /// Includes every change that this user's earlier commands on this host saw or made; any server
+    /// can respond
     Session,
-    /// The answer may lack recent changes; any server can answer, without waiting
+    /// May be missing recent changes; any server can respond without waiting
     Stale,
 }
 
@@ -71,8 +72,8 @@ impl ConsistencyOptions {
                 ),
                 Some(_),
             ) => Err(CommandFailure::usage(
-                "--min-revision can only be combined with --consistency session: a linearizable \
-                     answer is always the newest, and a stale one promises nothing",
+                "--min-revision can only be combined with --consistency session: a linearizable read is always up to \
+                 date, and a stale read has no guarantees",
             )),
         }
     }

@@ -75,7 +75,7 @@ impl Context {
     /// the cluster yet.
     pub(crate) fn open(settings: &ResolvedCliClientSettings) -> CommandResult<Self> {
         if settings.servers.is_empty() {
-            let why = "no server is given";
+            let why = "no server configured";
             let failure = missing(settings, why, "servers", "127.0.0.1:7400");
             return Err(match settings.ca {
                 Some(_) => failure,
@@ -145,7 +145,7 @@ impl Context {
 
     pub(crate) fn note_unknown_effects(&self, error: &quorid_plans::Error) {
         self.out.note(&format!(
-            "the effects on access are not known: {}",
+            "cannot determine the effects on access: {}",
             error.message
         ));
     }
@@ -224,12 +224,12 @@ fn tell_delay(out: CliOutputWriter, deadline: Duration) -> OnDelay {
                 Obstacle::NoMajority if let [only] = unavailable.tries.as_slice() => {
                     &format!("{}: {}", only.server, only.problem)
                 }
-                Obstacle::NoMajority => "No majority of the servers answers",
+                Obstacle::NoMajority => "A majority of the servers are not responding",
                 Obstacle::Busy => "The servers are overloaded",
                 Obstacle::Behind => "The servers are catching up",
             };
             let assurance = if unavailable.outcome_unknown {
-                "; no change is made twice"
+                "; no change is applied twice"
             } else {
                 ""
             };
@@ -244,7 +244,7 @@ fn load_tls(settings: &ResolvedCliClientSettings) -> CommandResult<ClientTls> {
     let Some(ca) = settings.ca.clone() else {
         return Err(missing(
             settings,
-            "the certificate of the cluster's authority is not given",
+            "no CA certificate configured",
             "ca",
             "certs/ca.crt",
         ));
@@ -266,7 +266,7 @@ fn credentials(
         CliLoginPasswordSource::Known(password) => password.clone(),
         CliLoginPasswordSource::File(path) => password::from_file(path)?,
         CliLoginPasswordSource::Ask => password::ask(
-            &format!("Password of {login_name}: "),
+            &format!("Password for {login_name}: "),
             "--user-password-file or QUORID_USER_PASSWORD",
         )?,
     };

@@ -119,7 +119,7 @@ pub(crate) fn check_not_overwritten(
         return Ok(());
     }
     let (input, output) = (input.display(), output.display());
-    let why = format!("{option} `{output}` would be written over the file that is read, `{input}`");
+    let why = format!("{option} `{output}` would overwrite the input file `{input}`");
     Err(CommandFailure::usage(why).hint(format!("{option} with another name")))
 }
 
@@ -154,8 +154,9 @@ impl From<AtomicFileError> for CommandFailure {
         let message = error.to_string();
         match error {
             AtomicFileError::Exists(_) => Self::usage(message).hint("another name, or --replace"),
-            AtomicFileError::Directory(directory) => Self::usage(message)
-                .hint(format!("the name of a file, such as {directory}/accounts")),
+            AtomicFileError::Directory(directory) => {
+                Self::usage(message).hint(format!("a file name, such as {directory}/accounts"))
+            }
             AtomicFileError::Special(_) | AtomicFileError::Busy(_) => {
                 Self::usage(message).hint("another name")
             }

@@ -79,7 +79,7 @@ fn read_logo(file: &Path, place: &str) -> CommandResult<Vec<u8>> {
     let read = File::open(file).and_then(|file| file.take(most as u64 + 1).read_to_end(&mut image));
     if read.or_failure(CommandFailure::input, &doing)? > most {
         return Err(CommandFailure::input(format!(
-            "{doing}: it has more than {most} bytes"
+            "{doing}: it is larger than {most} bytes"
         )));
     }
     Ok(image)

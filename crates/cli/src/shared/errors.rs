@@ -118,7 +118,7 @@ impl CommandFailure {
             Self::usage(message).hint("a directory that exists")
         } else if [PermissionDenied, ReadOnlyFilesystem].contains(&kind) {
             Self::usage(message)
-                .hint("another directory, or run the command as a user who may write there")
+                .hint("another directory, or run the command as a user with write permission")
         } else {
             Self::io(message)
         }
@@ -385,7 +385,7 @@ impl From<LabError> for CommandFailure {
             LabError::LogNotPurged { .. } => Self::unavailable(Cause::LogNotCut, message),
             LabError::ChecksFailed { .. } => Self::check_failed(Cause::CheckFailed, message),
             LabError::TourFailed { error, directory } => Self::from(*error).hint(format!(
-                "the servers' logs, which are kept: {}/s1.log and so on",
+                "the server logs, which were kept: {}/s1.log and so on",
                 directory.display()
             )),
         }

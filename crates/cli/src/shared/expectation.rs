@@ -12,6 +12,6 @@ pub(crate) enum Expectation {
 
 /// The failure of `quorid NOUN create` for an object that exists.
 pub(crate) fn exists(noun: &str, name: &str) -> CommandFailure {
-    CommandFailure::usage(format!("the {noun} `{name}` exists already"))
+    CommandFailure::usage(format!("the {noun} `{name}` already exists"))
         .hint(format!("quorid {noun} modify {name}"))
 }

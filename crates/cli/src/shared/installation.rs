@@ -40,8 +40,8 @@ const SYSTEM_AUDIT_LOG: &str = "/var/log/quorid/audit.log";
 const JOINING: &str = "joining";
 
 /// Headings in the help of `quorid init` and `quorid join`.
-pub(crate) const PUBLIC_NAME_HEADING: &str = "Public name";
-pub(crate) const MAIL_HEADING: &str = "Mail";
+pub(crate) const PUBLIC_NAME_HEADING: &str = "Domain";
+pub(crate) const MAIL_HEADING: &str = "Email";
 
 /// Options for the directories and ports of a new server.
 #[derive(Args, Clone, Debug)]
@@ -52,19 +52,20 @@ pub(crate) struct ServerInstallOptions {
     /// Directory for the server's data
     #[arg(long, value_name = "DIR", default_value = SYSTEM_DATA_DIR)]
     pub(crate) data_dir: PathBuf,
-    /// Port at which the server serves clients [default: 7400; with --public-cert, that of --url or 443]
+    /// Port for client connections [default: 7400; with --public-cert, the port of --url or 443]
     #[arg(long, value_name = "PORT")]
     pub(crate) client_port: Option<u16>,
-    /// Port at which the server is reached by the other servers
+    /// Port for connections from the other servers
     #[arg(long, value_name = "PORT", default_value_t = 7401)]
     peer_port: u16,
-    /// Port for a reverse proxy, if the server has one [default: 7480, or that of the other servers]
+    /// Port for a reverse proxy, if the server has one [default: 7480, or the same as the other
+    /// servers]
     #[arg(long, value_name = "PORT", value_parser = clap::value_parser!(u16).range(1..))]
     pub(crate) proxy_port: Option<u16>,
     /// Only write the server's files, without starting the server
     #[arg(long)]
     pub(crate) no_start: bool,
-    /// Replace the configuration and certificates of an earlier server on this machine
+    /// Replace the configuration and certificates of a previous server on this host
     #[arg(long)]
     pub(crate) force: bool,
     #[command(flatten)]
@@ -170,7 +171,7 @@ impl LocalServerInstallation {
             let why = format!("cannot create {}: {error}", dir.display());
             if error.kind() == ErrorKind::PermissionDenied {
                 CommandFailure::usage(why)
-                    .hint("run the same command as root, or use --dir and --data-dir with directories of your own")
+                    .hint("run the same command as root, or use --dir and --data-dir with directories that you own")
             } else {
                 CommandFailure::io(why)
             }
@@ -301,7 +302,7 @@ impl ServerInstallOptions {
         let config = self.dir.join("quorid.toml");
         if config.exists() && !self.force {
             let why = format!(
-                "there is a server on this machine already: {}",
+                "there is already a server on this host: {}",
                 config.display()
             );
             let hint = "another --dir and --data-dir; or --force, if that server is gone for good";
@@ -315,8 +316,7 @@ impl ServerInstallOptions {
                 "the data directory {} is not empty",
                 self.data_dir.display()
             );
-            let hint =
-                "move its content aside, if its server is gone for good, or use another --data-dir";
+            let hint = "move its contents elsewhere if its server is gone for good, or use another --data-dir";
             return Err(CommandFailure::usage(why).hint(hint));
         }
         Ok(())
@@ -340,9 +340,9 @@ impl ServerInstallOptions {
         let for_proxy = self.proxy_port.map(|port| (port, "--proxy-port"));
         for (port, option) in ports.into_iter().chain(for_proxy) {
             TcpListener::bind((Ipv4Addr::UNSPECIFIED, port)).map_err(|error| {
-                let why = format!("cannot listen on port {port} of this machine: {error}");
+                let why = format!("cannot listen on port {port} of this host: {error}");
                 CommandFailure::usage(why).hint(format!(
-                    "stop the program that uses the port, or choose another port: {option} PORT"
+                    "stop the process that is using the port, or choose another port: {option} PORT"
                 ))
             })?;
         }

@@ -10,10 +10,10 @@ use crate::shared::terminal::{CliOutputFormat, ColorMode};
 #[derive(Args, Clone, Debug, Default)]
 #[command(next_help_heading = "Output options")]
 pub(crate) struct CliOutputOptions {
-    /// Format of results: text for people, or JSON for programs [env: QUORID_OUTPUT] [default: text]
+    /// Output format: human-readable text, or JSON for scripts [env: QUORID_OUTPUT] [default: text]
     #[arg(long, value_name = "FORMAT", value_enum, hide_possible_values = false)]
     pub(crate) output: Option<CliOutputFormat>,
-    /// When to colour the output [env: QUORID_COLOR] [default: auto]
+    /// When to use colored output [env: QUORID_COLOR] [default: auto]
     #[arg(long, value_name = "WHEN", value_enum)]
     pub(crate) color: Option<ColorMode>,
     /// Write log messages to standard error; -vv logs more
@@ -33,27 +33,27 @@ pub(crate) struct ConnectionOptions {
     /// QUORID_ANY_SERVER]
     #[arg(long)]
     pub(crate) any_server: bool,
-    /// Certificate of the cluster's certificate authority (PEM) [env: QUORID_CA]
+    /// The cluster's CA certificate (PEM) [env: QUORID_CA]
     #[arg(long, value_name = "FILE")]
     pub(crate) ca: Option<PathBuf>,
-    /// Operator's certificate with which the client authenticates (PEM) [env: QUORID_CERT]
+    /// Admin certificate to authenticate with (PEM) [env: QUORID_CERT]
     #[arg(long, value_name = "FILE")]
     pub(crate) cert: Option<PathBuf>,
-    /// Private key for the certificate of --cert (PEM) [env: QUORID_KEY]
+    /// Private key for --cert (PEM) [env: QUORID_KEY]
     #[arg(long, value_name = "FILE")]
     pub(crate) key: Option<PathBuf>,
-    /// Log in as this account; its password is asked for, or taken from --user-password-file or from
-    /// QUORID_USER_PASSWORD [env: QUORID_USER]
-    #[arg(long, value_name = "LOGIN NAME")]
+    /// Log in as this account; prompts for the password unless --user-password-file or
+    /// QUORID_USER_PASSWORD is set [env: QUORID_USER]
+    #[arg(long, value_name = "USERNAME")]
     pub(crate) user: Option<String>,
-    /// File with the password of --user [env: QUORID_USER_PASSWORD_FILE]
+    /// File containing the password for --user [env: QUORID_USER_PASSWORD_FILE]
     #[arg(long, value_name = "FILE")]
     pub(crate) user_password_file: Option<PathBuf>,
-    /// Time-out for a request with its retries: 500ms, 10s, 2m, or a number of seconds [env: QUORID_TIMEOUT] [default:
-    /// 30s]
+    /// Timeout for a request, including retries: 500ms, 10s, 2m, or a number of seconds [env:
+    /// QUORID_TIMEOUT] [default: 30s]
     #[arg(long, value_name = "DURATION", value_parser = parse_duration)]
     pub(crate) timeout: Option<Duration>,
-    /// Configuration file of the client [env: QUORID_CONFIG] [default: ~/.config/quorid/client.toml]
+    /// Client configuration file [env: QUORID_CONFIG] [default: ~/.config/quorid/client.toml]
     #[arg(long, value_name = "FILE")]
     pub(crate) config: Option<PathBuf>,
     #[command(flatten)]
@@ -117,8 +117,9 @@ const SPAN_MAX: Duration = Duration::from_secs(24 * 3_600);
 /// Parses a duration as people write it: `500ms`, `10s`, `2m`, or a plain number of seconds.
 pub(crate) fn parse_duration(text: &str) -> Result<Duration, String> {
     let unit = if text.parse::<f64>().is_ok() { "s" } else { "" };
-    let span = humantime::parse_duration(&format!("{text}{unit}"))
-        .map_err(|_| format!("`{text}` is not a duration: write it as in 500ms, 10s, 2m or 1h"))?;
+    let span = humantime::parse_duration(&format!("{text}{unit}")).map_err(|_| {
+        format!("`{text}` is not a duration: use a format such as 500ms, 10s, 2m or 1h")
+    })?;
     if !(Duration::from_millis(1)..=SPAN_MAX).contains(&span) {
         return Err(format!("`{text}` is not between 1ms and 24h"));
     }

@@ -22,14 +22,14 @@ const BYTES_MAX: u64 = 64 * 1024;
 /// Options for the password of an account.
 #[derive(Args, Clone, Debug, Default)]
 pub(crate) struct PasswordInputCliOptions {
-    /// The account's password; without a value, the command asks for it on the terminal. A value given here can be seen
-    /// by every user of this machine
+    /// The account's password; omit the value to be prompted. A value given here is visible to
+    /// every user on this host
     #[arg(long, value_name = "PASSWORD", num_args = 0..=1, group = "password-source")]
     password: Option<Option<String>>,
     /// Read the account's password from standard input, up to the end of the line
     #[arg(long, group = "password-source")]
     password_stdin: bool,
-    /// Read the account's password from this file; a line break at its end is ignored
+    /// Read the account's password from this file; a trailing newline is ignored
     #[arg(long, value_name = "FILE", group = "password-source")]
     password_file: Option<PathBuf>,
 }
@@ -37,18 +37,18 @@ pub(crate) struct PasswordInputCliOptions {
 /// Options for the new password of an account.
 #[derive(Args, Clone, Debug, Default)]
 pub(crate) struct NewPasswordOptions {
-    /// The account's new password; without a value, the command asks for it on the terminal. A value given here can be
-    /// seen by every user of this machine
+    /// The account's new password; omit the value to be prompted. A value given here is visible to
+    /// every user on this host
     #[arg(long, value_name = "PASSWORD", num_args = 0..=1, group = "new-password-source")]
     new_password: Option<Option<String>>,
-    /// Read the new password from standard input: the next line, after that of --password-stdin
+    /// Read the new password from standard input; with --password-stdin, from the second line
     #[arg(long, group = "new-password-source")]
     new_password_stdin: bool,
-    /// Read the new password from this file; a line break at its end is ignored
+    /// Read the new password from this file; a trailing newline is ignored
     #[arg(long, value_name = "FILE", group = "new-password-source")]
     new_password_file: Option<PathBuf>,
-    /// Remove the account's password; in an open directory, anyone may then change or delete the account, unless it is
-    /// a service or has a role
+    /// Remove the account's password; in an open directory, anyone can then change or delete the
+    /// account, unless it is a service account or has a role
     #[arg(long, group = "new-password-source")]
     pub(crate) remove_password: bool,
 }
@@ -117,16 +117,16 @@ pub(crate) fn read(
         PasswordInputSource::Value(value) => {
             let option = prompt.option;
             out.warn(&format!(
-                "a password on the command line can be seen by every user of this machine; \
-                 {option} without a value asks for it, {option}-stdin and {option}-file read it"
+                "a password on the command line is visible to every user on this host; {option} without a value \
+                 prompts for it, {option}-stdin and {option}-file read it"
             ));
             not_empty(value, option)
         }
         PasswordInputSource::Ask => {
             let others = format!("{0}-stdin or {0}-file", prompt.option);
             let first = ask(prompt.text, &others)?;
-            if prompt.twice && ask("Repeat the password: ", &others)? != first {
-                return Err(CommandFailure::usage("the two passwords are not the same"));
+            if prompt.twice && ask("Confirm password: ", &others)? != first {
+                return Err(CommandFailure::usage("the passwords do not match"));
             }
             Ok(first)
         }
@@ -144,7 +144,7 @@ pub(crate) fn ask(text: &str, others: &str) -> Result<Password, CommandFailure> 
             Err(CommandFailure::interrupted())
         }
         Err(error) => Err(CommandFailure::input(format!(
-            "cannot ask for the password without a terminal: {error}"
+            "cannot prompt for the password without a terminal: {error}"
         ))
         .hint(others)),
     }
@@ -164,7 +164,7 @@ pub(crate) fn from_file(path: &Path) -> Result<Password, CommandFailure> {
         .len();
     if bytes > BYTES_MAX {
         return Err(CommandFailure::usage(format!(
-            "the password file `{name}` has {bytes} bytes: is it the right one?"
+            "the password file `{name}` is {bytes} bytes long: is it the right file?"
         )));
     }
     let text = fs::File::open(path)
@@ -200,7 +200,7 @@ fn not_empty(password: String, source: &str) -> Result<Password, CommandFailure>
     if password.is_empty() {
         return Err(
             CommandFailure::usage(format!("the password from {source} is empty"))
-                .hint("leave the option out for an account without a password"),
+                .hint("omit the option for an account without a password"),
         );
     }
     Ok(Password::from(password))

@@ -127,7 +127,7 @@ pub(crate) fn local(
     options.display.color.unwrap_or_default().apply();
     let result = match outer.first_given() {
         Some(option) => Err(CommandFailure::usage(format!(
-            "{option} does not apply to this command, which talks to no server"
+            "{option} does not apply to this command, which does not connect to a server"
         ))),
         None => run(out),
     };

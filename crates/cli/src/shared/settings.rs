@@ -68,10 +68,7 @@ pub(crate) struct ClientConfigFile {
 /// Server addresses in the client's configuration file: a list such as `servers = ["10.0.0.1:7400", "10.0.0.2:7400"]`,
 /// or one text.
 #[derive(Debug, Deserialize)]
-#[serde(
-    untagged,
-    expecting = "addresses of servers, such as [\"10.0.0.1:7400\"]"
-)]
+#[serde(untagged, expecting = "server addresses, such as [\"10.0.0.1:7400\"]")]
 enum ServerList {
     One(String),
     Several(Vec<String>),
@@ -248,7 +245,7 @@ pub(crate) fn parse_config(path: &Path, text: &str) -> CommandResult<ClientConfi
             path.display(),
             describe_toml_error(&error)
         ))
-        .hint("the keys that docs/reference/command-line.md describes")
+        .hint("the keys described in docs/reference/command-line.md")
     })
 }
 

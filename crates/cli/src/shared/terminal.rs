@@ -26,10 +26,10 @@ pub(crate) use quorid_lab::terminal::{STRONG, escape, to_json};
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub(crate) enum CliOutputFormat {
-    /// Write text for people.
+    /// Write human-readable text.
     #[default]
     Text,
-    /// Write JSON for programs, with errors as JSON on standard error.
+    /// Write JSON for scripts, with errors as JSON on standard error.
     Json,
 }
 
@@ -37,12 +37,12 @@ pub(crate) enum CliOutputFormat {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub(crate) enum ColorMode {
-    /// Use colours on a terminal, unless NO_COLOR is set.
+    /// Use colors on a terminal, unless NO_COLOR is set.
     #[default]
     Auto,
-    /// Use colours in files and pipes too.
+    /// Use colors in files and pipes too.
     Always,
-    /// Do not use colours.
+    /// Do not use colors.
     Never,
 }
 

@@ -147,7 +147,7 @@ async fn a_report_says_who_gets_in_why_and_since_when() {
         ("--at 2001-01-01", "before the start of the history"),
         ("--at 2999-01-01", "in the future"),
         ("--since 2999-01-01", "after its end"),
-        ("--at March", "not a date"),
+        ("--at March", "expected a date"),
         ("--app ben", "neither an app nor an API"),
         (&format!("lima --at {then}"), "lima"),
     ] {
@@ -340,7 +340,7 @@ async fn the_dry_run_of_an_import_has_the_effects_for_new_people_too_or_says_tha
     let many = (0..200).map(|number| format!("p{number},P,team,,{}\n", "x".repeat(1_000)));
     assert_eq!(
         import(&String::from_iter(many)),
-        ["the effects on access are not known: there are too many changes for one preview"]
+        ["cannot determine the effects on access: there are too many changes for one preview"]
     );
     assert_eq!(site.run("changes"), before);
 }

@@ -199,7 +199,7 @@ async fn persons_are_selected_by_filter_and_group_and_a_cancellation_ends_the_li
         succeed(&site, command);
     }
     assert_eq!(states(&site), ["ana sent", "ben sent"]);
-    assert_eq!(succeed(&site, "invitation cancel ana"), "1 cancelled\n");
+    assert_eq!(succeed(&site, "invitation cancel ana"), "1 canceled\n");
     let (at, mails) = (Server(&site.cluster, 0), mail.wait_for(2).await);
     assert!(!works(at, &mails[0]).await && works(at, &mails[1]).await);
     succeed(&site, "password-link ben");

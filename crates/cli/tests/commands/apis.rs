@@ -132,7 +132,7 @@ async fn the_printed_commands_give_a_machine_a_token_that_its_api_accepts() {
 
     let listed = directory.printed("app list");
     assert!(after(&listed, "billing").contains("https://billing.example.org"));
-    assert!(after(&listed, "reports").contains("a machine"));
+    assert!(after(&listed, "reports").contains("an M2M app"));
     let secret = directory.printed("app secret billing");
     directory.printed("app remove reports");
     assert_eq!(token()["error"], "invalid_client");
@@ -175,7 +175,7 @@ async fn an_app_gets_its_claims_and_the_preview_says_who_is_refused() {
         assert_eq!(ana["id_token"][claim], expected, "{claim}");
     }
     let read = directory.printed("app preview portal ana --scope billing:read");
-    assert!(read.starts_with("ana may open portal"), "{read}");
+    assert!(read.starts_with("ana has access to portal"), "{read}");
     assert_eq!(after(&read, "scope"), "billing:read");
     for (request, cause) in [
         ("ana --scope billing:write", "scope"),

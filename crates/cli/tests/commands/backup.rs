@@ -158,9 +158,9 @@ async fn an_unencrypted_backup_restores_apps_apis_and_machines_and_needs_new_key
     let notes = String::from_utf8_lossy(&restored.stderr);
     assert!(restored.status.success(), "{notes}");
     for said in [
-        "ended or used since",
-        "--end-sessions",
-        "lacks the cluster secret",
+        "revoked or used up since",
+        "--revoke-sessions",
+        "does not contain the cluster secret",
     ] {
         assert!(notes.contains(said), "{notes}");
     }
@@ -235,7 +235,7 @@ async fn a_damaged_or_incomplete_backup_changes_nothing() {
     let file = directory.path("a.backup");
     directory.succeed(&["backup", &file]);
     let again = directory.refuse_alone(&["backup", &file]);
-    assert!(again.contains("exists already"), "{again}");
+    assert!(again.contains("already exists"), "{again}");
     directory.succeed(&["backup", &file, "--replace"]);
     let folder = directory.refuse_alone(&["backup", &directory.path("s1"), "--replace"]);
     assert!(folder.contains("is a directory"), "{folder}");
@@ -248,7 +248,7 @@ async fn a_damaged_or_incomplete_backup_changes_nothing() {
     let mut flipped = whole.clone();
     flipped[whole.len() / 2] ^= 4;
     for (what, content, reason) in [
-        ("cut off", &whole[..whole.len() / 2], "it is not complete"),
+        ("cut off", &whole[..whole.len() / 2], "it is incomplete"),
         ("flipped", &flipped, "it is damaged"),
         (
             "a list",

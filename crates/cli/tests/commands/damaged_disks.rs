@@ -141,7 +141,7 @@ async fn without_a_sync_mark_recover_does_not_promise_that_nothing_is_lost() {
     fs::remove_file(server.data.join("log/synced")).expect("removed");
     server.damage(FIRST_FILE, "Number Three", |bytes| bytes.fill(0));
     server
-        .recovers(&[], "check the last changes", &["first", "second"])
+        .recovers(&[], "check the most recent changes", &["first", "second"])
         .await;
 }
 

@@ -108,7 +108,7 @@ async fn rejected_lines_are_never_written_over_the_file_that_is_imported() {
         let errors = String::from_utf8_lossy(&output.stderr);
         assert_eq!(output.status.code(), Some(2), "{errors}");
         assert!(
-            errors.contains("would be written over the file that is read"),
+            errors.contains("would overwrite the input file"),
             "{errors}"
         );
     }

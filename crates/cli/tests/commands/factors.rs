@@ -29,7 +29,7 @@ async fn factors_are_listed_reset_and_named_in_the_history() {
     assert_eq!(directory.succeed(&without), "");
 
     let planned = directory.succeed(&["factor", "reset", "ana", "--dry-run"]);
-    assert_eq!(planned, "would reset the second factors of ana\n");
+    assert_eq!(planned, "would reset MFA for ana\n");
     assert_eq!(directory.succeed(&without), "");
     let output = directory.run(&["factor", "reset", "ana", "--output", "json"]);
     let reset: Value = serde_json::from_slice(&output.stdout).expect("JSON");
@@ -39,7 +39,7 @@ async fn factors_are_listed_reset_and_named_in_the_history() {
     assert!(warning.contains("tell ana about the reset"), "{warning}");
     assert_eq!(directory.succeed(&without), "ana\n");
     let again = directory.succeed(&["factor", "reset", "ana"]);
-    assert_eq!(again, "ana has no second factor\n");
+    assert_eq!(again, "ana has no MFA methods\n");
     let missing = directory.refuse(&["factor", "list", "nobody"]);
     assert_eq!(missing, (Some(3), "ACCOUNT_NOT_FOUND".to_owned()));
 

@@ -109,7 +109,7 @@ async fn full_disks_prevent_new_accounts_and_nothing_else() {
     );
     let status = directory.succeed(&["cluster", "status"]);
     assert!(
-        status.contains("new accounts, groups and members are refused"),
+        status.contains("new accounts, groups and members are rejected"),
         "{status}"
     );
 

@@ -345,7 +345,7 @@ async fn a_join_that_is_killed_after_any_step_goes_on_when_it_is_repeated() {
 
     let again = told(&join().wait_with_output().expect("ended")).expect_err("it is one already");
     assert!(
-        again.contains("there is a server on this machine already"),
+        again.contains("there is already a server on this host"),
         "{again}"
     );
 }
@@ -402,17 +402,17 @@ async fn an_invitation_survives_a_new_leader_and_works_once_whatever_the_clients
     ended.expires = 1;
     join(&home, &ended.token()).expect("joined");
     let token = inviting.token.clone();
-    assert_eq!(inviting.end(), "ana is an operator now\n");
+    assert_eq!(inviting.end(), "ana is now an admin\n");
     let settings = quorid(&home).args(["cluster", "settings"]).output();
     told(&settings.expect("run")).expect("an operator");
 
     let again = join(&home, &token).expect_err("is one already");
     assert!(
-        again.contains("you are a client of a cluster already"),
+        again.contains("a client configuration for a cluster already exists"),
         "{again}"
     );
     let used = join(&directory.file("eve"), &token).expect_err("used");
-    assert!(used.contains("nobody answers"), "{used}");
+    assert!(used.contains("invitation is not active"), "{used}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -426,7 +426,7 @@ async fn an_invitation_that_is_not_used_in_time_expires() {
         .args(["join", &inviting.token])
         .output();
     let refused = told(&join.expect("run")).expect_err("too late");
-    assert!(refused.contains("nobody answers"), "{refused}");
+    assert!(refused.contains("invitation is not active"), "{refused}");
 }
 
 #[test]
@@ -531,7 +531,7 @@ fn certificates_come_from_the_authority_that_init_has_made() {
     told(&init.output().expect("run")).expect("made");
     let elsewhere = errors(&["--ca", "certs"]);
     assert!(
-        elsewhere.contains("your authority is in") && !elsewhere.contains("cert ca"),
+        elsewhere.contains("your CA is in") && !elsewhere.contains("cert ca"),
         "{elsewhere}"
     );
     told(&cert(&[])).expect("signed");

@@ -125,7 +125,7 @@ async fn the_report_names_all_that_is_left_out_and_a_dry_run_changes_nothing() {
     assert!(joined.is_some() && joined < completed, "{changes}");
     let login = directory.run_as("ana", PASSWORD, &["lookup", "ana"]);
     let refusal = String::from_utf8_lossy(&login.stderr);
-    assert!(refusal.contains("needs a second factor"), "{refusal}");
+    assert!(refusal.contains("requires MFA"), "{refusal}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

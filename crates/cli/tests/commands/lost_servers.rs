@@ -83,7 +83,10 @@ async fn without_a_majority_the_cause_is_reported_and_stale_reads_are_suggested(
     let refused = directory.refuse(&["cluster", "leader"]);
     assert_eq!(refused, (Some(5), "NO_QUORUM".to_owned()));
     let status = directory.succeed(&["cluster", "status"]);
-    assert!(status.contains("2 of 3 voters do not answer"), "{status}");
+    assert!(
+        status.contains("2 of 3 voters are not responding"),
+        "{status}"
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]

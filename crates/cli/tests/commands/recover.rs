@@ -51,14 +51,14 @@ async fn a_survivor_that_missed_a_logout_says_so_and_can_end_the_session() {
     );
 
     let notes = recover(&mut directory, &[]).await;
-    for said in ["works again", "recovery codes", "--end-sessions"] {
+    for said in ["is valid again", "recovery codes", "--revoke-sessions"] {
         assert!(notes.contains(said), "{notes}");
     }
     assert!(browser.is_logged_in(Server(&directory.cluster, 0)).await);
 
     let notes = recover(&mut directory, &["--end-sessions"]).await;
     assert!(
-        notes.contains("password links end") && !notes.contains("works again"),
+        notes.contains("password reset links will be revoked") && !notes.contains("is valid again"),
         "{notes}"
     );
     let at = Server(&directory.cluster, 0);

@@ -96,7 +96,7 @@ async fn a_refusal_names_the_role_that_is_needed_and_changes_nothing() {
         let errors = String::from_utf8_lossy(&output.stderr);
         assert_eq!(output.status.code(), Some(4), "{words:?}: {errors}");
         assert!(errors.contains(part), "{words:?}: {errors}");
-        assert!(errors.contains("--user LOGIN"), "{words:?}: {errors}");
+        assert!(errors.contains("--user USERNAME"), "{words:?}: {errors}");
         assert_eq!(everything(), before, "{words:?}");
     }
 }
@@ -136,7 +136,7 @@ async fn settings_of_the_directory_are_shown_changed_by_operators_and_put_back()
             "history cannot be 1000 ms; expected 3600000 ms to ",
         ),
         ("history=x", "`x` is not a valid value for history"),
-        ("history", "write it as in history=90d"),
+        ("history", "such as history=90d"),
     ] {
         let output = directory.run(&["cluster", "settings", "--set", assignment]);
         let text = String::from_utf8_lossy(&output.stderr);

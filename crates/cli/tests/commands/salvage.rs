@@ -143,7 +143,7 @@ async fn a_server_with_the_only_copy_stops_and_its_changes_are_brought_back() {
         for part in [
             "account ana: phone keeps its value",
             "account twin: ",
-            "account edited: it is not deleted",
+            "account edited: not deleted",
             "group ops: ",
             "account cleo: posix_number keeps its value",
         ] {

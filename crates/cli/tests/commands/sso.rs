@@ -50,7 +50,7 @@ async fn single_sign_on_is_set_up_once_and_changed_later() {
     let output = directory.run(&["sso", "init", ISSUER, "--name", "Example", "--logo", &logo]);
     let notes = String::from_utf8(output.stderr).expect("text");
     assert!(output.status.success(), "{notes}");
-    assert!(notes.contains("quorid app add gitea --url"), "{notes}");
+    assert!(notes.contains("quorid app create gitea --url"), "{notes}");
     let sso = one(&directory, &["sso", "show"]);
     assert_eq!([&sso["issuer"], &sso["name"]], [ISSUER, "Example"]);
     assert_eq!(
@@ -118,7 +118,7 @@ async fn an_app_is_added_with_the_settings_to_paste_and_again_without_an_effect(
     let secret = secret.expect("a client secret").trim();
     assert!(secret.starts_with("quorid_"), "{text}");
     for part in [
-        "created the app gitea; open to engineers",
+        "created the app gitea; assigned to engineers",
         "https://git.example.org/user/oauth2/quorid/callback",
         &format!("--key gitea --secret {secret}"),
         &format!("--auto-discover-url {ISSUER}/.well-known/openid-configuration"),

@@ -188,7 +188,7 @@ impl Client {
         if has_devices && source.redirect_uris.is_empty() {
             record.advise(
                 "needs a redirect URI before devices can log in",
-                "app add",
+                "app modify",
                 "--redirect-uri http://localhost",
             );
         }
@@ -212,7 +212,7 @@ impl Client {
             record.put_flag(PKCE_OPTIONAL, true);
             record.advise(
                 "is public and does not require PKCE, as in Keycloak; to require it",
-                "app add",
+                "app modify",
                 "--pkce",
             );
         }
@@ -403,7 +403,7 @@ fn credential(source: &realm::Client, record: &mut Record) -> Secret {
         kind => {
             record.advise(
                 format!("authenticated with `{kind}`; give it a key or a secret"),
-                "app add",
+                "app modify",
                 "--client-key FILE --endpoint-audience",
             );
             return Secret::None;

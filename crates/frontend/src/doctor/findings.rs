@@ -155,7 +155,7 @@ pub(super) fn judge(facts: &Facts) -> Vec<Check> {
                 facts.has_apps,
                 "an app is registered",
                 "there is no app yet",
-                "quorid app add NAME",
+                "quorid app create NAME",
             ),
         ),
         (

@@ -40,7 +40,7 @@ pub(crate) fn group_change(
     let has_members = !(add.is_empty() && remove.is_empty());
     if request.edits.is_empty() && !has_members {
         return Err(RequestError::FieldMask(
-            "nothing to change: there are no edits; make some".to_owned(),
+            "nothing to change: specify at least one edit".to_owned(),
         ));
     }
     let edits = request.edits.iter().map(|asked| edit(schema, asked));
@@ -58,13 +58,13 @@ pub(crate) fn group_change(
 pub(crate) fn members(add: &[String], remove: &[String]) -> Result<GroupMemberEdits, RequestError> {
     if add.is_empty() && remove.is_empty() {
         return Err(RequestError::FieldMask(
-            "nothing to change: there are no members to add or to remove; name some".to_owned(),
+            "nothing to change: specify at least one member to add or remove".to_owned(),
         ));
     }
     let (add, remove) = (object_names(add)?, object_names(remove)?);
     match add.iter().find(|member| remove.contains(member)) {
         Some(both) => Err(RequestError::FieldMask(format!(
-            "{both} is both to be added and to be removed; name it once"
+            "{both} cannot be both added and removed; list it only once"
         ))),
         None => Ok(GroupMemberEdits { add, remove }),
     }
@@ -93,7 +93,7 @@ pub(crate) fn timed_members(
 ) -> Result<TimedMembers, RequestError> {
     if request.permanent != (request.seconds == 0) {
         return Err(RequestError::Message(
-            "give either `seconds` or `permanent`".to_owned(),
+            "specify either `seconds` or `permanent`".to_owned(),
         ));
     }
     let reason = parse_reason(&request.reason).map_err(|why| RequestError::Value {
@@ -117,7 +117,7 @@ fn object_names(names: &[String]) -> Result<Vec<ObjectSelector>, RequestError> {
 pub(crate) fn group_name(name: &str) -> Result<ObjectSelector, RequestError> {
     let rest = name.strip_prefix("groups/").ok_or_else(|| {
         RequestError::GroupName(format!(
-            "`{}` does not name a group; write groups/{{id}} or groups/name:{{group_name}}",
+            "`{}` does not name a group; use groups/{{id}} or groups/name:{{group_name}}",
             shown(name)
         ))
     })?;

@@ -18,7 +18,7 @@ pub(crate) fn sso_change(request: proto::ChangeSsoRequest) -> Result<SsoUpdate, 
             .with_dark_logo(request.dark_logo)?;
     for proto::SiteText { name, value } in request.texts {
         let text = SiteText::named(&name)
-            .ok_or_else(|| RequestError::Message(format!("the site has no text `{name}`")))?;
+            .ok_or_else(|| RequestError::Message(format!("unknown site text `{name}`")))?;
         appearance = appearance.with_text(text, &value)?;
     }
     Ok(SsoUpdate {

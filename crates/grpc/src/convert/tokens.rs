@@ -83,7 +83,7 @@ pub(crate) fn new_password_link(
         seconds => Some(seconds.saturating_mul(1_000)),
     };
     if lifetime_ms > Some(TokenCreationRequest::LINK_MS_MAX) {
-        let why = "lifetime_s is more than a week; make another link when it is needed";
+        let why = "lifetime_s is more than a week; create a new link when you need one";
         return Err(RequestError::Message(why.to_owned()));
     }
     Ok(TokenCreationRequest::password_link(
@@ -107,7 +107,7 @@ fn secret_of(bytes: &[u8]) -> Result<Option<TokenSecret>, RequestError> {
         return Ok(None);
     }
     let secret = bytes.try_into().map_err(|_| {
-        let why = format!("secret has {} bytes, and not 32", bytes.len());
+        let why = format!("secret must be 32 bytes, not {}", bytes.len());
         RequestError::Message(why)
     });
     Ok(Some(TokenSecret::new(secret?)))
@@ -119,7 +119,7 @@ pub(crate) fn revoked_tokens(tokens: Option<Tokens>) -> Result<TokenSelector, Re
         Some(Tokens::TokenId(id)) => Ok(TokenSelector::Id(id.parse()?)),
         Some(Tokens::Account(name)) => Ok(TokenSelector::AllOfAccount(account_name(&name)?)),
         None => {
-            let why = "nothing to revoke is named; give a token_id or an account";
+            let why = "nothing to revoke; specify a token_id or an account";
             Err(RequestError::Message(why.to_owned()))
         }
     }

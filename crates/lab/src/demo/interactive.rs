@@ -44,7 +44,7 @@ const PRINTED_EVENTS: [&str; 7] = [
 const LDAP_BASE: &str = "dc=example,dc=org";
 
 /// Commands that the demonstration suggests to try first.
-const FIRST_COMMANDS: &str = "  quorid create ana 'Ana Lima'     prints the new account's UUID
+const FIRST_COMMANDS: &str = "  quorid create ana 'Ana Lima'     prints the new user's UUID
   quorid lookup ana
   quorid get users
   quorid cluster status            shows the status of each server
@@ -77,14 +77,14 @@ pub(super) async fn run(
         // An operator link names one server, but passkeys work only at the host name of the issuer.
         let (text, path) = match link.as_ref().and_then(|it| it.split_once("/console")) {
             Some((_, path)) => (
-                "To become an operator in the web console, open this link and accept its certificate:",
+                "To become an admin in the web console, open this link and accept its certificate:",
                 path,
             ),
             None => ("The web console is at:", ""),
         };
         print_address(text, &format!("{}/console{path}", addresses.issuer), out)?;
         print_address(
-            "Then open a small app that logs you in by single sign-on:",
+            "Then open a small app that logs you in with single sign-on:",
             &addresses.app,
             out,
         )?;
@@ -155,7 +155,7 @@ fn print_ldap(cluster: &Testbed, out: Printer) -> LabResult {
     };
     print_heading(
         &format!(
-            "Programs check logins by LDAP, below {}, at:",
+            "Apps can authenticate users via LDAP, with base DN {}, at:",
             escape(&base)
         ),
         out,
@@ -197,11 +197,11 @@ fn print_usage(cluster: &Testbed, leader: usize, program: &Path, out: Printer) -
     }
     let (count, name) = (cluster.len(), cluster.name(leader));
     let servers = if count == 1 {
-        "server runs"
+        "server is running"
     } else {
-        "servers run"
+        "servers are running"
     };
-    let running = format!("{count} {servers} on this machine. The leader is {name}.");
+    let running = format!("{count} {servers} on this host. The leader is {name}.");
     print_heading(&running, out)?;
     for server in 0..count {
         out.line(format!(
@@ -214,7 +214,7 @@ fn print_usage(cluster: &Testbed, leader: usize, program: &Path, out: Printer) -
     }
     out.line("")?;
     print_heading(
-        "To use the cluster as an operator, run in another terminal:",
+        "To use the cluster as an admin, run in another terminal:",
         out,
     )?;
     if let Some(dir) = dir_to_add(program) {
@@ -248,7 +248,7 @@ fn print_exit_notice(cluster: &Testbed, kept: bool, out: Printer) -> LabResult {
     let dir = cluster.directory().to_string_lossy().into_owned();
     let fate = if kept { "keeps" } else { "removes" };
     out.line(format!(
-        "Ctrl-C stops the servers and {fate} {}. Events of the servers:\n",
+        "Ctrl-C stops the servers and {fate} {}. Server events:\n",
         escape(&dir)
     ))
 }

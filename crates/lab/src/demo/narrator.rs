@@ -168,7 +168,7 @@ impl DemoTourPrinter {
         self.lines(&summary(&self.chapters))?;
         self.line("")?;
         if all_held {
-            return self.line(&format!("{INDENT}{GOOD}All {count} checks held.{GOOD:#}"));
+            return self.line(&format!("{INDENT}{GOOD}All {count} checks passed.{GOOD:#}"));
         }
         Err(LabError::ChecksFailed { claims, count })
     }
@@ -332,7 +332,7 @@ mod tests {
         bad.check(true, "a", "1").expect("written");
         bad.check(false, "b", "2").expect("written");
         let failure = bad.finish(Duration::ZERO).expect_err("failed");
-        assert_eq!(failure.to_string(), "1 of 2 checks did not hold: b");
+        assert_eq!(failure.to_string(), "1 of 2 checks failed: b");
         assert!(narrator().finish(Duration::ZERO).is_err());
     }
 }

@@ -110,7 +110,7 @@ async fn run_chapters(
     program: &Path,
     samples: Option<PathBuf>,
 ) -> LabResult {
-    narrator.title("Quorid: one directory of accounts, kept by three servers")?;
+    narrator.title("Quorid: one user directory, replicated across three servers")?;
     let began = election::start(cluster, narrator).await?;
     let mut tour = DemoTourState {
         commands: DemoCliRunner::new(program, cluster),
@@ -196,7 +196,7 @@ impl DemoTourState<'_> {
         }));
         self.narrator.check(
             written.failed.is_empty() && pause.is_some_and(|pause| pause < FOLLOWER_PAUSE_MAX),
-            "writes went on all the time",
+            "writes continued throughout",
             format!(
                 "{} creates, longest pause {}, {}",
                 written.acknowledged.len(),

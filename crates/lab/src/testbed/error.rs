@@ -50,11 +50,11 @@ pub enum TestbedError {
     },
     /// Servers on this machine cannot be cut off from each other, only those on hosts or in
     /// containers.
-    #[error("servers on this machine cannot be cut off from each other; use a stage")]
+    #[error("servers on this host cannot be cut off from each other; use a stage")]
     NoNetwork,
     /// The program of a server can be changed only if the server runs on this machine, not on
     /// another host or in a container.
-    #[error("the servers of a stage run the program that the stage has for them")]
+    #[error("the servers of a stage run the binary that the stage provides")]
     ProgramOfStage,
     /// A TLS certificate for the cluster could not be created.
     #[error(transparent)]

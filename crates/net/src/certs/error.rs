@@ -11,7 +11,7 @@ pub enum CertError {
     #[error("this CA did not issue the certificate of server `{0}`")]
     NotIssued(String),
     /// A certificate or key file already exists and must not be overwritten.
-    #[error("`{path}` exists already and is not overwritten{remedy}")]
+    #[error("`{path}` already exists and was not overwritten{remedy}")]
     Exists {
         /// Path of the existing certificate or key file.
         path: PathBuf,
@@ -22,39 +22,42 @@ pub enum CertError {
     /// The server name in the request for a certificate is invalid. It must be a valid label of a
     /// host name, because the other servers verify it as part of a host name.
     #[error(
-        "`{0}` cannot be a server's name: it takes 1 to 63 of the characters a-z, 0-9 and `-`, \
-         doesn't begin or end with `-`, and isn't `ca`; for example `s1`"
+        "`{0}` is not a valid server name: use 1 to 63 characters from a-z, 0-9 and `-`; it cannot begin or end with \
+         `-`, or be `ca`; for example `s1`"
     )]
     ServerName(String),
     /// The operator name in the request for a certificate is invalid. It must also be usable as a
     /// file name.
     #[error(
-        "`{0}` cannot be an operator's name: it takes 1 to 63 of the characters A-Z, a-z, 0-9, \
-         `.`, `_`, `@` and `-`, begins with a letter or digit, and isn't `ca`; for example `admin`"
+        "`{0}` is not a valid admin name: use 1 to 63 characters from A-Z, a-z, 0-9, `.`, `_`, `@` and `-`; it must \
+         begin with a letter or digit, and cannot be `ca`; for example `admin`"
     )]
     CommonName(String),
     /// A host for a server's certificate is neither an IP address nor a host name.
     #[error(
-        "`{0}` is neither an IP address nor a host name; write it without a port, as in 10.0.0.1 or s1.lan"
+        "`{0}` is neither an IP address nor a host name; enter it without a port, as in 10.0.0.1 or s1.lan"
     )]
     Host(String),
     /// A host name for a server's certificate is in the domain that is reserved for connections
     /// between servers.
     #[error(
-        "`{0}` is reserved for connections between servers; give the host that clients use, for example 10.0.0.1 or s1.lan"
+        "`{0}` is reserved for connections between servers; specify the host that clients use, for example 10.0.0.1 \
+         or s1.lan"
     )]
     PeerName(String),
     /// No host was given for a server's certificate. Clients could not verify the server without
     /// one.
     #[error(
-        "server `{0}` needs at least one host that clients reach it by; for example --host 10.0.0.1"
+        "server `{0}` needs at least one host for clients to connect to; for example --host 10.0.0.1"
     )]
     NoHost(String),
     /// The certificate of the cluster's certificate authority has expired.
-    #[error("the CA `{0}` has expired: make a new one in another directory")]
+    #[error("the CA `{0}` has expired: create a new one in another directory")]
     AuthorityExpired(PathBuf),
     /// The private key does not belong to the certificate of the certificate authority.
-    #[error("`{key}` isn't the private key of `{certificate}`: both must come from one `cert ca`")]
+    #[error(
+        "`{key}` isn't the private key of `{certificate}`: both must come from the same `cert ca` run"
+    )]
     AuthorityMismatch {
         /// Path of the certificate authority's certificate.
         certificate: PathBuf,
@@ -79,6 +82,6 @@ pub enum CertError {
         error: io::Error,
     },
     /// The new certificate could not be signed.
-    #[error("cannot make the certificate: {0}")]
+    #[error("cannot create the certificate: {0}")]
     Sign(#[from] rcgen::Error),
 }

@@ -104,7 +104,7 @@ impl fmt::Display for SlotRefusal {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::All(max) => write!(f, "all {max} connections are in use"),
-            Self::Share(max) => write!(f, "its address has {max} connections already"),
+            Self::Share(max) => write!(f, "its address already has {max} connections"),
             Self::Barred => {
                 let seconds = BARRED.as_secs();
                 write!(

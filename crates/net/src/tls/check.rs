@@ -40,10 +40,10 @@ impl LoadedCertificates {
                 format!("belongs to server `{holder}`, not to `{name}`")
             }
             Holder::Operator(holder) => {
-                format!("belongs to operator `{holder}`, not to a server")
+                format!("belongs to admin `{holder}`, not to a server")
             }
             Holder::Other => format!(
-                "isn't a server's: its subject must have the organisational unit {SERVER_UNIT}"
+                "isn't a server certificate: its subject must have the organizational unit {SERVER_UNIT}"
             ),
         };
         Err(self.unfit(reason, self.remedy(own)))
@@ -61,7 +61,7 @@ impl LoadedCertificates {
         let verifier = verifier.build().map_err(refused)?;
         let server_name = ServerName::try_from(host).map_err(|_| {
             let reason =
-                format!("cannot be verified: `{host}` is neither a host name nor an address");
+                format!("cannot be verified: `{host}` is neither a host name nor an IP address");
             self.unfit(reason, self.remedy(own))
         })?;
         let (leaf, intermediates) = (&self.chain[0], &self.chain[1..]);
@@ -106,7 +106,7 @@ impl LoadedCertificates {
             if mode & READ_BY_ALL != 0 {
                 let key = key.display();
                 warnings.push(format!(
-                    "everybody on this machine can read the private key {key}; try: chmod 600 {key}"
+                    "every user on this host can read the private key {key}; try: chmod 600 {key}"
                 ));
             }
         }
@@ -139,7 +139,7 @@ impl LoadedCertificates {
             return command;
         }
         format!(
-            "{command}, where the authority's key is, and copy {} to {} and {} to {}",
+            "{command} on the host that has the CA key, then copy {} to {} and {} to {}",
             made.certificate.display(),
             files.cert.display(),
             made.key.display(),

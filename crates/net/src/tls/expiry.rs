@@ -135,8 +135,8 @@ impl CertificateExpiryMonitor {
                 return format!("the public certificate expires at {at} and was not renewed; try: quorid acme show");
             };
             format!(
-                "the public certificate for {} expires at {}, and browsers refuse it after that; renew it, and copy it \
-                 to the files of tls.public_cert and tls.public_key",
+                "the public certificate for {} expires at {}, after which browsers will reject it; renew it, and \
+                 copy it to the files set in tls.public_cert and tls.public_key",
                 public.hosts.join(", "),
                 in_words(expiry.at)
             )
@@ -155,13 +155,13 @@ impl CertificateExpiryMonitor {
         let at = expires.first_in_words();
         if expires.authority <= expires.certificate {
             return Some(format!(
-                "the authority of this cluster expires at {at}, and no certificate that it makes is valid for longer; \
-                 try: quorid cert ca --out new-certs, and roll it in as docs/operations/certificates.md says"
+                "the cluster CA expires at {at}, and no certificate that it issues is valid beyond that; try: quorid \
+                 cert ca --out new-certs, then rotate the CA as described in docs/operations/certificates.md"
             ));
         }
         let remedy = self.loaded.borrow().remedy(own);
         Some(format!(
-            "the certificate of this server expires at {at}, and nobody connects to it after that; try: {remedy}"
+            "the certificate of this server expires at {at}, after which nothing can connect to it; try: {remedy}"
         ))
     }
 }

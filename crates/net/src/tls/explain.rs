@@ -71,33 +71,33 @@ pub(super) fn explain(error: &rustls::Error, ca: &Path, end: TlsRole<'_>) -> Dia
         remedy: None,
     };
     let rustls::Error::InvalidCertificate(verdict) = error else {
-        return another_one(format!("was refused: {error}"));
+        return another_one(format!("was rejected: {error}"));
     };
     let ca = ca.display();
     match (verdict, end) {
         (E::Expired | E::ExpiredContext { .. }, _) => another_one("has expired".to_owned()),
         (E::NotValidYet | E::NotValidYetContext { .. }, _) => Diagnosis {
-            reason: "isn't valid yet; is the clock of this machine right?".to_owned(),
+            reason: "isn't valid yet; is this host's clock correct?".to_owned(),
             remedy: Some("timedatectl".to_owned()),
         },
         (E::UnknownIssuer | E::BadSignature, _) => Diagnosis {
             reason: format!("wasn't issued by the CA {ca}"),
             remedy: Some(format!(
-                "add the certificate of a new CA to {ca} before it issues any"
+                "add a new CA's certificate to {ca} before that CA issues any certificates"
             )),
         },
         (E::NotValidForName | E::NotValidForNameContext { .. }, Server(host)) => {
-            another_one(format!("doesn't have the host {host}"))
+            another_one(format!("isn't valid for the host {host}"))
         }
         (E::InvalidPurpose | E::InvalidPurposeContext { .. }, _) => {
             let (purpose, usage) = match end {
-                Server(_) => ("answer connections", "serverAuth"),
+                Server(_) => ("accept connections", "serverAuth"),
                 Client => ("connect to other servers", "clientAuth"),
             };
             another_one(format!(
-                "isn't made to {purpose}: it lacks the extended key usage {usage}"
+                "cannot be used to {purpose}: it is missing the extended key usage {usage}"
             ))
         }
-        _ => another_one(format!("was refused: {error}")),
+        _ => another_one(format!("was rejected: {error}")),
     }
 }

@@ -270,7 +270,7 @@ impl LoadedCertificates {
                 "and private key {} don't match: {error}",
                 self.files.key.display()
             ),
-            remedy: format!("the key that was made together with the certificate{another}"),
+            remedy: format!("the key that was generated with the certificate{another}"),
         }
     }
 }

@@ -37,8 +37,8 @@ impl PublicCertPaths {
         let Some(host) = host.filter(|host| !has_host(&public.chain[0], host)) else {
             return Ok(());
         };
-        let reason = format!("is for {}, and not for {host}", public.hosts.join(", "));
-        let remedy = "a certificate with the name that browsers use";
+        let reason = format!("is for {}, not for {host}", public.hosts.join(", "));
+        let remedy = "a certificate for the domain that browsers use";
         Err(unfit(&self.cert, reason, remedy))
     }
 }
@@ -85,12 +85,16 @@ impl PublicCert {
         let facts: Result<Vec<_>, _> = chain.iter().map(|it| facts(it)).collect();
         let facts = facts.map_err(|error| {
             let reason = format!("cannot be read: {error}");
-            unfit(&files.cert, reason, "the file fullchain.pem of certbot")
+            unfit(&files.cert, reason, "certbot's fullchain.pem")
         })?;
         let leaf = &facts[0];
         if leaf.hosts.is_empty() {
-            let remedy = "a certificate with the name that browsers use";
-            return Err(unfit(&files.cert, "names no host".to_owned(), remedy));
+            let remedy = "a certificate for the domain that browsers use";
+            return Err(unfit(
+                &files.cert,
+                "contains no host name".to_owned(),
+                remedy,
+            ));
         }
         Ok(Self {
             certified: Arc::new(certified),

@@ -130,25 +130,21 @@ fn a_server_starts_with_its_own_valid_certificate_only() {
 
     let table = [
         (good, "n9", "belongs to server `n1`, not to `n9`"),
-        (
-            operator,
-            "ana",
-            "belongs to operator `ana`, not to a server",
-        ),
-        (unknown, "bob", "isn't a server's"),
+        (operator, "ana", "belongs to admin `ana`, not to a server"),
+        (unknown, "bob", "isn't a server certificate"),
         (expired, "n2", "has expired"),
         (early, "n4", "isn't valid yet"),
         (
             answers_only,
             "n5",
-            "lacks the extended key usage clientAuth",
+            "is missing the extended key usage clientAuth",
         ),
         (
             connects_only,
             "n6",
-            "lacks the extended key usage serverAuth",
+            "is missing the extended key usage serverAuth",
         ),
-        (nameless, "n3", "doesn't have the host n3.server.quorid"),
+        (nameless, "n3", "isn't valid for the host n3.server.quorid"),
         (of_foreign, "n1", "wasn't issued by the CA"),
         (other_key, "n1", "don't match"),
         (missing, "n1", "nowhere.crt: No such file"),
@@ -230,9 +226,12 @@ fn probable_mistakes_are_warnings_with_a_complete_command() {
     let [host, key] = &warnings[..] else {
         panic!("{warnings:?}");
     };
-    let command = "try: quorid cert server n1 --host localhost --ca certs --force, where the authority's key is, and \
-                   copy certs/n1.crt to ";
-    assert!(host.contains("doesn't have the host localhost"), "{host}");
+    let command = "try: quorid cert server n1 --host localhost --ca certs --force on the host that has the CA key, \
+                   then copy certs/n1.crt to ";
+    assert!(
+        host.contains("isn't valid for the host localhost"),
+        "{host}"
+    );
     assert!(host.contains(command), "{host}");
     let command = format!("try: chmod 600 {}", files.key.display());
     assert!(key.ends_with(&command), "{key}");
@@ -261,9 +260,9 @@ fn new_files_are_used_if_they_fit_and_otherwise_the_old_ones_stay() {
         );
     };
     ca.issue("n1", SERVER_UNIT, |_| {});
-    refused("doesn't have the host localhost");
+    refused("isn't valid for the host localhost");
     ca.issue("n1", OPERATOR_UNIT, for_clients);
-    refused("belongs to operator `n1`");
+    refused("belongs to admin `n1`");
     ca.issue("n1", SERVER_UNIT, for_clients);
     let new_key = std::fs::read(&files.key).expect("read");
     std::fs::write(&files.key, old_key).expect("written");

@@ -24,7 +24,7 @@ pub enum MemberAddressUpdateError {
     #[error("cannot {0} the identity in the data directory: {1}")]
     Identity(&'static str, std::io::Error),
     /// The data directory contains no list of cluster members.
-    #[error("data directory {0} belongs to no member of a cluster")]
+    #[error("data directory {0} does not belong to a cluster member")]
     Nobody(String),
     /// A server name or an address on the command line is invalid.
     #[error("{0}")]
@@ -48,7 +48,7 @@ impl MemberAddressUpdateError {
             Self::Directory(error) => Some(error.hint()),
             Self::Identity(_, error) => Some(quorid_storage::remedy(error, false)),
             Self::Nobody(_) | Self::Address(_) => None,
-            Self::OtherMembers { .. } => Some("give the addresses of each member, once"),
+            Self::OtherMembers { .. } => Some("specify the addresses of each member exactly once"),
         }
     }
 }

@@ -48,13 +48,13 @@ pub enum MembershipError {
     #[error(transparent)]
     Unavailable(#[from] ServerUnavailable),
     /// Another change of the cluster's membership is running.
-    #[error("another change of members is under way; try again when it is done")]
+    #[error("another membership change is in progress; try again when it has finished")]
     InProgress,
     /// The cluster has no member with this name.
-    #[error("no server of the cluster is named {0}")]
+    #[error("the cluster has no server named {0}")]
     NotFound(String),
     /// The cluster already has a member with this name.
-    #[error("the cluster has a server named {0} already")]
+    #[error("the cluster already has a server named {0}")]
     Exists(String),
     /// The server cannot be added to the cluster, get new addresses or become the leader.
     #[error("cannot add {name}: {why}")]
@@ -67,7 +67,7 @@ pub enum MembershipError {
     },
     /// The new server is a learner and has not caught up with the log yet. The same request continues the change.
     #[error(
-        "cannot add {name}: it is a learner now and still catching up; run the same command again to go on"
+        "cannot add {name}: it is a learner now and still catching up; run the same command again to continue"
     )]
     CatchingUp {
         /// Name of the new server.
@@ -153,7 +153,7 @@ impl RaftNode {
             (0, _) => "it is the only voter; add another server first".to_owned(),
             (others, silent) if 2 * silent < others => return Ok(()),
             (_, _) => format!(
-                "no majority would be left while {} does not answer; start or replace that one first",
+                "no majority would be left while {} is not responding; start or replace that server first",
                 silent.join(", ")
             ),
         };
@@ -226,7 +226,7 @@ impl RaftNode {
         if let Some(other) = taken {
             return Err(not_ready(
                 &moved.name,
-                format!("{} is reached at one of these addresses", other.server.name),
+                format!("{} already uses one of these addresses", other.server.name),
             ));
         }
         if member.server == moved {
@@ -241,8 +241,8 @@ impl RaftNode {
                 return Err(not_ready(
                     &moved.name,
                     format!(
-                        "the server that answers at {} does not have its data directory; if that is lost, try: quorid \
-                         cluster replace {}",
+                        "the server at {} does not have this member's data directory; if the data is lost, try: \
+                         quorid cluster replace {}",
                         moved.peer_address, member.server.name
                     ),
                 ));
@@ -263,14 +263,14 @@ impl RaftNode {
     pub async fn transfer_leadership(&self, to: Option<&str>) -> Result<(), MembershipError> {
         let target = match to {
             Some(name) => self.member(name)?,
-            None => self
-                .successor()
-                .ok_or_else(|| not_ready("another server", "no other voter follows this leader"))?,
+            None => self.successor().ok_or_else(|| {
+                not_ready("another server", "no other voter is following this leader")
+            })?,
         };
         if !target.voter {
             return Err(not_ready(
                 &target.server.name,
-                "it is a learner, and learners do not lead",
+                "it is a learner, and a learner cannot become the leader",
             ));
         }
         self.read_barrier().await?;
@@ -326,7 +326,7 @@ impl RaftNode {
         let hello = bootstrap::hello(self.config(), self.dialer(), server).await;
         let hello = hello.map_err(|status| {
             format!(
-                "does not answer at {}: {}; start it, or remove it for good with: quorid cluster remove {}",
+                "does not answer at {}: {}; start it, or remove it permanently with: quorid cluster remove {}",
                 server.peer_address,
                 status_text(&status),
                 server.name
@@ -364,8 +364,8 @@ impl RaftNode {
             Ok(()) => {}
             Err(error) if lacks_host(&error) => {
                 return Err(not_ready(format!(
-                    "clients cannot connect to it at {client_address}, as its certificate does not have that host; \
-                     make another one by quorid cert server {name} --host, and copy it there"
+                    "clients cannot connect to it at {client_address}, because its certificate is not valid for that \
+                     host; issue a new one with quorid cert server {name} --host, and copy it to that server"
                 )));
             }
             Err(error) => warn!(
@@ -409,12 +409,12 @@ impl RaftNode {
             hello.server_id
         } else if hello.cluster_id == cluster_id && self.state().member(hello.server_id).is_some() {
             return Err(not_ready(format!(
-                "it is a member already, server {}; see: quorid cluster status",
+                "it is already a member (server {}); see: quorid cluster status",
                 hello.server_id
             )));
         } else {
             return Err(not_ready(format!(
-                "it was server {} of cluster {} before; move its data directory aside",
+                "it was previously server {} of cluster {}; move its data directory aside",
                 hello.server_id, hello.cluster_id
             )));
         };
@@ -547,8 +547,8 @@ fn compare(
             return Err(not_ready(
                 &asked.name,
                 format!(
-                    "by its own configuration {what} at {its}, not at {asked_for}; use that address, or change \
-                     its configuration and start it again"
+                    "its own configuration says that {what} at {its}, not at {asked_for}; use that address, or \
+                     change its configuration and restart it"
                 ),
             ));
         }

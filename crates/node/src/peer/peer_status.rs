@@ -53,7 +53,7 @@ impl RaftNode {
             let said = match answer.await {
                 Ok(Ok(answer)) => Ok(description(answer.into_inner())),
                 Ok(Err(status)) if status.code() == Code::Unimplemented => {
-                    Err("its version does not report its status".to_owned())
+                    Err("the version that it runs does not report status".to_owned())
                 }
                 Ok(Err(status)) => Err(status_text(&status)),
                 Err(_) => Err(format!(

@@ -13,10 +13,10 @@ const POLL_INTERVAL: Duration = Duration::from_millis(20);
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum NotReady {
     /// The server has heard from no leader since it started, or for longer than an election takes.
-    #[error("no leader is known; are a majority of the servers up and connected?")]
+    #[error("no leader is known; is a majority of the servers up and connected?")]
     NoLeader,
     /// The state has made no progress for seconds.
-    #[error("the server applies no changes; does its disk answer?")]
+    #[error("the server is not applying changes; is its disk responding?")]
     Stalled,
     /// Requests would wait long for committed entries.
     #[error("the server is catching up with the leader")]

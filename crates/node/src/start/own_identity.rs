@@ -90,7 +90,7 @@ impl OwnServerIdentityStore {
             && formed.former_id == Some(server_id)
         {
             return Err(format!(
-                "{} has lost its data, and cannot be server {server_id} again",
+                "{} has lost its data and cannot rejoin as server {server_id}",
                 self.name
             ));
         }

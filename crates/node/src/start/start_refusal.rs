@@ -32,8 +32,8 @@ pub enum StartRefusal {
     IdentityGone,
     /// The server's log ends before its state does, so the log has lost entries.
     #[error(
-        "the log of this server, {name}, member {server_id} of cluster {cluster_id}, ends at entry {last_log}, and its \
-         checkpoint holds what entry {checkpoint} did: the log lost changes, and maybe votes, that this server \
+        "the log of this server, {name}, member {server_id} of cluster {cluster_id}, ends at entry {last_log}, but \
+         its checkpoint includes entry {checkpoint}: the log lost changes, and possibly votes, that this server \
          acknowledged"
     )]
     LogBehind {
@@ -54,7 +54,7 @@ pub enum StartRefusal {
     /// has.
     #[error(
         "this server, {name}, member {server_id} of cluster {cluster_id}, has less on its disk than it acknowledged: \
-         {what}; its data directory is an older copy, or another server runs with a copy of it"
+         {what}; its data directory is an older copy, or another server is running with a copy of it"
     )]
     Forgot {
         /// UUID of the cluster to which the server with the missing data belongs.
@@ -78,8 +78,8 @@ pub enum StartRefusal {
     /// Another server runs with the same server id at the address that the cluster knows. One of
     /// the two has a copied data directory.
     #[error(
-        "another server runs as {name}, member {server_id} of cluster {cluster_id}, at {address}: this data directory \
-         is a copy of that server's"
+        "another server is running as {name}, member {server_id} of cluster {cluster_id}, at {address}: this data \
+         directory is a copy of that server's"
     )]
     Copied {
         /// UUID of the cluster to which both servers with the same id belong.
@@ -115,7 +115,7 @@ pub enum StartRefusal {
         theirs: String,
     },
     /// One of the initial servers belongs to a new cluster that was never completed.
-    #[error("{other} was enlisted in cluster {cluster_id}, which was never formed")]
+    #[error("{other} was enrolled in cluster {cluster_id}, which was never formed")]
     HalfFormed {
         /// Name of the initial server that belongs to the incomplete cluster.
         other: String,
@@ -123,7 +123,7 @@ pub enum StartRefusal {
         cluster_id: String,
     },
     /// One of the initial servers refused to join the new cluster.
-    #[error("{other} cannot be enlisted in the new cluster {cluster_id}: {why}")]
+    #[error("{other} cannot be enrolled in the new cluster {cluster_id}: {why}")]
     NotEnlisted {
         /// Name of the initial server that refused to join the new cluster.
         other: String,
@@ -143,7 +143,7 @@ pub enum StartRefusal {
         ours: FormatVersionRange,
     },
     /// The data directory belongs to a server with another name than the configured one.
-    #[error("the data directory belongs to server {found}, this server is {name}")]
+    #[error("the data directory belongs to server {found}, but this server is {name}")]
     OtherName {
         /// Name of this server in its configuration.
         name: String,
@@ -238,17 +238,17 @@ impl StartRefusal {
     pub fn hint(&self) -> Option<String> {
         Some(match self {
             Self::Forgot { name, .. } => format!(
-                "if another server runs with a copy of this data directory, stop that one for good; then move this \
-                 data directory aside, start this server with --join, and run: quorid cluster replace {name}"
+                "if another server is running with a copy of this data directory, stop it permanently; then move \
+                 this data directory aside, start this server with --join, and run: quorid cluster replace {name}"
             ),
             Self::Diverged { .. } => {
-                "quorid salvage DATA_DIR lists the changes, and with --apply brings them back; then move the data \
-                 directory elsewhere, start this server with --join, and run: quorid cluster replace"
+                "quorid salvage DATA_DIR lists the changes, and --apply restores them; then move the data directory \
+                 elsewhere, start this server with --join, and run: quorid cluster replace"
                     .to_owned()
             }
             Self::Copied { name, .. } => format!(
-                "stop one of the two for good; if you stop the other one, start this one again and run: quorid cluster \
-                 move {name}"
+                "stop one of the two permanently; if you stop the other one, restart this one and run: quorid \
+                 cluster move {name}"
             ),
             Self::Removed { .. } => {
                 "to add it again, move its data directory aside, start it with --join, and run: quorid cluster add"

@@ -297,12 +297,12 @@ async fn a_member_is_moved_once_it_answers_at_the_new_address() {
         name: name.clone(),
         ..other.clone()
     };
-    refused(&taken, "is reached at one of these addresses").await;
+    refused(&taken, "already uses one of these addresses").await;
     let stranger = NamedServer {
         name: "s9".to_owned(),
         ..moved.clone()
     };
-    refused(&stranger, "no server of the cluster is named s9").await;
+    refused(&stranger, "the cluster has no server named s9").await;
 
     eventually(|| leader.move_server(moved.clone())).await;
     assert_eq!(
@@ -346,7 +346,7 @@ async fn a_new_server_is_added_only_at_the_addresses_in_its_configuration() {
     };
     let why = refusal(&leader, &mistaken).await;
     assert!(
-        why.contains("by its own configuration clients reach it at"),
+        why.contains("its own configuration says that clients reach it at"),
         "{why}"
     );
     assert_eq!(leader.state().servers.len(), 3);
@@ -365,7 +365,7 @@ async fn a_new_server_whose_certificate_lacks_the_host_for_clients_is_refused() 
     fourth.client_address.clone_from(&fourth.peer_address);
     let (_runtime, _start) = cluster.starting(joining(&fourth, &cluster)).await;
     let why = refusal(&leader, &fourth).await;
-    assert!(why.contains("does not have that host"), "{why}");
+    assert!(why.contains("is not valid for that host"), "{why}");
     assert_eq!(leader.state().servers.len(), 3);
 }
 

@@ -44,37 +44,38 @@ use crate::{Error, Files, Result, entry::Attributes};
 #[serde(remote = "Self", deny_unknown_fields)]
 #[allow(rustdoc::bare_urls, reason = "the comments are also the help")]
 pub struct AppSpec {
-    /// Name of the app, which becomes its client id
+    /// Name of the app, which becomes its client ID
     pub name: String,
-    /// Use the redirect URIs and settings of this known program [default: the preset with the app's name, if any]
+    /// Use the redirect URIs and settings of this app from the catalog [default: the preset with
+    /// the app's name, if any]
     #[arg(long, hide_possible_values = false, value_parser = preset_names())]
     pub preset: Option<String>,
-    /// Address under which people open the app, such as https://git.example.org
+    /// URL where users open the app, such as https://git.example.org
     #[arg(long)]
     pub url: Option<String>,
-    /// Address to which the browser returns after a login to the app; may be given more than once
+    /// URI that the browser is redirected to after login; may be repeated
     #[arg(long = "redirect-uri", value_name = "URI")]
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub redirect_uris: Vec<String>,
-    /// Address to which the browser returns after a logout from the app; may be given more than
-    /// once
+    /// URI that the browser is redirected to after logout; may be repeated
     #[arg(long = "logout-uri", value_name = "URI")]
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub logout_uris: Vec<String>,
-    /// Address at which the servers notify the app that a user's session has ended (back-channel logout)
+    /// Back-channel logout URL, where the app is notified that a user's session has ended
     #[arg(
         long = "backchannel-logout",
         alias = "logout-notice",
         value_name = "URL"
     )]
     pub logout_notice_address: Option<String>,
-    /// Group whose members may open the app; may be given more than once [default: everybody may]
+    /// Group whose members have access to the app; may be repeated [default: everyone has access]
     #[arg(long = "group", value_name = "GROUP_NAME")]
     pub groups: Option<Vec<String>>,
-    /// Open the app to everybody, instead of its groups
+    /// Give everyone access to the app, instead of only its groups
     #[arg(long, action = ArgAction::SetTrue, conflicts_with = "groups")]
     pub everybody: Option<bool>,
-    /// Allow only these flows; may be given more than once [default: all, but no client_credentials for an agent]
+    /// Allow only these flows; may be repeated [default: all, except client_credentials for an
+    /// agent]
     #[arg(long = "flow", value_name = "FLOW", hide_possible_values = false, value_parser = Flow::ALL.map(Flow::as_str))]
     pub flows: Option<Vec<String>>,
     /// The boolean options, each under its own key.
@@ -82,25 +83,26 @@ pub struct AppSpec {
     #[serde(flatten, skip_deserializing)]
     #[cfg_attr(test, schemars(skip))]
     pub flags: Flags,
-    /// Name of the app that people see [default: the name of the preset]
+    /// App name shown to users [default: the name of the preset]
     #[arg(long, value_name = "TEXT")]
     pub display_name: Option<String>,
-    /// Time for which the app's ID tokens are valid, from 1m to 24h [default: 1h, or that of the preset]
+    /// Lifetime of the app's ID tokens, from 1m to 24h [default: 1h, or the preset's value]
     #[arg(long, value_name = "TIME")]
     pub id_token_lifetime: Option<String>,
-    /// Time for which the access tokens of the client, or those for the API, are valid, from 1m to 24h [default: 10m]
+    /// Lifetime of access tokens issued to the client or for the API, from 1m to 24h [default: 10m]
     #[arg(long, value_name = "TIME")]
     pub access_token_lifetime: Option<String>,
-    /// Time after a login for which its tokens can be refreshed, such as 8h or 90d [default: while they are used]
+    /// How long after login tokens can be refreshed, such as 8h or 90d [default: as long as they
+    /// are in use]
     #[arg(long, value_name = "TIME")]
     pub refresh_token_lifetime: Option<String>,
-    /// Algorithm that signs the app's tokens: RS256 or ES256 [default: RS256; ES256 for an API]
+    /// Signing algorithm for the app's tokens: RS256 or ES256 [default: RS256; ES256 for an API]
     #[arg(long, value_name = "NAME")]
     pub signing_algorithm: Option<String>,
-    /// Register an API with this address, which is the audience of its tokens
+    /// Register an API with this URL, which is the audience of its tokens
     #[arg(long, value_name = "URL", help_heading = APIS)]
     pub api: Option<String>,
-    /// Scope of the API, and a group that grants it to its members; may be given more than once
+    /// API scope, and a group whose members are granted it; may be repeated
     #[arg(long = "scope", value_name = "NAME[=GROUP]", value_parser = Grant::parse_scope, help_heading = APIS)]
     #[serde(
         default,
@@ -113,20 +115,23 @@ pub struct AppSpec {
         schemars(with = "Option<std::collections::BTreeMap<String, Vec<String>>>")
     )]
     pub scopes: Option<Vec<Grant>>,
-    /// Name of an API for which the app or machine may get tokens; may be given more than once
+    /// Name of an API that the app or M2M app can request tokens for; may be repeated
     #[arg(long, value_name = "API", help_heading = APIS)]
     pub calls: Option<Vec<String>>,
-    /// PEM file or JSON Web Key Set with public keys, RSA or P-256, that replace the client secret; may be given more than once
+    /// PEM file or JSON Web Key Set with public keys (RSA or P-256) to use instead of a client
+    /// secret; may be repeated
     // Otherwise, clap would quote a pasted key as an unknown option.
     #[arg(long = "client-key", value_name = "FILE", allow_hyphen_values = true, help_heading = APIS)]
     pub keys: Option<Vec<PathBuf>>,
-    /// Address at which the client publishes its keys (jwks_uri); the servers fetch them, and follow their rotation
+    /// URL where the client publishes its keys (jwks_uri); the servers fetch them and pick up
+    /// rotated keys
     #[arg(long = "client-keys-url", value_name = "URL", help_heading = APIS)]
     pub keys_url: Option<String>,
-    /// Provider and exact subject of the tokens that replace the client secret; may be given more than once
+    /// Identity provider and exact subject of the tokens to accept instead of a client secret; may
+    /// be repeated
     #[arg(long = "workload", value_name = "PROVIDER:SUBJECT", help_heading = APIS)]
     pub workloads: Option<Vec<String>>,
-    /// Value of the claim `roles` for the members of a group; may be given more than once
+    /// Value of the `roles` claim for a group's members; may be repeated
     #[arg(long = "role", value_name = "NAME=GROUP", value_parser = Grant::parse_role, help_heading = CLAIMS)]
     #[serde(
         default,
@@ -139,7 +144,7 @@ pub struct AppSpec {
         schemars(with = "Option<std::collections::BTreeMap<String, Vec<String>>>")
     )]
     pub roles: Option<Vec<Grant>>,
-    /// Claim with the value of an attribute; may be given more than once
+    /// Claim that contains an attribute's value; may be repeated
     #[arg(long = "claim", value_name = "NAME=ATTRIBUTE", help_heading = CLAIMS)]
     #[serde(
         default,
@@ -152,7 +157,7 @@ pub struct AppSpec {
         schemars(with = "Option<std::collections::BTreeMap<String, String>>")
     )]
     pub claims: Option<Vec<String>>,
-    /// The same for an attribute that otherwise only staff read
+    /// Like --claim, for an attribute that only staff can otherwise read
     #[arg(long = "staff-claim", value_name = "NAME=ATTRIBUTE", help_heading = CLAIMS)]
     #[serde(
         default,
@@ -165,46 +170,50 @@ pub struct AppSpec {
         schemars(with = "Option<std::collections::BTreeMap<String, String>>")
     )]
     pub staff_claims: Option<Vec<String>>,
-    /// Claim with another name, nested or constant, such as 'realm_access.roles={roles}'; may be given more than once
+    /// Renamed, nested or constant claim, such as 'realm_access.roles={roles}'; may be repeated
     #[arg(long = "map-claim", value_name = "NAME=VALUE", help_heading = CLAIMS)]
     pub mapped_claims: Option<Vec<String>>,
-    /// Send only the groups whose names match, such as 'git-*'; may be given more than once [default: all]
+    /// Send only the groups whose names match, such as 'git-*'; may be repeated [default: all]
     #[arg(long, value_name = "PATTERN", help_heading = CLAIMS)]
     pub group_filter: Option<Vec<String>>,
-    /// Value of the claim `sub`: id, mail, login_name or former_subject [default: id]
+    /// Value of the `sub` claim: id, mail, login_name or former_subject [default: id]
     #[arg(long, value_name = "ATTRIBUTE", help_heading = CLAIMS)]
     pub subject: Option<String>,
-    /// Further client id, such as one that a program has built in; may be given more than once
+    /// Additional client ID, such as one that is hardcoded in an app; may be repeated
     #[arg(long = "client-id", value_name = "ID", help_heading = CLIENT_IDS)]
     pub client_ids: Option<Vec<String>>,
-    /// Copy name, redirect URIs and keys from this client ID metadata document; the URL becomes a client id
+    /// Copy the name, redirect URIs and keys from this client ID metadata document; the URL becomes
+    /// a client ID
     #[arg(long, value_name = "URL", help_heading = CLIENT_IDS)]
     pub document: Option<String>,
     /// Read the metadata document from this file instead of fetching it
     #[arg(long, value_name = "FILE", help_heading = CLIENT_IDS)]
     pub document_file: Option<PathBuf>,
-    /// Register an app that uses SAML, from the file with its metadata
+    /// Register a SAML app from its metadata file
     #[arg(long, value_name = "FILE", help_heading = SAML)]
     pub metadata: Option<PathBuf>,
-    /// Entity id of a SAML app without metadata; --redirect-uri is its assertion consumer
+    /// Entity ID of a SAML app without metadata; --redirect-uri is its assertion consumer service
+    /// (ACS) URL
     #[arg(long, value_name = "ID", help_heading = SAML)]
     pub saml_entity: Option<String>,
-    /// Attribute to send instead of the usual ones, such as 'mail={email}'; may be given more than once
+    /// Attribute to send instead of the default ones, such as 'mail={email}'; may be repeated
     #[arg(long = "saml-attribute", value_name = "NAME=VALUE", help_heading = SAML)]
     pub saml_attributes: Option<Vec<String>>,
-    /// Id of the key that signs for this app [default: the oldest]
+    /// ID of the signing key for this app [default: the oldest]
     #[arg(long, value_name = "ID", help_heading = SAML)]
     pub saml_key: Option<String>,
-    /// Your domain, which the app's metadata address publishes; the app then gets eduPersonPrincipalName and subject-id
+    /// Your domain, which is published at the app's metadata URL; the app then receives
+    /// eduPersonPrincipalName and subject-id
     #[arg(long, value_name = "DOMAIN", help_heading = SAML)]
     pub saml_scope: Option<String>,
-    /// RelayState for logins that begin on the page Apps
+    /// RelayState for logins started from the Apps page
     #[arg(long, value_name = "TEXT", help_heading = SAML)]
     pub saml_relay_state: Option<String>,
-    /// Your account at the service of a preset for SAML, such as the number of an AWS account
+    /// Your tenant at the service of a SAML preset, such as an AWS account number
     #[arg(long, value_name = "NAME", help_heading = SAML)]
     pub tenant: Option<String>,
-    /// File with the client secret, of at least 32 random characters. Without one, a secret is generated
+    /// File containing the client secret, at least 32 random characters long. If omitted, a secret
+    /// is generated
     #[arg(skip)]
     pub secret_file: Option<PathBuf>,
     /// Number of client secrets that a whole file accepts without a secret_file [default: 1, or 0 if the app needs none]
@@ -214,7 +223,7 @@ pub struct AppSpec {
     #[arg(skip)]
     #[serde(skip)]
     pub secret: Option<Password>,
-    /// Further attributes, such as needs_second_factor
+    /// Additional attributes, such as needs_second_factor
     #[arg(skip)]
     #[serde(default, skip_serializing_if = "Attributes::is_empty")]
     pub attributes: Attributes,

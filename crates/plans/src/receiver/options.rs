@@ -14,31 +14,32 @@ use crate::{Error, Result};
 #[derive(Args, Debug, Default, PartialEq, Eq)]
 #[group(id = "scim_options", conflicts_with = "webhook")]
 pub struct ScimOptions {
-    /// Choose the user name and the requests for a known app, and hold mass creation
+    /// Use the userName and requests that a known app expects, and hold bulk creations
     #[arg(long, value_name = "NAME", value_parser = PossibleValuesParser::new(SCIM_PRESETS.map(|preset| preset.name)))]
     pub preset: Option<String>,
-    /// Take over the app's active users and its groups that have equal names
+    /// Adopt the app's existing active users and groups with matching names
     #[arg(long)]
     pub adopt: bool,
-    /// Delete a user or group at the app once it can no longer be restored here
+    /// Delete a user or group in the app once it can no longer be restored in Quorid
     #[arg(long)]
     pub delete: bool,
-    /// Source of the userName at the app [default: mail if the app has subject=mail, else login_name]
+    /// Attribute to send as userName [default: mail if the app has subject=mail, otherwise
+    /// login_name]
     #[arg(long, value_name = "ATTRIBUTE", value_parser = ["login_name", "mail"])]
     pub user_name: Option<String>,
     /// Send users only
     #[arg(long)]
     pub no_groups: bool,
-    /// Never try this part of SCIM, such as patch or member_filter; may be repeated
+    /// Never use this SCIM feature, such as patch or member_filter; may be repeated
     #[arg(long = "unsupported", alias = "lacks", value_name = "FEATURE")]
     pub lacks: Vec<String>,
-    /// Let the brake hold mass creation too
+    /// Apply the deletion threshold to bulk creations too
     #[arg(long = "limit-creations", alias = "brake-creation")]
     pub brake_creation: bool,
-    /// Get access tokens from this OAuth endpoint; the secret is then the client secret
+    /// Get access tokens from this OAuth token URL; the secret is then the client secret
     #[arg(long = "token-url", alias = "token-address", value_name = "URL")]
     pub token_address: Option<String>,
-    /// Client ID at the OAuth endpoint
+    /// OAuth client ID for --token-url
     #[arg(long, value_name = "ID")]
     pub client_id: Option<String>,
     /// Scope of the access tokens; may be repeated

@@ -35,7 +35,8 @@ pub struct ProxyAddress {
 /// The URL of a proxy is invalid. The message does not quote it, because it may have a password.
 #[derive(Debug, thiserror::Error)]
 #[error(
-    "write the proxy as http://HOST:PORT or http://USER:PASSWORD@HOST:PORT; SOCKS and TLS to a proxy are not supported"
+    "specify the proxy as http://HOST:PORT or http://USER:PASSWORD@HOST:PORT; SOCKS and TLS to a proxy are not \
+     supported"
 )]
 pub struct InvalidProxyAddress;
 
@@ -112,7 +113,7 @@ impl ProxyAddress {
 
 /// Reads the head of a response byte by byte, because what follows belongs to the tunnel.
 async fn read_status(stream: &mut BoxedIo) -> io::Result<StatusCode> {
-    let invalid = || io::Error::new(io::ErrorKind::InvalidData, "its answer is not HTTP");
+    let invalid = || io::Error::new(io::ErrorKind::InvalidData, "its response is not HTTP");
     let mut head = Vec::new();
     while !head.ends_with(b"\n\r\n") && !head.ends_with(b"\n\n") {
         if head.len() == HEAD_BYTES_MAX {
@@ -402,8 +403,8 @@ mod tests {
                 "HTTP/1.1 407 p@ss is wrong\r\n\r\n".to_owned(),
                 "it answered 407 Proxy Authentication Required to CONNECT HOST",
             ),
-            ("SSH-2.0\r\n\r\n".to_owned(), "its answer is not HTTP"),
-            ("x".repeat(HEAD_BYTES_MAX), "its answer is not HTTP"),
+            ("SSH-2.0\r\n\r\n".to_owned(), "its response is not HTTP"),
+            ("x".repeat(HEAD_BYTES_MAX), "its response is not HTTP"),
         ] {
             assert_eq!(
                 get(answer).await,

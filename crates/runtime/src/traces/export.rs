@@ -45,8 +45,8 @@ pub struct TraceCollectorAddress {
 /// Error for a text that is not the address of an OpenTelemetry collector.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "`{given}` is not the address of a collector; write it like http://127.0.0.1:4318. The connection has no TLS, so run \
-     the collector on the same machine"
+    "`{given}` is not a valid collector URL; use a form such as http://127.0.0.1:4318. The connection does not use \
+     TLS, so run the collector on the same host"
 )]
 pub struct InvalidCollectorAddress {
     given: String,

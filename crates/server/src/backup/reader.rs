@@ -31,13 +31,13 @@ pub enum BackupFileError {
     #[error("it is not a quorid backup")]
     Foreign,
     /// The backup file is encrypted, and no private key was given.
-    #[error("it is encrypted, and no key is given")]
+    #[error("it is encrypted, and no key was provided")]
     Encrypted,
     /// The backup file is encrypted for other keys than the given private keys.
-    #[error("it is encrypted, and none of the given keys can decrypt it")]
+    #[error("it is encrypted, and none of the provided keys can decrypt it")]
     OtherKeys,
     /// The backup file ends before the backup is complete.
-    #[error("it is not complete: the file ends too early")]
+    #[error("it is incomplete: the file ends too early")]
     Truncated,
     /// A checksum or the structure of the backup file is wrong.
     #[error("it is damaged: {0}")]
@@ -70,7 +70,8 @@ impl BackupFileError {
     pub fn hint(&self) -> Option<&'static str> {
         match self {
             Self::Encrypted | Self::OtherKeys => Some(
-                "--identity FILE, with the key that `quorid init` or `quorid backup set --new-key` has shown, or that age-keygen made for a recipient",
+                "--identity FILE, with the key shown by `quorid init` or `quorid backup set --new-key`, or one that \
+                 age-keygen generated for a recipient",
             ),
             Self::Truncated | Self::Damaged(_) => Some("another copy of it, or an earlier backup"),
             Self::Format { .. } | Self::Level { .. } => {
@@ -238,7 +239,7 @@ pub(super) fn expect_end(content: &mut Content<'_>) -> Result<(), BackupFileErro
 }
 
 fn out_of_place() -> BackupFileError {
-    BackupFileError::Damaged("its parts are not in their order".to_owned())
+    BackupFileError::Damaged("its parts are out of order".to_owned())
 }
 
 /// Reads one part of a backup: its length as 4 bytes, big-endian, then the protobuf message.
@@ -350,7 +351,7 @@ pub fn check(
     let found = check.finish(totals)?;
     if found.applied.map_or(0, |at| at.index) != reader.head.revision {
         return Err(BackupFileError::Damaged(
-            "its rows are of another revision than it says".to_owned(),
+            "its rows do not match its stated revision".to_owned(),
         ));
     }
     let digest = HEXLOWER.encode(&found.digest);

@@ -8,7 +8,7 @@ use quorid_storage::{Disk, remedy, secret_candidates};
 use super::DataDirectoryProblem;
 
 const START: &str =
-    "start the server: it finds the secret, writes the file anew and keeps a damaged one";
+    "start the server: it finds the secret, rewrites the file and keeps any damaged copy";
 const RENAME: &str =
     "rename the file to cluster-secrets.old: the server still searches it if it needs a secret";
 
@@ -24,7 +24,8 @@ pub(super) fn check(
             if find(stored, named?).is_some() {
                 return None;
             }
-            "the file cluster-secrets is missing, or lacks the secret that single sign-on and authenticator apps need".to_owned()
+            "the cluster-secrets file is missing, or does not contain the secret that single sign-on and \
+             authenticator apps need".to_owned()
         }
         Err(error) if error.kind() == ErrorKind::InvalidData => error.to_string(),
         Err(error) => return problem(error.to_string(), remedy(&error, false)),

@@ -81,7 +81,7 @@ pub(super) fn console_address(
 ) -> Result<String, ServerConfigError> {
     let address = given.unwrap_or_else(|| default.to_owned());
     if address.contains("://") {
-        let why = format!("`{address}` is a URL; write it as the setting `url` instead");
+        let why = format!("`{address}` is a URL; use the `url` setting instead");
         return Err(invalid("console_address", why));
     }
     let (host, path) = address.split_at(address.find('/').unwrap_or(address.len()));
@@ -108,8 +108,7 @@ pub(super) fn check_initial_servers(
         }
         return Err(invalid(
             KEY,
-            "a server that joins a cluster must not have initial servers; leave out one of \
-             initial_servers and join",
+            "a server that joins a cluster must not have initial servers; remove either initial_servers or join",
         ));
     }
     if servers.is_empty() {
@@ -150,7 +149,7 @@ pub(super) fn check_initial_servers(
     }
     if servers.len().is_multiple_of(2) {
         warnings.push(format!(
-            "a cluster of {} servers survives no more losses than one of {}; odd numbers are better",
+            "a cluster of {} servers tolerates no more failures than one of {}; odd numbers are better",
             servers.len(),
             servers.len() - 1
         ));
@@ -260,7 +259,7 @@ pub(super) fn http(
     let proxies = proxies.unwrap_or_else(|| LOOPBACK.map(str::to_owned).into());
     if proxies.is_empty() {
         let reason =
-            "the list is empty, so nobody could connect; leave it out for proxies on this machine";
+            "the list is empty, so nothing could connect; omit it for proxies on this host";
         return Err(invalid(PROXIES, reason));
     }
     Ok(Some(ReverseProxyPortSettings {
@@ -344,7 +343,7 @@ fn mail_secret_file(flags: &MailConfigSection) -> Result<Option<PathBuf>, Server
         return Ok(flags.password_file.clone());
     }
     if flags.password_file.is_some() {
-        let why = "the login is by a password or by a token; leave out one of mail.password_file and mail.token_address";
+        let why = "use either a password or a token to log in; remove either mail.password_file or mail.token_address";
         return Err(invalid("mail.password_file", why));
     }
     if flags.client_id.is_none() {

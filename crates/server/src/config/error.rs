@@ -33,7 +33,7 @@ pub enum ServerConfigError {
     },
     /// A required setting of the server is missing.
     #[error(
-        "setting `{key}` is missing; give it as --{flag}, as {variable}, or in the file of --config"
+        "setting `{key}` is missing; set it with --{flag}, with {variable}, or in the --config file"
     )]
     Missing {
         /// Key of the missing setting in a configuration file.

@@ -113,7 +113,7 @@ fn refuse_unknown(
         hint: match (misplaced(key), nearest(key, known)) {
             (Some(hint), _) => hint,
             (None, Some(near)) => format!("did you mean `{within}{near}`?"),
-            (None, None) => format!("known here: {}", known.join(", ")),
+            (None, None) => format!("valid keys here: {}", known.join(", ")),
         },
     })
 }
@@ -283,14 +283,17 @@ mod tests {
             ),
             (
                 "[tls]\nfoo = 5",
-                "`tls.foo`; known here: ca, cert, key, public_cert, public_key",
+                "`tls.foo`; valid keys here: ca, cert, key, public_cert, public_key",
             ),
             (
                 "[tls]\nurl = \"https://id.example.org\"",
                 "`tls.url`; move its line up, above `[tls]`",
             ),
             ("[tls]\nfrom = \"a\"", "it belongs below a line `[mail]`"),
-            ("zzz = 5", "unknown key `zzz`; known here: name, data_dir"),
+            (
+                "zzz = 5",
+                "unknown key `zzz`; valid keys here: name, data_dir",
+            ),
             ("heartbeat_ms = \"fast\"", "line 1"),
             ("access = \"ajar\"", "closed"),
             (

@@ -13,8 +13,7 @@ use super::LogMessageFormat;
 
 /// Run a server.
 ///
-/// Each setting is taken from its flag, else from its environment variable, else from the file
-/// given by --config, else it has its default.
+/// Order of precedence for each setting: flag, environment variable, the --config file, default.
 #[derive(Debug, Clone, Default, clap::Args)]
 pub struct ServeArgs {
     /// Read settings from this TOML file
@@ -23,8 +22,8 @@ pub struct ServeArgs {
     /// Check the configuration and the certificates, print the effective settings, and exit
     #[arg(long)]
     pub check_config: bool,
-    /// Exit, as on SIGTERM, when standard input is closed. For programs that start servers and want
-    /// them to stop when they are killed themselves
+    /// Exit, as on SIGTERM, when standard input is closed. Lets a parent process ensure that its
+    /// servers stop if it is killed
     #[arg(long, hide = true)]
     pub exit_on_stdin_close: bool,
     /// All settings that can also be set in the configuration file.
@@ -114,7 +113,7 @@ macro_rules! settings {
 settings! {
     /// All settings of a server. Each is optional.
     pub struct ServerSettings {
-        /// Name of this server, as in its certificate: lower-case letters, digits and hyphens
+        /// Name of this server, as in its certificate: lowercase letters, digits and hyphens
         #[arg(long, with_env())]
         pub name: Option<String>,
         /// Data directory of this server; created if it doesn't exist
@@ -145,106 +144,105 @@ settings! {
         /// Wait to be added to an existing cluster, instead of forming a new one
         #[arg(long, with_env(), optional_bool())]
         pub join: Option<bool>,
-        /// Like --join, but only if --initial-servers does not name this server. For servers that
-        /// share one configuration, as in a StatefulSet
+        /// Like --join, but only if this server is not listed in --initial-servers. For servers
+        /// that share one configuration, as in a StatefulSet
         #[arg(long, with_env(), optional_bool())]
         pub join_if_unlisted: Option<bool>,
-        /// Form a cluster of this single server if --initial-servers names no other one
+        /// Form a single-server cluster if --initial-servers lists no other server
         #[arg(long, with_env(), optional_bool())]
         pub form_alone: Option<bool>,
         /// Settings in table `tls` of the configuration file: certificates.
         #[command(flatten)]
         pub tls: TlsConfigSection,
-        /// Warn this many days before this server's certificate or its authority's
-        /// certificate expires [default: 30]
+        /// Warn this many days before this server's certificate or the CA certificate expires
+        /// [default: 30]
         #[arg(long, with_env(), value_name = "N")]
         pub certificate_warning_days: Option<u64>,
-        /// Who may read the directory and create accounts: `closed` requires a login or an
-        /// operator's certificate, `open` neither [default: closed]
+        /// Who can read the directory and create accounts: `closed` requires a login or an admin
+        /// certificate, `open` allows anyone [default: closed]
         #[arg(long, with_env(), value_enum)]
         pub access: Option<AccessMode>,
-        /// In a closed directory, let accounts change their own login names [default: false]
+        /// In a closed directory, let accounts change their own usernames [default: false]
         #[arg(long, with_env(), optional_bool())]
         pub self_rename: Option<bool>,
-        /// Address at which browsers and apps reach all servers, such as `https://id.example.org`.
-        /// Links start with it, and it is the default for single sign-on [default: none]
+        /// Public URL where browsers and apps reach all servers, such as `https://id.example.org`.
+        /// Used in links, and as the default for single sign-on [default: none]
         #[arg(long, with_env(), value_name = "URL")]
         pub url: Option<String>,
-        /// Serve the web console on the port for clients [default: true]
+        /// Serve the web console on the client port [default: true]
         #[arg(long, with_env(), optional_bool())]
         pub console: Option<bool>,
-        /// Address of the web console in links, if it is not --url, with the path of a reverse proxy
-        /// if it has one [default: --url, or else the address for clients]
+        /// URL of the web console in links, if it differs from --url, including any reverse proxy
+        /// path [default: --url, or else the client address]
         #[arg(long, with_env(), value_name = "HOST:PORT")]
         pub console_address: Option<String>,
-        /// Language of pages and mails for people who ask for none that Quorid has: en, de, es, fr or pt [default: en]
+        /// Language of pages and emails for users who request no supported language: en, de, es, fr
+        /// or pt [default: en]
         #[arg(long, with_env(), value_name = "TAG")]
         pub language: Option<String>,
-        /// Preset of time-outs: `lan` for round trips between servers of up to 30 ms, `busy` up to 150 ms
-        /// and for overloaded machines, `wan` up to 375 ms [default: lan]
+        /// Timeout preset: `lan` for round trips between servers of up to 30 ms, `busy` for up to
+        /// 150 ms or overloaded hosts, `wan` for up to 375 ms [default: lan]
         #[arg(long, with_env(), value_enum)]
         pub timing: Option<RaftTimingPreset>,
-        /// Interval between two heartbeats of the leader, ms [default: by --timing]
+        /// Interval between the leader's heartbeats, in ms [default: set by --timing]
         #[arg(long, with_env(), value_name = "MS")]
         pub heartbeat_ms: Option<u64>,
-        /// Shortest election time-out, ms [default: by --timing]
+        /// Minimum election timeout, in ms [default: set by --timing]
         #[arg(long, with_env(), value_name = "MS")]
         pub election_min_ms: Option<u64>,
-        /// Longest election time-out, ms [default: by --timing]
+        /// Maximum election timeout, in ms [default: set by --timing]
         #[arg(long, with_env(), value_name = "MS")]
         pub election_max_ms: Option<u64>,
-        /// Time after SIGTERM in which /readyz fails but clients are still served, ms [default: 0]
+        /// How long to keep serving clients after SIGTERM while /readyz fails, in ms [default: 0]
         #[arg(long, with_env(), value_name = "MS")]
         pub shutdown_delay_ms: Option<u64>,
-        /// Maximum time between two checkpoints while there are changes, ms [default: 1000]
+        /// Maximum time between checkpoints while there are changes, in ms [default: 1000]
         #[arg(long, with_env(), value_name = "MS")]
         pub checkpoint_interval_ms: Option<u64>,
-        /// Size of the changes after which the next checkpoint is made early, bytes [default:
-        /// 16777216]
+        /// Volume of changes that triggers an early checkpoint, in bytes [default: 16777216]
         #[arg(long, with_env(), value_name = "BYTES")]
         pub checkpoint_bytes: Option<u64>,
         /// Number of old log entries to keep for servers that lag behind. A server that needs older
         /// ones gets a snapshot [default: 200000]
         #[arg(long, with_env(), value_name = "N")]
         pub log_keep_entries: Option<u64>,
-        /// Number of new log entries after which a snapshot is made and old entries are deleted
+        /// Number of new log entries after which a snapshot is taken and old entries are deleted
         /// [default: 100000]
         #[arg(long, with_env(), value_name = "N")]
         pub snapshot_after_entries: Option<u64>,
-        /// Free space that this server needs on the disk of its data directory, bytes. If a
-        /// majority of the servers have less, the cluster refuses new accounts, groups and members
-        /// [default: 268435456]
+        /// Free disk space required for the data directory, in bytes. If a majority of servers have
+        /// less, the cluster rejects new accounts, groups and members [default: 268435456]
         #[arg(long, with_env(), value_name = "BYTES")]
         pub disk_reserve_bytes: Option<u64>,
-        /// Maximum number of client connections. One client address may have three quarters of them
-        /// [default: 350]
+        /// Maximum number of client connections. A single IP address can use up to three quarters
+        /// of them [default: 350]
         #[arg(long, with_env(), value_name = "N")]
         pub connections_max: Option<u64>,
-        /// Addresses or networks of load balancers that send the client's address by the PROXY
-        /// protocol, version 2; repeat the flag, or separate with commas [default: none]
+        /// IP addresses or networks of load balancers that send the client's IP address via PROXY
+        /// protocol v2; repeat the flag, or separate with commas [default: none]
         #[arg(long, with_env(), value_name = "NETWORK", value_delimiter = ',')]
         pub proxy_protocol_from: Option<Vec<String>>,
-        /// Address to listen on for reverse proxies, by HTTP without TLS, such as 127.0.0.1:7480
+        /// Address to listen on for reverse proxies over plain HTTP, such as 127.0.0.1:7480
         /// [default: none]
         #[arg(long, with_env(), value_name = "HOST:PORT")]
         pub http_listen: Option<String>,
-        /// Addresses or networks of the reverse proxies that may connect to --http-listen. Their
-        /// headers X-Forwarded-For and Forwarded are trusted; repeat the flag, or separate with
-        /// commas [default: 127.0.0.0/8, ::1]
+        /// IP addresses or networks of the reverse proxies allowed to connect to --http-listen.
+        /// Their X-Forwarded-For and Forwarded headers are trusted; repeat the flag, or separate
+        /// with commas [default: 127.0.0.0/8, ::1]
         #[arg(long, with_env(), value_name = "NETWORK", value_delimiter = ',')]
         pub http_proxies: Option<Vec<String>>,
-        /// Serve neither metrics nor gRPC on that port, for proxies that forward every path
+        /// Do not serve metrics or gRPC on --http-listen; for proxies that forward every path
         #[arg(long, with_env(), optional_bool())]
         pub http_public: Option<bool>,
-        /// Number of server threads. One of them replicates; the others, if any, serve the clients
-        /// [default: one for each core, 8 at most]
+        /// Number of server threads. One handles replication; the others, if any, serve clients
+        /// [default: one per core, up to 8]
         #[arg(long, with_env(), value_name = "N")]
         pub server_threads: Option<u64>,
-        /// Cache for pages of the state, bytes [default: 16777216, less on a small machine]
+        /// Size of the state's page cache, in bytes [default: 16777216, less on a small host]
         #[arg(long, with_env(), value_name = "BYTES")]
         pub cache_bytes: Option<u64>,
-        /// Cache for recent log entries, bytes. Entries that are not on disk yet stay in it
-        /// beyond this size [default: 1048576]
+        /// Size of the cache for recent log entries, in bytes. Entries not yet written to disk stay
+        /// cached even above this limit [default: 1048576]
         #[arg(long, with_env(), value_name = "BYTES")]
         pub log_cache_bytes: Option<u64>,
         /// Settings in table `password` of the configuration file: hashing and limits.
@@ -268,35 +266,35 @@ settings! {
         /// Settings in table `fallback` of the configuration file.
         #[command(flatten)]
         pub fallback: FallbackConfigSection,
-        /// Addresses or networks that may read /metrics without an operator's certificate; repeat the flag, or
-        /// separate with commas [default: all]
+        /// IP addresses or networks allowed to read /metrics without an admin certificate; repeat
+        /// the flag, or separate with commas [default: all]
         #[arg(long, with_env(), value_name = "NETWORK", value_delimiter = ',')]
         pub metrics_from: Option<Vec<String>>,
-        /// Proxy for the HTTP requests that this server sends, such as http://USER:PASSWORD@proxy:3128; or `none`
+        /// Proxy for outgoing HTTP requests, such as http://USER:PASSWORD@proxy:3128; or `none`
         /// [default: $HTTPS_PROXY]
         #[arg(long, with_env(), hide_env_values = true, value_name = "URL|none")]
         pub outgoing_proxy: Option<String>,
-        /// Domains, addresses and networks that are reached without the outgoing proxy; repeat the flag, or separate
-        /// with commas [default: $NO_PROXY]
+        /// Domains, IP addresses and networks that bypass the outgoing proxy; repeat the flag, or
+        /// separate with commas [default: $NO_PROXY]
         #[arg(long, with_env(), value_name = "HOST", value_delimiter = ',')]
         pub outgoing_proxy_exceptions: Option<Vec<String>>,
-        /// Use the outgoing proxy also for plain HTTP and for loopback addresses [default: false]
+        /// Also use the outgoing proxy for plain HTTP and loopback addresses [default: false]
         #[arg(long, with_env(), optional_bool())]
         pub outgoing_proxy_all: Option<bool>,
-        /// URL of an OpenTelemetry collector that gets traces of requests, by HTTP without TLS,
-        /// such as http://127.0.0.1:4318 [default: none]
+        /// URL of an OpenTelemetry collector to send request traces to over plain HTTP, such as
+        /// http://127.0.0.1:4318 [default: none]
         #[arg(long, with_env(), value_name = "URL")]
         pub trace_collector: Option<String>,
-        /// Trace one in this many requests, if the client does not decide whether its request is
-        /// traced [default: 1]
+        /// Trace one in this many requests, unless the client makes the sampling decision [default:
+        /// 1]
         #[arg(long, with_env(), value_name = "N")]
         pub trace_one_in: Option<u64>,
-        /// File for the audit log, which has all changes, logins and refused requests; or `syslog`
-        /// [default: no audit log]
+        /// File for the audit log, which records all changes, logins and denied requests; or
+        /// `syslog` [default: no audit log]
         #[arg(long, with_env(), value_name = "FILE|syslog", value_hint = clap::ValueHint::FilePath)]
         pub audit_log: Option<AuditLogDestination>,
-        /// Limit for the file of the audit log and its predecessor FILE.1 together, bytes [default: none; 268435456 for
-        /// --fallback-audit-log]
+        /// Maximum combined size of the audit log file and its rotated copy FILE.1, in bytes
+        /// [default: none; 268435456 for --fallback-audit-log]
         #[arg(long, with_env(), value_name = "BYTES")]
         pub audit_log_bytes: Option<u64>,
         /// Format of log lines: `human` for sentences, `json` for one JSON object per line [default:
@@ -312,20 +310,20 @@ settings! {
 settings! {
     /// Settings in table `tls` of the configuration file: certificates.
     pub struct TlsConfigSection {
-        /// Certificate of the cluster's certificate authority, PEM
+        /// The cluster's CA certificate (PEM)
         #[arg(long, in_table("tls"), alias = "ca", value_name = "FILE")]
         pub ca: Option<PathBuf>,
-        /// This server's certificate, PEM
+        /// This server's certificate (PEM)
         #[arg(long, in_table("tls"), alias = "cert", value_name = "FILE")]
         pub cert: Option<PathBuf>,
-        /// The private key of this server's certificate, PEM
+        /// Private key for this server's certificate (PEM)
         #[arg(long, in_table("tls"), alias = "key", value_name = "FILE")]
         pub key: Option<PathBuf>,
-        /// Publicly trusted certificate with its intermediate certificates, PEM. Served to browsers
-        /// that connect by one of its host names [default: none]
+        /// Publicly trusted certificate, including intermediate certificates (PEM). Served to
+        /// browsers that connect to one of its hostnames [default: none]
         #[arg(long, in_table("tls"), value_name = "FILE")]
         pub public_cert: Option<PathBuf>,
-        /// The private key of the publicly trusted certificate, PEM
+        /// Private key for the publicly trusted certificate (PEM)
         #[arg(long, in_table("tls"), value_name = "FILE")]
         pub public_key: Option<PathBuf>,
     }
@@ -334,20 +332,20 @@ settings! {
 settings! {
     /// Settings in table `password` of the configuration file: hashing and limits.
     pub struct PasswordConfigSection {
-        /// Memory of one Argon2id hash, KiB [default: 19456]
+        /// Memory per Argon2id hash, in KiB [default: 19456]
         #[arg(long, in_table("password"), value_name = "KIB")]
         pub memory_kib: Option<u32>,
-        /// Number of passes (iterations) of one Argon2id hash [default: 2]
+        /// Number of passes (iterations) per Argon2id hash [default: 2]
         #[arg(long, in_table("password"), value_name = "N")]
         pub iterations: Option<u32>,
-        /// Parallelism (lanes) of one Argon2id hash [default: 1]
+        /// Parallelism (lanes) per Argon2id hash [default: 1]
         #[arg(long, in_table("password"), value_name = "N")]
         pub parallelism: Option<u32>,
-        /// Maximum number of passwords that are hashed at the same time [default: the number of
-        /// cores minus one, fewer on a small machine]
+        /// Maximum number of passwords hashed concurrently [default: the number of cores minus one,
+        /// fewer on a small host]
         #[arg(long, in_table("password"), value_name = "N")]
         pub threads: Option<usize>,
-        /// Maximum number of passwords that wait to be hashed. Further clients are told to retry
+        /// Maximum number of passwords waiting to be hashed. Additional clients are told to retry
         /// [default: 64]
         #[arg(long, in_table("password"), value_name = "N")]
         pub queue: Option<usize>,
@@ -358,9 +356,9 @@ settings! {
         /// not be a repetition, a sequence or a common word with digits [default: false]
         #[arg(long, in_table("password"), optional_bool())]
         pub nist: Option<bool>,
-        /// Networks from which many people log in from the same address, such as those of proxies and
-        /// web applications. Wrong passwords are not counted by such an address alone; repeat the
-        /// flag, or separate with commas [default: none]
+        /// Networks where many users log in from the same IP address, such as proxies and web apps.
+        /// Failed logins are not counted by IP address alone for these; repeat the flag, or
+        /// separate with commas [default: none]
         #[arg(
             long,
             in_table("password"),
@@ -382,12 +380,12 @@ settings! {
         /// Base DN: the distinguished name above all entries, such as dc=example,dc=org
         #[arg(long, in_table("ldap"), value_name = "DN")]
         pub base: Option<String>,
-        /// Accept LDAP requests and passwords without TLS, although others on the network can read
-        /// them [default: false]
+        /// Accept LDAP requests and passwords without TLS, even though others on the network can
+        /// read them [default: false]
         #[arg(long, in_table("ldap"), optional_bool())]
         pub without_tls: Option<bool>,
         /// While the cluster has no leader, let LDAP clients read and log in using this server's
-        /// local state, which may lack the latest changes [default: false]
+        /// local state, which may be missing the latest changes [default: false]
         #[arg(long, in_table("ldap"), optional_bool())]
         pub stale_reads: Option<bool>,
     }
@@ -396,8 +394,8 @@ settings! {
 settings! {
     /// Settings in table `sso` of the configuration file.
     pub struct SsoConfigSection {
-        /// While this server knows no leader, answer userinfo and introspection requests of apps
-        /// from its local state, which may lack the latest changes [default: false]
+        /// While this server has no known leader, serve userinfo and introspection requests from
+        /// its local state, which may be missing the latest changes [default: false]
         // The default id is the field's name, which the table `ldap` has too.
         // The id comes last, because `long` would take its name from it.
         #[arg(long, in_table("sso"), id = "sso.stale_reads", optional_bool())]
@@ -408,12 +406,12 @@ settings! {
 settings! {
     /// Settings in table `acme` of the configuration file.
     pub struct AcmeConfigSection {
-        /// Address to listen on for browsers while ACME is on [default: all addresses, at the port of the
-        /// public URL]
+        /// Address to listen on for browsers while ACME is enabled [default: all addresses, on the
+        /// port of the public URL]
         #[arg(long, in_table("acme"), value_name = "HOST:PORT")]
         pub https_listen: Option<String>,
-        /// Address to listen on for HTTP-01 challenges and the redirect to HTTPS while ACME is on
-        /// [default: all addresses, at port 80]
+        /// Address to listen on for HTTP-01 challenges and the redirect to HTTPS while ACME is
+        /// enabled [default: all addresses, on port 80]
         #[arg(long, in_table("acme"), id = "acme.http_listen", value_name = "HOST:PORT")]
         pub http_listen: Option<String>,
     }
@@ -422,40 +420,40 @@ settings! {
 settings! {
     /// Settings in table `mail` of the configuration file.
     pub struct MailConfigSection {
-        /// Mail server for invitations, links to set a password, and notices [default: none, no
-        /// mail is sent]
+        /// SMTP server for invitations, password reset links and notifications [default: none, no
+        /// email is sent]
         #[arg(long, in_table("mail"), value_name = "HOST:PORT")]
         pub server: Option<String>,
-        /// Sender address of mails, such as id@example.org
+        /// Sender address for emails, such as id@example.org
         #[arg(long, in_table("mail"), value_name = "ADDRESS")]
         pub from: Option<String>,
-        /// How TLS starts: `starttls`, as on port 587; `implicit`, with the connection, as on
-        /// port 465; or `none`, for a relay on this machine [default: starttls]
+        /// TLS mode: `starttls`, as on port 587; `implicit`, as on port 465; or `none`, for a relay
+        /// on this host [default: starttls]
         #[arg(long, in_table("mail"), value_enum)]
         pub tls: Option<MailTlsMode>,
-        /// User name for the login at the mail server [default: no login]
+        /// Username for the SMTP server [default: no login]
         #[arg(long, in_table("mail"), value_name = "NAME")]
         pub user: Option<String>,
-        /// File with the password for the mail server
+        /// File containing the password for the SMTP server
         #[arg(long, in_table("mail"), value_name = "FILE")]
         pub password_file: Option<PathBuf>,
-        /// Token endpoint for a login at the mail server by XOAUTH2 instead of a password [default: none]
+        /// Token URL for authenticating to the SMTP server with XOAUTH2 instead of a password
+        /// [default: none]
         #[arg(long, in_table("mail"), value_name = "URL")]
         pub token_address: Option<String>,
-        /// Client id at that token endpoint
+        /// OAuth client ID for XOAUTH2
         #[arg(long, in_table("mail"), value_name = "ID")]
         pub client_id: Option<String>,
-        /// File with the client secret for that token endpoint
+        /// File containing the OAuth client secret for XOAUTH2
         #[arg(long, in_table("mail"), value_name = "FILE")]
         pub client_secret_file: Option<PathBuf>,
-        /// Scopes to ask that token endpoint for, separated by spaces [default: none]
+        /// OAuth scopes to request for XOAUTH2, separated by spaces [default: none]
         #[arg(long, in_table("mail"), value_name = "SCOPES")]
         pub scope: Option<String>,
-        /// Certificates of the authorities that are trusted for the mail server, PEM [default:
-        /// those that the system trusts]
+        /// CA certificates to trust for the SMTP server (PEM) [default: the system's trusted CAs]
         #[arg(long, in_table("mail"), value_name = "FILE")]
         pub authorities: Option<PathBuf>,
-        /// Maximum number of invitations that are mailed in a minute [default: 600]
+        /// Maximum number of invitation emails sent per minute [default: 600]
         #[arg(long, in_table("mail"), value_name = "NUMBER")]
         pub invitations_per_minute: Option<u32>,
     }
@@ -468,10 +466,11 @@ settings! {
         /// made]
         #[arg(long, in_table("backup"), value_name = "DIR")]
         pub directory: Option<PathBuf>,
-        /// Interval between two backups, in minutes [default: that of the site, or 1440]
+        /// Interval between backups, in minutes [default: the site's setting, or 1440]
         #[arg(long, in_table("backup"), value_name = "N")]
         pub every_minutes: Option<u32>,
-        /// Number of backups to keep. Older ones that this server made are deleted [default: that of the site, or 7]
+        /// Number of backups to keep. Older backups made by this server are deleted [default: the
+        /// site's setting, or 7]
         #[arg(long, in_table("backup"), value_name = "N")]
         pub keep: Option<u32>,
         /// Public keys (age recipients) to encrypt backups with; repeat the flag, or separate with
@@ -490,13 +489,14 @@ settings! {
 settings! {
     /// Settings in table `fallback` of the configuration file: the choices of `quorid init`, which all others override.
     pub struct FallbackConfigSection {
-        /// Like --url, until single sign-on has an issuer; links then follow that
+        /// Like --url, but only until single sign-on has an issuer; links then use the issuer
         #[arg(long, in_table("fallback"), id = "fallback.url", value_name = "URL")]
         pub url: Option<String>,
         /// Directory for scheduled backups, unless --backup-directory is given
         #[arg(long, in_table("fallback"), value_name = "DIR")]
         pub backup_directory: Option<PathBuf>,
-        /// Public keys for the backups there, unless the site or --backup-recipients has some
+        /// Public keys for the backups in that directory, unless the site or --backup-recipients
+        /// sets any
         #[arg(long, in_table("fallback"), value_name = "AGE1...", value_delimiter = ',')]
         pub backup_recipients: Option<Vec<String>>,
         /// File for the audit log, unless --audit-log is given

@@ -226,11 +226,11 @@ fn errors_name_the_key_and_the_reason() {
         (&["--initial-servers=n1=a:5,a:6"], "`n1` appears twice"),
         (
             &["--initial-servers=N4=a:5,a:6"],
-            "`N4` cannot name a server",
+            "`N4` is not a valid server name",
         ),
         (
             &["--initial-servers=n4=0.0.0.0:5,a:6"],
-            "nobody can connect to `0.0.0.0:5`",
+            "`0.0.0.0:5` is not an address that others can connect to",
         ),
     ];
     for (flags, expected) in table {
@@ -324,7 +324,7 @@ fn a_login_by_token_needs_a_user_a_client_and_tls() {
         ),
         (
             &[user, address, id, secret, "--mail-password-file=a"],
-            Some("leave out one"),
+            Some("remove either"),
         ),
     ];
     for (flags, expected) in table {

@@ -168,7 +168,7 @@ fn check(rows: &impl StateTableReader) -> Result<FormatV1AccountTotals, Fault> {
             Entry::Vacant(free) => drop(free.insert(object.id)),
             Entry::Occupied(taken) => {
                 let (one, other) = (taken.get(), object.id);
-                let why = format!("{one} and {other} have the same login name, `{login_name}`");
+                let why = format!("{one} and {other} have the same username, `{login_name}`");
                 return Err(Fault::new("comparing login names", why));
             }
         }
@@ -230,7 +230,7 @@ fn account(key: &[u8], row: &[u8]) -> Result<(DirectoryObject, Option<StoredHash
     const READING: &str = "reading an account";
     let row = FormatV1Account::decode(row).or_fault(READING)?;
     if row.id != key {
-        return Err(Fault::new(READING, "it is not that of its id"));
+        return Err(Fault::new(READING, "it does not match its ID"));
     }
     let id = key.try_into().map(ObjectId::from_bytes).or_fault(READING)?;
     let reading = || format!("{READING}, {id}");

@@ -470,7 +470,7 @@ impl RebuildError {
     /// The next steps for the admin, the best one first.
     #[must_use]
     pub fn hints(&self) -> Vec<String> {
-        const IDLE: &str = "leave out --until for the latest point; the archive of an idle cluster ends at its last change";
+        const IDLE: &str = "omit --until for the latest point; the archive of an idle cluster ends at its last change";
         const KEY: &str = "a second --identity, with the backup key that replaced this one";
         match self {
             Self::TooEarly(_, start) => vec![format!("--until {}", start.revision)],

@@ -90,13 +90,11 @@ struct Progress {
 enum ScheduledBackupFailure {
     #[error("cannot use directory {path}: {error}")]
     Directory { path: String, error: io::Error },
-    #[error("the directory {0} does not answer")]
+    #[error("the directory {0} is not responding")]
     Hangs(PathBuf),
     #[error("cannot use the bucket: {0}")]
     Bucket(#[from] quorid_outbound::bucket::Error),
-    #[error(
-        "the secret of the bucket cannot be decrypted; try: quorid backup set --secret-file FILE"
-    )]
+    #[error("the bucket's secret cannot be decrypted; try: quorid backup set --secret-file FILE")]
     BucketSecret,
     #[error(transparent)]
     File(#[from] AtomicFileError),
@@ -107,7 +105,8 @@ enum ScheduledBackupFailure {
     #[error("{}; try: {}", BackupError::SecretMissing, ADVICE)]
     SecretMissing,
     #[error(
-        "it has revision {0}, which this cluster has not reached, so the cluster's data was rolled back; move the backups and their folder `log` elsewhere"
+        "it has revision {0}, which this cluster has not reached, so the cluster's data was rolled back; move the \
+         backups and their `log` folder elsewhere"
     )]
     RolledBack(u64),
     #[error(transparent)]

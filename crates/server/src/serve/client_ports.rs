@@ -115,7 +115,7 @@ pub(super) async fn bind(
     };
     bound.await.map_err(|error| {
         let why = if error.kind() == std::io::ErrorKind::PermissionDenied {
-            "ports below 1024 are for root, and for programs with the capability CAP_NET_BIND_SERVICE"
+            "ports below 1024 require root or the CAP_NET_BIND_SERVICE capability"
         } else {
             "is it free?"
         };

@@ -158,7 +158,7 @@ impl RunningServer {
             Arc::clone(&clock),
             Arc::clone(&entropy),
         );
-        let mailer = Arc::new(mailer.context("cannot send mail")?);
+        let mailer = Arc::new(mailer.context("cannot send email")?);
         let (phase, phases) = watch::channel(ShutdownPhase::Serving);
         let door = LateRouter::default();
         let connections_max = usize::try_from(config.connections_max)?;

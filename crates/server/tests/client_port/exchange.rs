@@ -228,8 +228,8 @@ async fn an_invalid_request_ends_the_stream_after_the_others_are_answered() {
         ..ExchangeRequest::default()
     };
     for (bad, said) in [
-        (nothing, "request 2 on the stream is of a type"),
-        (again, "request 1 on the stream is still under way"),
+        (nothing, "request 2 on the stream has a type"),
+        (again, "request 1 on the stream is still in progress"),
         (large, "message length too large"),
     ] {
         let mut stream = RequestStreamTestClient::open(&channel).await;

@@ -113,7 +113,7 @@ pub(super) async fn begin(request: &SsoHttpRequest) -> Result<BrowserReply, Serv
         }
         let entity: String = asked.issuer.chars().take(SHOWN_MAX).collect();
         let why = format!(
-            "no enabled app has the entity ID `{entity}`; an admin can add one with `quorid app add NAME --metadata \
+            "no enabled app has the entity ID `{entity}`; an admin can add one with `quorid app create NAME --metadata \
              FILE`"
         );
         return Ok(refused(request, &why));

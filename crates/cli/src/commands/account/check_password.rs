@@ -22,7 +22,7 @@ Examples:
 
 #[derive(Args, Debug)]
 pub(crate) struct CheckPasswordArgs {
-    /// Login name or UUID of the account
+    /// Username or UUID of the account
     #[arg(value_name = "USERNAME")]
     login_name: String,
     #[command(flatten)]
@@ -45,8 +45,9 @@ pub(crate) async fn run(args: CheckPasswordArgs, context: &Context) -> CommandRe
     if context.out.is_json() {
         AccountCliOutput::from(account).show(context)
     } else {
-        context
-            .out
-            .line(format!("the password is {}'s", escape(&account.login_name)))
+        context.out.line(format!(
+            "the password is correct for {}",
+            escape(&account.login_name)
+        ))
     }
 }

@@ -21,31 +21,31 @@ use crate::{
 pub(crate) const EXAMPLES: &str = "\
 Examples:
   quorid user create ana \"Ana Lima\"       prints the new account's UUID
-  quorid user create ana \"Ana Lima\" --set mail=ana@example.org --set department=Sales
-  quorid user create ana \"Ana Lima\" --set mail=ana@example.org --invite
+  quorid user create ana \"Ana Lima\" --set email=ana@example.org --set department=Sales
+  quorid user create ana \"Ana Lima\" --set email=ana@example.org --invite
   quorid user create ana \"Ana Lima\" --posix --set home=/home/ana --set shell=/bin/bash
-  quorid user create gitea --service --set description=\"Code hosting\"
+  quorid create gitea --service --set description=\"Code hosting\"
   quorid user create ana --password       asks for a password
   pass show ana | quorid user create ana \"Ana Lima\" --password-stdin
   quorid user create ana \"Ana Lima\" --output json | jq -r .revision";
 
 #[derive(Args, Debug)]
 pub(crate) struct CreateAccountArgs {
-    /// Login name of the new account, unique in the directory without regard to case
+    /// Username of the new account; must be unique, ignoring case
     #[arg(value_name = "USERNAME")]
     login_name: String,
-    /// The owner's real name [default: your name on this system; for an account that you create as an operator or with
-    /// --user, its login name]
+    /// The user's full name [default: your name on this system; the username if you create the
+    /// account as an admin or with --user]
     #[arg(value_name = "FULL_NAME")]
     real_name: Option<String>,
-    /// Create a service account, for a program; it has no real name
+    /// Create a service account, which has no full name
     #[arg(long, conflicts_with = "real_name")]
     service: bool,
     #[command(flatten)]
     password: PasswordInputCliOptions,
     #[command(flatten)]
     attributes: InitialAttributes,
-    /// Mail an invitation, with which the owner chooses a passkey or a password; needs --set mail=ADDRESS
+    /// Email the user an invitation to set up a passkey or a password; requires --set email=ADDRESS
     #[arg(long, conflicts_with_all = ["service", "password-source"])]
     invite: bool,
     /// Change nothing, and print what would be done
@@ -78,7 +78,7 @@ pub(crate) async fn run(args: CreateAccountArgs, context: &Context) -> CommandRe
         .as_ref()
         .filter(|it| looks_like_assignment(it))
     {
-        let why = format!("`{given}` would become the real name, but looks like ATTRIBUTE=VALUE");
+        let why = format!("`{given}` would become the full name, but looks like ATTRIBUTE=VALUE");
         return Err(CommandFailure::usage(why).hint(format!("--set {given}")));
     }
     let real_name = match args.real_name {
@@ -89,8 +89,8 @@ pub(crate) async fn run(args: CreateAccountArgs, context: &Context) -> CommandRe
     let (assign_posix_number, attributes) = (args.attributes.posix, args.attributes.values());
     if args.invite {
         if values(&attributes, "mail").is_empty() {
-            let failure = CommandFailure::usage("--invite needs a mail address");
-            return Err(failure.hint("--set mail=ADDRESS"));
+            let failure = CommandFailure::usage("--invite needs an email address");
+            return Err(failure.hint("--set email=ADDRESS"));
         }
         invitation::check_possible(context).await?;
     }

@@ -12,16 +12,16 @@ pub(crate) const EXAMPLES: &str = "\
 Examples:
   quorid user delete ana                  asks for the account's password if it is needed
   quorid user delete ana --password-file ana.pw
-  quorid user delete ana --etag 12f3      only if nobody changed it since";
+  quorid user delete ana --etag 12f3      only if it has not changed since";
 
 #[derive(Args, Debug)]
 pub(crate) struct DeleteAccountArgs {
-    /// Login name or UUID of the account to delete
+    /// Username, email address or UUID of the account to delete
     #[arg(value_name = "USERNAME")]
     login_name: String,
     #[command(flatten)]
     password: PasswordInputCliOptions,
-    /// Delete the account only if it still has this etag, as `lookup` shows it
+    /// Delete the account only if it still has this etag, as shown by `lookup`
     #[arg(long)]
     etag: Option<String>,
     /// Change nothing, and print what would be done

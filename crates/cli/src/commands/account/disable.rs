@@ -21,12 +21,12 @@ use crate::{
 
 pub(crate) const DISABLE_EXAMPLES: &str = "\
 Examples:
-  quorid user disable ana                 from the printed revision on, every server refuses ana
-  quorid user disable ana --wait          returns when every app has confirmed, and lists what is left to do by hand
+  quorid user disable ana                 all servers deny ana access as of the printed revision
+  quorid user disable ana --wait          waits until every app has confirmed, and lists the remaining manual steps
   quorid user disable ana --output json | jq -r '.apps[] | select(.told | not).client_id'
 
 The output lists the apps that the account was logged in to. The account keeps its attributes and groups.
-No sync or SCIM client enables it again; `quorid user enable ana` does.";
+A sync or SCIM client cannot enable it again; use `quorid user enable ana`.";
 
 pub(crate) const ENABLE_EXAMPLES: &str = "\
 Examples:
@@ -37,7 +37,7 @@ disables them again; the output names it.";
 
 #[derive(Args, Debug)]
 pub(crate) struct ActivationArgs {
-    /// Login name or UUID of the account
+    /// Username, email address or UUID of the account
     #[arg(value_name = "USERNAME")]
     login_name: String,
 }
@@ -46,7 +46,7 @@ pub(crate) struct ActivationArgs {
 pub(crate) struct DisableArgs {
     #[command(flatten)]
     account: ActivationArgs,
-    /// Wait until every app that gets deliveries has confirmed, for 30 s or --timeout
+    /// Wait up to 30 s, or --timeout, until every provisioned app has confirmed
     #[arg(long)]
     wait: bool,
     /// Change nothing, and print what the account would lose
@@ -91,7 +91,7 @@ pub(crate) async fn disable(args: DisableArgs, context: &Context) -> CommandResu
         return receipt.check();
     }
     context.out.line(format!(
-        "{login_name} is disabled: every server refuses it from revision {revision} on"
+        "{login_name} is disabled: all servers deny access as of revision {revision}"
     ))?;
     for app in &apps {
         let client_id = escape(&app.client_id);
@@ -101,7 +101,7 @@ pub(crate) async fn disable(args: DisableArgs, context: &Context) -> CommandResu
     }
     if !apps.is_empty() {
         context.out.line(format!(
-            "until {until}, these apps may accept a token that they got before"
+            "these apps may accept previously issued tokens until {until}"
         ))?;
     }
     if !args.wait {

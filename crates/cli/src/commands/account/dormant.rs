@@ -14,10 +14,10 @@ use crate::shared::{
 
 pub(super) const EXAMPLES: &str = "\
 Examples:
-  quorid user inactive --after 90d                a dry run
+  quorid user inactive --after 90d                  a dry run
   quorid cluster settings --set dormant_after=90d   warns them, and disables them 14 days later
-  quorid user inactive                            who is warned, and until when
-  quorid modify ana --set never_dormant=true        an exception";
+  quorid user inactive                              who has been warned, and their deadlines
+  quorid user modify ana --set never_dormant=true   exempts ana";
 
 #[derive(Args, Debug)]
 pub(crate) struct DormantArgs {
@@ -30,17 +30,18 @@ pub(super) async fn run(args: DormantArgs, context: &Context) -> CommandResult {
     let report = context.client.list_dormant_accounts(args.after).await?;
     if report.after_ms == 0 {
         return Err(CommandFailure::usage(
-            "the setting dormant_after is 0, so no account counts as dormant",
+            "the dormant_after setting is 0, so no user counts as inactive",
         )
         .hint("--after 90d, for a dry run"));
     }
     let total = report.total;
     if report.held {
         context.out.warn(&format!(
-            "with so many, nobody is warned or disabled; to approve them: quorid cluster settings --set dormant_limit={total}"
+            "too many users are inactive, so none are warned or disabled; to approve them: quorid cluster settings \
+             --set dormant_limit={total}"
         ));
     }
-    let mut table = TextTable::new(&["login name", "last login", "disabled at", "mail"]);
+    let mut table = TextTable::new(&["username", "last login", "disabled at", "mail"]);
     let mut accounts = Vec::new();
     for account in &report.accounts {
         let last_login = time(account.last_login_day);
@@ -64,9 +65,9 @@ pub(super) async fn run(args: DormantArgs, context: &Context) -> CommandResult {
         }));
     }
     let text = if total == 0 {
-        "no account is dormant".to_owned()
+        "no inactive users".to_owned()
     } else {
-        format!("{table}\n{total} in all")
+        format!("{table}\n{total} in total")
     };
     let json = json!({"accounts": accounts, "total": total, "after_ms": report.after_ms, "held": report.held});
     context.out.result(&json, text)

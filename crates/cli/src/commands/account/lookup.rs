@@ -17,7 +17,7 @@ Examples:
 
 #[derive(Args, Debug)]
 pub(crate) struct LookupAccountArgs {
-    /// Login name, mail address or UUID of the account to show
+    /// Username, email address or UUID of the account to show
     #[arg(value_name = "USERNAME")]
     login_name: String,
     #[command(flatten)]

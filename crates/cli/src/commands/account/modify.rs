@@ -20,22 +20,22 @@ use crate::shared::{
 
 pub(crate) const EXAMPLES: &str = "\
 Examples:
-  quorid user modify ana ana.lima         renames; the UUID stays
+  quorid user modify ana ana.lima         renames the user; the UUID stays the same
   quorid user modify ana --full-name \"Ana Lima-Cruz\"
-  quorid user modify ana --set mail=ana@example.org --add phone=\"+351 21 000 0000\" --clear title
+  quorid user modify ana --set email=ana@example.org --add phone=\"+351 21 000 0000\" --clear title
   quorid user modify ana --new-password   asks for the new one, and for the old one if needed
   quorid user modify ana ana.lima --etag \"$(quorid user show ana --output json | jq -r .etag)\"
   printf '%s\\n' \"$OLD\" \"$NEW\" | quorid user modify ana --password-stdin --new-password-stdin";
 
 #[derive(Args, Debug)]
 pub(crate) struct ModifyAccountArgs {
-    /// Current login name of the account, or its UUID
+    /// Current username, email address or UUID of the account
     #[arg(value_name = "USERNAME")]
     pub(crate) old_login_name: String,
-    /// New login name of the account; required unless another option changes the account
+    /// New username; required unless another option changes the account
     #[arg(value_name = "NEW_USERNAME")]
     new_login_name: Option<String>,
-    /// New real name of the account's owner
+    /// New full name of the user
     #[arg(long = "full-name", alias = "real-name", value_name = "NAME")]
     real_name: Option<String>,
     #[command(flatten)]
@@ -44,7 +44,7 @@ pub(crate) struct ModifyAccountArgs {
     password: PasswordInputCliOptions,
     #[command(flatten)]
     new_password: NewPasswordOptions,
-    /// Change the account only if it still has this etag, as `lookup` shows it
+    /// Modify the account only if it still has this etag, as shown by `lookup`
     #[arg(long)]
     etag: Option<String>,
     /// Change nothing, and print what would be done
@@ -54,7 +54,7 @@ pub(crate) struct ModifyAccountArgs {
 
 pub(crate) async fn run(args: ModifyAccountArgs, context: &Context) -> CommandResult {
     if let Some(name) = args.new_login_name.as_ref().filter(|it| it.contains('=')) {
-        let why = format!("`{name}` cannot be the new login name, because it contains `=`");
+        let why = format!("`{name}` cannot be the new username, because it contains `=`");
         return Err(CommandFailure::usage(why).hint(format!("--set {name}")));
     }
     let current_password = args
@@ -73,8 +73,8 @@ pub(crate) async fn run(args: ModifyAccountArgs, context: &Context) -> CommandRe
         && edits.is_empty()
         && password == PasswordChange::Keep
     {
-        return Err(CommandFailure::usage("no change is given")
-            .hint("a new login name, --full-name, --set, --new-password or --remove-password"));
+        return Err(CommandFailure::usage("no changes specified")
+            .hint("a new username, --full-name, --set, --new-password or --remove-password"));
     }
     let mut change = UpdateAccount::of(context.user(&args.old_login_name).await?);
     change.login_name = args.new_login_name;
@@ -128,7 +128,7 @@ pub(crate) fn read_current_password(
     context: &Context,
 ) -> CommandResult<Password> {
     let prompt = PasswordPrompt {
-        text: &format!("Password of {}: ", escape(login_name)),
+        text: &format!("Current password for {}: ", escape(login_name)),
         twice: false,
         option: "--password",
     };

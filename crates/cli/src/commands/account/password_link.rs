@@ -15,21 +15,21 @@ pub(crate) const EXAMPLES: &str = "\
 Examples:
   quorid password-link ana                   prints a link for Ana, valid for a day
   quorid password-link ana --expires 1h
-  quorid password-link --new-admin        for a new operator who has no account yet
+  quorid password-link --new-admin           for a new admin who has no account yet
 
-The link works once, for anybody who has it, so send it only to the owner of the account. A newer link invalidates it.";
+Anyone who has the link can use it once, so send it only to the account's owner. A newer link invalidates it.";
 
 const WEEK: Duration = Duration::from_secs(7 * 24 * 60 * 60);
 
 #[derive(Args, Debug)]
 pub(crate) struct PasswordLinkArgs {
-    /// Login name of the account whose password the link sets
+    /// Username, email address or UUID of the account whose password the link sets
     #[arg(required_unless_present = "new_operator")]
     account: Option<String>,
-    /// Validity of the password link, such as 1h or 3d, at most a week [default: a day]
+    /// Lifetime of the link, such as 1h or 3d; at most a week [default: a day]
     #[arg(long, value_name = "TIME", value_parser = within_a_week)]
     expires: Option<Duration>,
-    /// Create an account with the role operator, whose owner chooses its name in the browser
+    /// Create a user with the Admin role, who chooses a username in the browser
     #[arg(long = "new-admin", alias = "new-operator", conflicts_with = "account")]
     new_operator: bool,
 }
@@ -42,7 +42,7 @@ fn within_a_week(text: &str) -> Result<Duration, String> {
         Ok(span)
     } else {
         Err(format!(
-            "`{text}` is more than a week; make another link when it is needed"
+            "`{text}` is more than a week; create another link when it is needed"
         ))
     }
 }
@@ -75,7 +75,7 @@ pub(crate) async fn run(args: PasswordLinkArgs, context: &Context) -> CommandRes
 
 pub(crate) fn show(link: &CreatePasswordLinkResponse, context: &Context) -> CommandResult {
     let note = format!(
-        "the link works once, until {}, for anybody who has it",
+        "the link works once, until {}, for anyone who has it",
         time(link.expire_time)
     );
     context.out.note(&note);
@@ -89,7 +89,10 @@ async fn warn_of_factors(user: &AccountName, account: &str, context: &Context) {
         && !listed.factors.is_empty()
     {
         let name = listed.login_name;
-        context.out.note(&format!("{name} still needs a second factor after this link; if it is lost: quorid mfa reset {name} --link"));
+        context.out.note(&format!(
+            "{name} still needs MFA after using this link; if the MFA method is lost: quorid \
+            mfa reset {name} --link"
+        ));
     }
 }
 

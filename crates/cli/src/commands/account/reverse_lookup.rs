@@ -13,7 +13,7 @@ use crate::{
 pub(crate) const EXAMPLES: &str = "\
 Examples:
   quorid reverse-lookup 0198f3a2-7c41-7d60-8a55-0d2f6b1c9e77
-  quorid reverse-lookup \"$(quorid create ana 'Ana Lima')\"";
+  quorid reverse-lookup \"$(quorid user create ana 'Ana Lima')\"";
 
 #[derive(Args, Debug)]
 pub(crate) struct LookupByUuidArgs {
@@ -25,7 +25,7 @@ pub(crate) struct LookupByUuidArgs {
 }
 
 fn uuid(text: &str) -> Result<Uuid, String> {
-    parse_uuid(text).map_err(|why| format!("{why}; a login name is for `quorid lookup`"))
+    parse_uuid(text).map_err(|why| format!("{why}; to look up a username, use `quorid lookup`"))
 }
 
 pub(crate) async fn run(args: LookupByUuidArgs, context: &Context) -> CommandResult {

@@ -20,7 +20,7 @@ In sshd_config, with the full path of `quorid` and a client.toml that the user `
 
 #[derive(Args, Debug)]
 pub(crate) struct ShowSshKeysArgs {
-    /// Login name or UUID of the account whose keys are printed
+    /// Username or UUID of the account whose keys are printed
     #[arg(value_name = "USERNAME")]
     login_name: String,
     #[command(flatten)]

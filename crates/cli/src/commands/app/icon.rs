@@ -20,7 +20,7 @@ use crate::shared::{
 
 #[derive(Args, Debug)]
 pub(crate) struct IconArgs {
-    /// Name of the app, which is its client id
+    /// Name (client ID) of the app
     name: String,
     /// A PNG, JPEG, WebP or SVG file of up to 32 KiB
     #[arg(required_unless_present = "remove")]
@@ -43,7 +43,7 @@ pub(super) async fn run(args: IconArgs, context: &Context) -> CommandResult {
     let sso = context.client.change_sso(change).await?;
     let has_icon = sso.apps_with_icon.contains(&app.id);
     if !has_icon && !args.remove {
-        let failure = CommandFailure::usage("the leader's version has no icons");
+        let failure = CommandFailure::usage("the leader's version does not support icons");
         return Err(failure.hint("upgrade all servers"));
     }
     let json = json!({

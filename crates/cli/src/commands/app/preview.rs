@@ -16,14 +16,16 @@ use crate::shared::{
 
 #[derive(Args, Debug)]
 pub(crate) struct PreviewArgs {
-    /// Name of the app or machine
+    /// Name of the app or M2M app
     name: String,
-    /// Login name or id of the person who logs in [default: nobody; the client gets a token for itself]
+    /// Username, email address or UUID of the user who logs in [default: none; the client gets a
+    /// token for itself]
     person: Option<String>,
-    /// Scopes that the app asks for, separated by spaces [default for a person: openid profile email phone groups]
+    /// Scopes that the app requests, separated by spaces [default for a user: openid profile email
+    /// phone groups]
     #[arg(long, value_name = "SCOPES")]
     scope: Option<String>,
-    /// Address of the API for which the app asks for a token
+    /// URL of the API for which the app requests a token
     #[arg(long, value_name = "URL")]
     resource: Option<String>,
 }
@@ -57,7 +59,7 @@ pub(super) async fn run(args: PreviewArgs, context: &Context) -> CommandResult {
     };
     if args.person.is_none() && is_app(&to_service(&app)) {
         let name = &app.login_name;
-        let failure = CommandFailure::usage(format!("people log in to `{name}`: name one of them"));
+        let failure = CommandFailure::usage(format!("users log in to `{name}`, so specify a user"));
         return Err(failure.hint(format!("quorid app preview {name} PERSON")));
     }
     let request = PreviewClaimsRequest {
@@ -91,9 +93,9 @@ impl Preview {
         let (app, person) = (&self.name, &self.login_name);
         let verdict = match (self.allowed, app == person) {
             (true, true) => format!("{app} gets a token"),
-            (true, false) => format!("{person} may open {app}"),
+            (true, false) => format!("{person} has access to {app}"),
             (false, true) => format!("{app} gets no token"),
-            (false, false) => format!("{person} may not open {app}"),
+            (false, false) => format!("{person} does not have access to {app}"),
         };
         let lines = [&verdict, &self.refusal]
             .into_iter()

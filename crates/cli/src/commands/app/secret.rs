@@ -20,9 +20,9 @@ use crate::{
 
 #[derive(Args, Debug)]
 pub(crate) struct SecretArgs {
-    /// Name of the app, which is its client id
+    /// Name (client ID) of the app
     name: String,
-    /// Note about the use of the new client secret, such as the host that has it
+    /// Label for the new client secret, such as the host that uses it
     #[arg(
         long,
         value_name = "TEXT",
@@ -30,10 +30,10 @@ pub(crate) struct SecretArgs {
         hide_default_value = true
     )]
     label: String,
-    /// Validity of the new client secret, such as 90d [default: until it is revoked]
+    /// Lifetime of the new client secret, such as 90d [default: never expires]
     #[arg(long, value_name = "TIME", value_parser = lifetime)]
     expires: Option<Duration>,
-    /// Revoke the client secret with this id, as `quorid app show` shows it, instead of adding one
+    /// Revoke the client secret with this ID, as shown by `quorid app show`, instead of adding one
     #[arg(long, value_name = "ID", conflicts_with_all = ["label", "expires"])]
     revoke: Option<String>,
 }

@@ -31,9 +31,9 @@ use crate::shared::{
 
 #[derive(Args, Debug)]
 pub(crate) struct ShowAppArgs {
-    /// Name of the app, which is its client id
+    /// Name (client ID) of the app
     name: String,
-    /// Print the settings of this program [default: of those that fit the app's addresses]
+    /// Print the settings for this preset [default: the presets that match the app's URLs]
     #[arg(long, value_parser = spec::preset_names())]
     preset: Option<String>,
     #[command(flatten)]
@@ -118,10 +118,9 @@ fn presets(
     match wanted.filter(|_| presets.is_empty()) {
         None => Ok(presets),
         Some(wanted) => {
-            let why =
-                format!("the app `{name}` does not have the addresses of the preset {wanted}");
+            let why = format!("the URLs of the app `{name}` do not match the preset {wanted}");
             let hint =
-                format!("quorid app add NAME --preset {wanted} --url https://app.example.org");
+                format!("quorid app modify NAME --preset {wanted} --url https://app.example.org");
             Err(CommandFailure::usage(why).hint(hint))
         }
     }

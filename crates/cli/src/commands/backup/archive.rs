@@ -35,7 +35,7 @@ pub(crate) struct ArchiveOptions {
     /// Restore the state at this time, such as 2027-01-04T09:30:00Z, or at this revision [default: the latest point]
     #[arg(long, value_name = "TIME|REVISION", value_parser = until)]
     until: Option<Until>,
-    /// The cluster to restore if there are backups of several, as `quorid backup list` shows it
+    /// The cluster to restore if there are backups of several, as shown by `quorid backup list`
     #[arg(long, value_name = "ID")]
     cluster: Option<String>,
     #[command(flatten)]
@@ -56,7 +56,7 @@ pub(super) fn open(
 ) -> CommandResult<(Archive, Vec<Lineage>)> {
     if location.starts_with("s3://") {
         return Err(
-            CommandFailure::usage("a bucket is given by its HTTPS URL, not by s3://").hint(
+            CommandFailure::usage("specify the bucket by its HTTPS URL, not by s3://").hint(
                 "https://BUCKET.s3.REGION.amazonaws.com/FOLDER, or https://ENDPOINT/BUCKET/FOLDER",
             ),
         );
@@ -97,9 +97,9 @@ impl ArchiveOptions {
         if !is_url(&text) && !location.is_dir() {
             if self.are_given() {
                 return Err(CommandFailure::usage(format!(
-                    "`{text}` is neither a bucket's URL nor a directory"
+                    "`{text}` is neither a bucket URL nor a directory"
                 ))
-                .hint("the bucket or directory that has the backups and their folder `log`"));
+                .hint("the bucket or directory that contains the backups and their `log` folder"));
             }
             return Ok(None);
         }
@@ -132,7 +132,8 @@ impl ArchiveOptions {
                 }));
             }
             (Some(_), others) => format!(
-                "`{text}` has backups of {} clusters, because each restore begins a new one; which one should be restored? The newest is last",
+                "`{text}` has backups of {} clusters, because each restore creates a new one; choose one to restore \
+                 (the newest is last)",
                 others + 1
             ),
             (None, _) => format!("`{text}` has no backups of that cluster"),
@@ -210,7 +211,7 @@ impl Chosen {
         });
         if !self.lineage.has_log() {
             out.warn(
-                "this place has no archived log for the cluster, so only the backup was restored",
+                "this location has no archived log for the cluster, so only the backup was restored",
             );
         }
         let recipients = &rebuilt.summary.recipients;
@@ -231,7 +232,7 @@ impl Chosen {
 
 fn until(text: &str) -> Result<Until, &'static str> {
     const EXPECTED: &str =
-        "give a revision, or a time such as 2027-01-04T09:30:00Z or 2027-01-04T10:30:00+01:00";
+        "expected a revision, or a time such as 2027-01-04T09:30:00Z or 2027-01-04T10:30:00+01:00";
     if let Ok(revision) = text.parse() {
         return Ok(Until::Revision(revision));
     }

@@ -25,12 +25,12 @@ Examples:
   quorid backup list /var/backups/quorid
   quorid backup list https://s3.example.org/backups/quorid --access-key ID --secret-file secret.txt
 
-With a place, the command needs no server and no backup key. It also shows the periods that can be restored, judging by
-the names of the files. Only a restore drill proves that they are intact.";
+With a location, the command needs no server and no backup key. It also shows the periods that can be restored, based
+on the file names. Only a restore drill proves that the files are intact.";
 
 #[derive(Args, Debug)]
 pub(crate) struct ListArgs {
-    /// A directory, or the URL of a bucket [default: the places that the servers use]
+    /// A directory or a bucket URL [default: the locations that the servers use]
     #[arg(value_name = "PLACE")]
     place: Option<String>,
     #[command(flatten)]
@@ -49,7 +49,7 @@ pub(super) fn run(outer: ConnectionOptions, command: ClientArgs<ListArgs>) -> Ex
 async fn ask_servers(args: ListArgs, context: &Context) -> CommandResult {
     if args.bucket.are_given() {
         return Err(
-            CommandFailure::usage("the options for a bucket need its URL")
+            CommandFailure::usage("the bucket options require a bucket URL")
                 .hint("quorid backup list URL ..."),
         );
     }

@@ -28,7 +28,7 @@ use crate::shared::{
 
 /// Advice for a key that is shown once.
 pub(crate) const KEY_ADVICE: &str =
-    "save it off this machine now: no server has it, and no backup opens without it";
+    "save it off this host now: no server has it, and backups cannot be decrypted without it";
 /// Interval at which `now` asks for the result. The servers cache their reports as long.
 const ASK_EVERY: Duration = Duration::from_secs(1);
 /// Time after which `now` stops waiting.
@@ -37,7 +37,7 @@ const WAIT_MAX: Duration = Duration::from_secs(60 * 60);
 const SHOW_EXAMPLES: &str = "\
 Examples:
   quorid backup show
-  quorid backup show --output json | jq -r .gap      empty if a backup would outlive the loss of a machine";
+  quorid backup show --output json | jq -r .gap      empty if a backup would survive the loss of a host";
 
 const SET_EXAMPLES: &str = "\
 Examples:
@@ -45,26 +45,26 @@ Examples:
   quorid backup set --bucket https://backups.s3.eu-west-1.amazonaws.com/quorid --region eu-west-1 --role instance
   quorid backup set --every-minutes 360 --keep 28
   quorid backup set --new-key               replaces the key, and shows the new one once
-  quorid backup set --bucket ''             sends no more backups there
+  quorid backup set --bucket ''             stops sending backups to the bucket
 
-The settings hold for all servers at once. A bucket is stored only if it works. A table [backup] in a server's
-configuration file wins for its directory. Needs single sign-on.";
+The settings apply to all servers at once. A bucket is saved only if it works. A [backup] table in a server's
+configuration file takes precedence for that server's directory. Requires single sign-on.";
 
 const NOW_EXAMPLES: &str = "\
 Examples:
   quorid backup now                         before an upgrade
 
-The exit code is 1 if the backup fails in one of the places.";
+The exit code is 1 if the backup fails in any location.";
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum BackupsCommand {
-    /// Shows the last backup and the latest recoverable time in each place
+    /// Shows the last backup and the latest recoverable time in each location
     #[command(after_help = SHOW_EXAMPLES)]
     Show(ClientArgs<NoArgs>),
     /// Sets the schedule, the key or the S3 bucket
     #[command(after_help = SET_EXAMPLES)]
     Set(Box<ClientArgs<SetArgs>>),
-    /// Makes a backup in each place, and waits for it
+    /// Creates a backup in each location, and waits for it
     #[command(after_help = NOW_EXAMPLES)]
     Now(ClientArgs<NoArgs>),
 }
@@ -72,16 +72,16 @@ pub(crate) enum BackupsCommand {
 /// Options that are left out keep their values.
 #[derive(Args, Debug)]
 pub(crate) struct SetArgs {
-    /// Interval between two backups
+    /// Interval between backups
     #[arg(long, value_name = "NUMBER", value_parser = clap::value_parser!(u32).range(1..))]
     every_minutes: Option<u32>,
-    /// Number of backups that each place keeps
+    /// Number of backups to keep in each location
     #[arg(long, value_name = "NUMBER", value_parser = clap::value_parser!(u32).range(1..))]
     keep: Option<u32>,
-    /// Encrypt for this age public key instead of the present ones; may be given several times
+    /// Encrypt to this age public key instead of the current ones; can be repeated
     #[arg(long = "recipient", value_name = "AGE1...")]
     recipients: Vec<BackupPublicKey>,
-    /// Encrypt for a new key instead of the present ones, and show it once
+    /// Encrypt to a new key instead of the current ones, and show it once
     #[arg(long)]
     new_key: bool,
     /// Endpoint, bucket and folder, such as https://s3.example.org/backups/quorid; '' for none
@@ -89,12 +89,12 @@ pub(crate) struct SetArgs {
     bucket: Option<String>,
     #[command(flatten)]
     access: BucketOptions,
-    /// Store the settings without trying the bucket
+    /// Save the settings without testing the bucket
     #[arg(long)]
     no_test: bool,
     #[command(flatten)]
     ca: CaKeyOptions,
-    /// Change the key although the old one is lost, and with it the only copy of the CA key
+    /// Change the key even though the old one is lost, and with it the only copy of the CA key
     #[arg(long)]
     old_key_lost: bool,
 }
@@ -173,7 +173,7 @@ async fn set(args: SetArgs, context: &Context) -> CommandResult {
     });
     context.out.result(
         &json,
-        text + "saved for all servers; `quorid backup show` has the results",
+        text + "saved for all servers; see `quorid backup show` for the results",
     )?;
     // The old key stops working only once the user has the new one.
     context.out.flush()?;
@@ -214,7 +214,8 @@ async fn add_ca_recipients(
         .key
         .exists();
     if !status.is_only_ca_key && !has_file && ca.keys.identities.is_empty() {
-        context.out.warn("the CA key stays encrypted to the old backup key; keep that until you have run: quorid cert manage");
+        context.out.warn("the CA key stays encrypted to the old backup key; keep that key until you have run: quorid \
+            cert manage");
         return Ok(Vec::new());
     }
     let authority = ca.trusted_authority(context).await;
@@ -270,7 +271,7 @@ async fn now(context: &Context) -> CommandResult {
         if is_open || places(&site).iter().any(|place| place.revision < due) {
             return Err(CommandFailure::check_failed(
                 Cause::CheckFailed,
-                "the backup was not made in every place",
+                "the backup was not created in every location",
             ));
         }
         return Ok(());
@@ -338,7 +339,7 @@ fn show(site: &SiteSettings, context: &Context) -> CommandResult {
     }
     let json = json!({ "settings": site.backups, "places": places(site), "gap": site.backup_gap });
     let verdict = match site.backup_gap.as_str() {
-        "" => "a recent backup with the keys was read back, and outlives the loss of a machine"
+        "" => "a recent backup that includes the keys was verified, and would survive the loss of a host"
             .to_owned(),
         gap => format!("MISSING: {}", escape(gap)),
     };

@@ -20,7 +20,7 @@ use crate::{
 /// Options of the commands that sign with the CA.
 #[derive(Args, Debug)]
 pub(crate) struct CaKeyOptions {
-    /// Directory with the certificate authority's ca.crt and ca.key [default: that of --ca]
+    /// Directory with the CA's ca.crt and ca.key [default: the directory of --ca]
     #[arg(long = "ca-dir", alias = "authority", value_name = "DIR")]
     authority: Option<PathBuf>,
     #[command(flatten)]
@@ -37,7 +37,7 @@ impl CaKeyOptions {
         let authority = self.authority(context).await?;
         if !is_in(&context.ca, &authority)? {
             let why = format!(
-                "{} has the key of another CA than the cluster's",
+                "the CA key in {} does not belong to the cluster's CA",
                 self.dir(context).display()
             );
             return Err(CommandFailure::usage(why));
@@ -60,8 +60,9 @@ impl CaKeyOptions {
             return recover(sealed, &self.keys, &context.ca);
         }
         Err(
-            CommandFailure::usage(format!("cannot sign a certificate here: {error}"))
-                .hint("run this where the authority's key is, or name its directory with --ca-dir"),
+            CommandFailure::usage(format!("cannot sign a certificate here: {error}")).hint(
+                "run this on the host that has the CA key, or pass its directory with --ca-dir",
+            ),
         )
     }
 }
@@ -78,17 +79,16 @@ pub(crate) fn recover<'a>(
     })?;
     let authority = open(sealed, &keys)?.ok_or_else(|| {
         CommandFailure::input("this backup key does not decrypt the CA key").hint(
-            "the cluster's current backup key; if it was changed in the console, the one before",
+            "the cluster's current backup key; if it was changed in the console, the previous one",
         )
     })?;
     if !is_in(trusted, &authority)? {
         let why = format!(
-            "the cluster keeps the key of another CA than that in {}",
+            "the CA key stored in the cluster does not belong to the CA in {}",
             trusted.display()
         );
-        return Err(
-            CommandFailure::input(why).hint("quorid cert manage, where the current ca.key is")
-        );
+        return Err(CommandFailure::input(why)
+            .hint("quorid cert manage, on the host that has the current ca.key"));
     }
     Ok(authority)
 }

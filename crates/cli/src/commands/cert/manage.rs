@@ -23,17 +23,18 @@ use crate::shared::{
 
 pub(super) const EXAMPLES: &str = "\
 Examples:
-  quorid cert manage                         where ca.key is
+  quorid cert manage                         on the host that has ca.key
   quorid cert manage --identity key.txt      with the backup key instead
 
 Signs renewals for each server until the CA expires, and stores the CA key in the cluster, encrypted to the backup key.
-It is safe to repeat. Needs feature level 15.";
+It is safe to run again. Requires feature level 15.";
 
 #[derive(Args, Debug)]
 pub(crate) struct ManageArgs {
     #[command(flatten)]
     ca: CaKeyOptions,
-    /// Delete ca.key afterwards; needs the backup key, to prove that it decrypts the cluster's copy
+    /// Delete ca.key afterward; requires the backup key, to verify that it decrypts the cluster's
+    /// copy
     #[arg(long)]
     remove_ca_key: bool,
     #[command(flatten)]
@@ -74,7 +75,7 @@ pub(super) async fn run(args: ManageArgs, context: &Context) -> CommandResult {
     let recipients = &status.backup_recipients;
     let until = time_of_ms(authority.expires().0);
     let mut text = format!(
-        "the certificates of {} renew themselves; the CA expires at {until}",
+        "the certificates of {} renew automatically; the CA expires at {until}",
         escape(&servers.join(", "))
     );
     if recipients.is_empty() {
@@ -95,9 +96,12 @@ pub(super) async fn run(args: ManageArgs, context: &Context) -> CommandResult {
         .iter()
         .find(|member| !servers.contains(&member.name.as_str()))
     {
-        let why = format!("{} does not answer, so it got no renewals", missing.name);
+        let why = format!(
+            "{} is not responding, so it received no renewals",
+            missing.name
+        );
         return Err(CommandFailure::partly_done(Cause::Certificate, why)
-            .hint("run this again once it does"));
+            .hint("run this again once it responds"));
     }
     Ok(())
 }

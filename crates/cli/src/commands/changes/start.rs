@@ -20,7 +20,7 @@ impl FromStr for Start {
     fn from_str(text: &str) -> Result<Self, Self::Err> {
         let revision = text.parse().map(Self::AfterRevision);
         revision.or_else(|_| text.parse().map(Self::At)).map_err(|_| {
-            "it is not a number, a date such as 2026-12-01, or a time such as 2026-12-01T14:30:00+01:00"
+            "expected a number, a date such as 2026-12-01, or a time such as 2026-12-01T14:30:00+01:00"
         })
     }
 }
@@ -45,7 +45,7 @@ impl Start {
                 && why.reason == Reason::ChangesGone
             {
                 context.out.warn(&format!(
-                    "changes before {} are not kept any more",
+                    "changes before {} are no longer retained",
                     time(oldest.time)
                 ));
             }

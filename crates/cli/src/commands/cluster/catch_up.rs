@@ -103,7 +103,7 @@ async fn progress_note(client: &Client, name: &str) -> Option<String> {
     let leader = client.server_status(&leader.client_address, false, 0);
     let (learner, leader) = tokio::try_join!(learner, leader).ok()?;
     Some(format!(
-        "{name} is catching up: revision {} of {}, {} on its disk",
+        "{name} is catching up: revision {} of {}, {} on disk",
         learner.applied_index,
         leader.applied_index,
         HumanBytes(learner.disk_bytes)

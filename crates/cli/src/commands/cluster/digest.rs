@@ -62,8 +62,7 @@ pub(super) async fn compare(
         CommandFailure::unavailable(
             Cause::RevisionsDiffer,
             format!(
-                "the servers could not be compared: in {TRIES} tries they never answered for the same \
-                 revision"
+                "the servers could not be compared: they did not report the same revision in {TRIES} attempts"
             ),
         )
         .hint("again, once all servers are up")
@@ -159,7 +158,7 @@ impl DirectoryDigestsByServer {
     pub(super) fn to_text(&self) -> String {
         let mut text = if self.are_sums {
             format!(
-                "sums at revision {}, as changes went on meanwhile:",
+                "sums at revision {}, because the directory changed during the comparison:",
                 self.revision
             )
         } else {

@@ -35,26 +35,26 @@ use crate::{
 
 pub(crate) const SERVER_EXAMPLES: &str = "\
 Examples:
-  quorid cluster invite s4                   prints the command for the new machine, and waits for it
+  quorid cluster invite s4                   prints the command for the new host, and waits for it
   quorid cluster invite s4 --replace s3      s4 replaces s3, which is lost
 
-Needs an operator's certificate, and ca.key or the backup key: the new certificate is signed here.";
+Requires an admin certificate, and ca.key or the backup key: the new certificate is signed here.";
 pub(crate) const OPERATOR_EXAMPLES: &str = "\
 Examples:
   quorid admin invite ana --days 30       prints the command for Ana, and waits for her to run it
 
-Needs an operator's certificate, and ca.key or the backup key: the new certificate is signed here.";
+Requires an admin certificate, and ca.key or the backup key: the new certificate is signed here.";
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum OperatorCliCommand {
-    /// Invites somebody to be an operator, and prints the `join` command
+    /// Invites an admin, and prints the `join` command
     #[command(after_help = OPERATOR_EXAMPLES)]
     Invite(ClientArgs<InviteOperatorArgs>),
 }
 
 #[derive(Args, Debug)]
 pub(crate) struct InviteOperatorArgs {
-    /// Name of the invited operator, which appears in logs
+    /// Name of the invited admin, which appears in logs
     name: String,
     #[command(flatten)]
     invitation: InviteCommandOptions,
@@ -79,12 +79,12 @@ pub(crate) struct InviteServerArgs {
 /// Options of all commands that create invitations.
 #[derive(Args, Debug)]
 pub(crate) struct InviteCommandOptions {
-    /// Validity of the invitation token, such as 10m or 2h
+    /// Lifetime of the invitation token, such as 10m or 2h
     #[arg(long, value_name = "DURATION", default_value = "1h", value_parser = parse_duration)]
     valid: Duration,
     #[command(flatten)]
     ca: CaKeyOptions,
-    /// Days until the invited machine's certificate expires; never longer than the authority is valid
+    /// Days until the invitee's certificate expires; capped at the CA's expiry
     #[arg(long, value_name = "NUMBER", default_value_t = LEAF_DAYS,
         value_parser = clap::value_parser!(u32).range(1..=i64::from(DAYS_MAX)))]
     days: u32,
@@ -102,7 +102,7 @@ impl JoinMode {
         let name = &args.name;
         match &args.replace {
             Some(lost) if !is_there(lost) => {
-                let why = format!("no server of the cluster is named {lost}");
+                let why = format!("the cluster has no server named {lost}");
                 Err(CommandFailure::usage(why).hint("quorid cluster status"))
             }
             Some(lost) if lost != name && is_there(name) => Err(taken(name)),
@@ -127,7 +127,7 @@ impl JoinMode {
 }
 
 fn taken(name: &str) -> CommandFailure {
-    let why = format!("the cluster has a server named {name} already");
+    let why = format!("the cluster already has a server named {name}");
     CommandFailure::usage(why).hint(format!(
         "another name; or, if that server is lost, --replace {name}"
     ))
@@ -192,7 +192,7 @@ pub(crate) async fn operator(args: InviteOperatorArgs, context: &Context) -> Com
     let mut inviter = InviterSession::new(invited, &args.invitation, &view, context).await?;
     inviter.certify().await?;
     inviter.confirm_joined().await;
-    let text = format!("{} is an operator now", escape(&name));
+    let text = format!("{} is now an admin", escape(&name));
     context.out.result(&json!({ "operator": name }), text)
 }
 

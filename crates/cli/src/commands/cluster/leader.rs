@@ -120,7 +120,7 @@ impl LeaderCommandOutputLine {
             _ => "no leader".to_owned(),
         };
         format!(
-            "{time}  term {}  {leader}  told by {} ({})",
+            "{time}  term {}  {leader}  reported by {} ({})",
             self.term,
             escape(&self.told_by),
             escape(&self.how)
@@ -167,7 +167,7 @@ mod tests {
             LeaderCommandOutputLine::new(&view(1, 1), LeaderInformationSource::Pushed, time());
         assert_eq!(
             told.to_text(),
-            "2026-11-22T11:00:00Z  term 4  leader s1 (one:7400)  told by s1 (pushed)"
+            "2026-11-22T11:00:00Z  term 4  leader s1 (one:7400)  reported by s1 (pushed)"
         );
         let told = LeaderCommandOutputLine::new(
             &view(0, 9),
@@ -176,7 +176,7 @@ mod tests {
         );
         assert_eq!(
             told.to_text(),
-            "2026-11-22T11:00:00Z  term 4  no leader  told by #9 (asked after s1 fell silent)"
+            "2026-11-22T11:00:00Z  term 4  no leader  reported by #9 (asked after s1 fell silent)"
         );
     }
 }

@@ -12,7 +12,7 @@ Examples:
   quorid cluster raise-level 2
 
 Raise the level only after every server runs the new version: servers of older versions can no longer be members
-afterwards. The level cannot be lowered. Needs an operator's certificate.";
+afterward. The level cannot be lowered. Requires an admin certificate.";
 
 #[derive(Args, Debug)]
 pub(crate) struct RaiseFeatureLevelArgs {

@@ -28,32 +28,32 @@ Examples:
   quorid cluster add s4 --client-address 10.0.0.4:7400 --peer-address 10.0.0.4:7401
   quorid cluster add far --learner --client-address far:7400 --peer-address far:7401
 
-Start the new server with `quorid serve --join` first. The command waits until a new voter has caught up, at most for
---timeout. Needs an operator's certificate.";
+Start the new server with `quorid serve --join` first. The command waits up to --timeout for a new voter to
+catch up. Requires an admin certificate.";
 pub(crate) const REMOVE_EXAMPLES: &str = "\
 Examples:
   quorid cluster remove s3                   asks first, and warns if fault tolerance drops
   quorid cluster remove s3 --yes
 
-The server's id is never used again. Needs an operator's certificate.";
+The server's ID is never reused. Requires an admin certificate.";
 pub(crate) const REPLACE_EXAMPLES: &str = "\
 Examples:
-  quorid cluster replace s3                  the same machine with an empty data directory
+  quorid cluster replace s3                  the same host with an empty data directory
   quorid cluster replace s3 --name s4 --client-address 10.0.0.4:7400 --peer-address 10.0.0.4:7401
 
-Asks first if the server is still running. Needs an operator's certificate.";
+Asks first if the server is still running. Requires an admin certificate.";
 pub(crate) const MOVE_EXAMPLES: &str = "\
 Examples:
   quorid cluster move s3 --client-address 10.0.1.3:7400 --peer-address 10.0.1.3:7401
 
-First put the new addresses into the server's configuration, and start it with its data directory. Needs an operator's
+First update the addresses in the server's configuration, and start it with its data directory. Requires an admin
 certificate.";
 pub(crate) const TRANSFER_EXAMPLES: &str = "\
 Examples:
   quorid cluster transfer s2
   quorid cluster transfer                    to the most up-to-date follower
 
-Needs an operator's certificate.";
+Requires an admin certificate.";
 
 #[derive(Args, Debug)]
 pub(crate) struct AddServerArgs {
@@ -80,15 +80,15 @@ pub(crate) struct RemoveServerArgs {
 
 #[derive(Args, Debug)]
 pub(crate) struct ReplaceServerArgs {
-    /// Name of the server that is lost
+    /// Name of the lost server
     lost: String,
-    /// Name of the new server [default: that of the lost one]
+    /// Name of the new server [default: same as the lost server]
     #[arg(long, value_name = "NAME")]
     name: Option<String>,
-    /// Address of the new server for clients [default: that of the lost one]
+    /// Address at which clients reach the new server [default: same as the lost server]
     #[arg(long, value_name = "HOST:PORT", value_parser = address)]
     client_address: Option<String>,
-    /// Address of the new server for the other servers [default: that of the lost one]
+    /// Address at which the other servers reach the new server [default: same as the lost server]
     #[arg(long, value_name = "HOST:PORT", value_parser = address)]
     peer_address: Option<String>,
     #[command(flatten)]
@@ -132,7 +132,7 @@ pub(super) async fn remove(args: RemoveServerArgs, context: &Context) -> Command
     let cost = view.cost_of_removal(&args.name);
     if let Some(cost) = &cost {
         context.out.warn(&format!(
-            "{cost}. To put another server in its place: quorid cluster replace {}",
+            "{cost}. To replace it with another server: quorid cluster replace {}",
             args.name
         ));
     }

@@ -15,7 +15,6 @@ use crate::shared::{
     confirmation::ConfirmationOption,
     context::Context,
     errors::{CommandFailure, CommandResult},
-    options::value_name,
     record::{now_ms, time_of_seconds},
     terminal::escape,
 };
@@ -27,17 +26,17 @@ Examples:
   quorid cluster revoke server s2 --except certs/s2.crt  after s2 has switched to this certificate
 
 Revokes all certificates issued for this name so far or, with --except, those issued before that certificate. Later
-ones are valid. A server whose own certificate is revoked stops. Without --except, the command asks first. Needs an
-operator's certificate.";
+ones are valid. A server whose own certificate is revoked stops. Without --except, the command asks first. Requires an
+admin certificate.";
 
 #[derive(Args, Debug)]
 pub(crate) struct RevokeCertificatesArgs {
-    /// Role of the server or operator whose certificates are revoked
+    /// Whether to revoke server or admin certificates
     #[arg(requires = "name")]
     role: Option<RevokedHolderRoleOption>,
-    /// Name of the server or operator in the revoked certificates
+    /// Name of the server or admin whose certificates are revoked
     name: Option<String>,
-    /// Do not revoke this certificate, nor those issued after it
+    /// Do not revoke this certificate or any issued after it
     #[arg(long, value_name = "FILE", requires = "name")]
     except: Option<PathBuf>,
     #[command(flatten)]
@@ -52,6 +51,14 @@ enum RevokedHolderRoleOption {
 }
 
 impl RevokedHolderRoleOption {
+    /// The holder as a certificate names it.
+    fn label(self, name: &str) -> String {
+        match self {
+            Self::Server => format!("server {name}"),
+            Self::Operator => format!("operator {name}"),
+        }
+    }
+
     fn of(self, name: String) -> Holder {
         match self {
             Self::Server => Holder::Server(name),
@@ -72,7 +79,7 @@ pub(super) async fn run(args: RevokeCertificatesArgs, context: &Context) -> Comm
                 args.confirmation.require(&consequence, context).await?;
             }
             let issued_until_ms = match &args.except {
-                Some(file) => issued_before(file, &format!("{} {name}", value_name(&role)))?,
+                Some(file) => issued_before(file, &role.label(&name))?,
                 None => now_ms(),
             };
             let revocation = Revocation {
@@ -96,7 +103,7 @@ pub(super) async fn run(args: RevokeCertificatesArgs, context: &Context) -> Comm
 /// Time in ms just before the certificate in a file was issued. Fails if the certificate belongs to another server or
 /// operator.
 fn issued_before(file: &Path, holder: &str) -> CommandResult<u64> {
-    let chain = pem::certificates("the certificate of --except", file)
+    let chain = pem::certificates("the --except certificate", file)
         .map_err(|error| CommandFailure::usage(error.to_string()))?;
     let issued = chain.first().and_then(tls::issued);
     match issued {
@@ -107,7 +114,7 @@ fn issued_before(file: &Path, holder: &str) -> CommandResult<u64> {
             escape(&issued.holder.to_string())
         ))),
         None => Err(CommandFailure::usage(format!(
-            "{} is neither a server's nor an operator's certificate",
+            "{} is neither a server certificate nor an admin certificate",
             file.display()
         ))),
     }
@@ -128,9 +135,9 @@ fn show(revoked: &[Revocation], context: &Context) -> CommandResult {
         return context.out.json(&rows.collect::<Vec<_>>());
     }
     if revoked.is_empty() {
-        return context.out.line("no certificate was revoked");
+        return context.out.line("no certificates have been revoked");
     }
-    let mut table = TextTable::new(&["role", "name", "refused if made until"]);
+    let mut table = TextTable::new(&["role", "name", "rejected if issued until"]);
     for (role, name, until) in rows {
         table.row([role, name, &until]);
     }

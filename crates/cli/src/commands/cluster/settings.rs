@@ -20,14 +20,15 @@ Examples:
   quorid cluster settings --set visible_attributes=mail,title,groups
   quorid cluster settings --reset history            back to the default
 
-Changes need an operator's certificate. They apply to all servers at once.";
+Changes require an admin certificate. They apply to all servers at once.";
 
 #[derive(Args, Debug)]
 pub(crate) struct SettingsArgs {
-    /// Change a setting of the directory: to a duration such as 30d, 12h or 0s, a number, or a list
+    /// Change a directory setting; the value is a duration such as 30d, 12h or 0s, a number, or a
+    /// list
     #[arg(long, value_name = "NAME=VALUE", value_parser = assignment)]
     set: Vec<(String, String)>,
-    /// Reset a setting of the directory to its default
+    /// Reset a directory setting to its default
     #[arg(long, value_name = "NAME")]
     reset: Vec<String>,
 }
@@ -77,7 +78,7 @@ fn changes(args: SettingsArgs, known: &[Setting]) -> CommandResult<Vec<SettingCh
 fn assignment(text: &str) -> Result<(String, String), String> {
     let (name, value) = text
         .split_once('=')
-        .ok_or_else(|| format!("`{text}` is not NAME=VALUE; write it as in history=90d"))?;
+        .ok_or_else(|| format!("`{text}` is not NAME=VALUE, such as history=90d"))?;
     Ok((name.replace('-', "_"), value.to_owned()))
 }
 

@@ -48,8 +48,8 @@ pub(super) enum StatusQuery {
 
 #[derive(Args, Debug)]
 pub(crate) struct ClusterStatusArgs {
-    /// Also compare the servers' copies of the directory, by their digests at one revision; needs an operator's
-    /// certificate
+    /// Also compare the servers' copies of the directory, by their digests at one revision;
+    /// requires an admin certificate
     #[arg(long)]
     digest: bool,
 }
@@ -158,14 +158,14 @@ pub(super) fn explain_missing_leader(
     let silent: Vec<_> = silent.map(|member| member.server.name.as_str()).collect();
     if 2 * silent.len() < voters().count() {
         let message = format!(
-            "no server leads in term {}, though a majority answers: an election is under way",
+            "there is no leader in term {}, although a majority responds: an election is under way",
             view.term
         );
         let failure = CommandFailure::unavailable(Cause::NoLeader, message);
         return Some(failure.hint("quorid cluster leader --watch shows when one is elected"));
     }
     let message = format!(
-        "no leader is known: {} of {} voters do not answer ({}), and changes and linearizable reads need a \
+        "no leader is known: {} of {} voters are not responding ({}), and changes and linearizable reads need a \
          majority",
         silent.len(),
         voters().count(),
@@ -274,8 +274,8 @@ pub(crate) fn to_text(
     for (server, status) in answers(members).filter(|(_, it)| it.clock_is_wrong) {
         let (name, ahead) = (escape(&server.name), status.clock_ahead_ms());
         lines.push(format!(
-            "the clock of {name} is {} s {} compared with those of the other servers, and {name} cannot \
-             lead until it is right; on its machine, run: timedatectl",
+            "the clock of {name} is {} s {} compared with the other servers, and {name} cannot become leader until \
+             it is corrected; on its host, run: timedatectl",
             ahead.unsigned_abs() / 1000,
             if ahead < 0 { "behind" } else { "ahead" },
         ));
@@ -309,8 +309,8 @@ fn lease_line(members: &[ClusterMemberStatus]) -> Option<String> {
         statuses().filter(|status| status.level >= quorid_directory::FeatureLevel::LIFECYCLE.0);
     let apart_ms = able.filter_map(|status| status.round_trip_ms).max()?;
     (apart_ms >= FAR_APART_MS).then(|| format!(
-        "the servers are up to {apart_ms} ms apart; with read leases, each answers by itself, and changes take longer: \
-         quorid cluster settings --set read_lease=2s"
+        "the servers are up to {apart_ms} ms apart; with read leases, each serves reads locally, but changes take \
+         longer: quorid cluster settings --set read_lease=2s"
     ))
 }
 
@@ -319,8 +319,8 @@ fn timing_warning(members: &[ClusterMemberStatus]) -> Option<String> {
     let advising = answers(members).filter(|(_, it)| !it.advised_timing.is_empty());
     let (server, status) = advising.max_by_key(|(_, it)| it.round_trip_ms)?;
     Some(format!(
-        "a round trip from {} to another server takes {} ms, too long for its time-outs, so leaders may change without \
-         need; set timing = \"{}\" on all servers",
+        "a round trip from {} to another server takes {} ms, too long for its timeouts, which can cause unnecessary \
+         elections; set timing = \"{}\" on all servers",
         escape(&server.name),
         status.round_trip_ms(),
         escape(&status.advised_timing),
@@ -338,13 +338,13 @@ fn disk_warnings(members: &[ClusterMemberStatus]) -> Vec<String> {
             bytes(status.disk_reserve_bytes),
         );
         warnings.push(format!(
-            "the disk of {name} has {free} free, and needs a quarter more than its reserve of {reserve}: make it \
-             larger, or free space on it"
+            "the disk of {name} has {free} free, and needs 25% more than its reserve of {reserve}: enlarge it, or \
+             free up space"
         ));
     }
     if answers(members).any(|(_, status)| status.creates_refused) {
-        let refused = "new accounts, groups and members are refused until a majority of the servers has enough free disk \
-                       space; everything else still works, also deleting and purging";
+        let refused = "new accounts, groups and members are rejected until a majority of the servers has enough free \
+            disk space; everything else still works, including deleting and purging";
         warnings.push(refused.to_owned());
     }
     warnings
@@ -360,8 +360,8 @@ fn expiry_warnings(members: &[ClusterMemberStatus], authority_dir: &Path) -> Vec
         if status.public_certificate_expires_soon {
             let at = time_of_ms(status.public_certificate_expires_ms);
             warnings.push(format!(
-                "the public certificate of {name} expires at {at}, and browsers refuse it after that; renew it where it \
-                 came from, and copy it to the server"
+                "the public certificate of {name} expires at {at}, and browsers reject it after that; renew it with \
+                 its issuer, and copy it to the server"
             ));
         }
         let (own, authority) = (status.certificate_expires_ms, status.authority_expires_ms);
@@ -387,15 +387,16 @@ fn expiry_warnings(members: &[ClusterMemberStatus], authority_dir: &Path) -> Vec
             (String::new(), "")
         };
         warnings.push(format!(
-            "the certificate of {name} expires at {at}, and nobody can connect to {name} after that; make a new one \
-             where the authority's key is, and copy it to {name}: quorid cert server {name}{hosts} --ca {} --force{others}",
+            "the certificate of {name} expires at {at}, and nobody can connect to {name} after that; create a new \
+             one on the host that has the CA key, and copy it to {name}: quorid cert server {name}{hosts} --ca {} \
+             --force{others}",
             escape(&authority_dir.display().to_string())
         ));
     }
     if let Some(at) = authority_ends.map(time_of_ms) {
         warnings.push(format!(
-            "the authority of the cluster expires at {at}, and no certificate that it signs is valid for longer; \
-             replace it, beginning with: quorid cert ca --out new-certs"
+            "the cluster's CA expires at {at}, and no certificate that it signs is valid after that; to replace it, \
+             start with: quorid cert ca --out new-certs"
         ));
     }
     warnings

@@ -9,7 +9,7 @@ use crate::shared::{context::Context, errors::CommandResult};
 pub(crate) const EXAMPLES: &str = "\
 Examples:
   quorid cluster verify
-  quorid cluster verify --timeout 10m        for directories of millions of accounts
+  quorid cluster verify --timeout 10m        for directories with millions of accounts
   quorid cluster verify --output json
 
 Every server reads its whole directory and checks it. Then the copies are compared at one revision; writes can

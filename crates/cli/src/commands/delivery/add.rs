@@ -26,18 +26,19 @@ pub(crate) struct AddArgs {
     /// Base URL of the app's SCIM server, without /Users
     #[arg(long, value_name = "URL", requires = "secret_file")]
     scim: Option<String>,
-    /// URL that gets every change. A service account is created for it if there is none
+    /// URL that receives every change. A service account is created for it if there is none
     #[arg(long, value_name = "URL")]
     webhook: Option<String>,
-    /// File with the app's SCIM token or client secret, or with a secret for webhooks; without one, a secret is generated
+    /// File with the app's SCIM token or client secret, or with a webhook secret; without one, a
+    /// secret is generated
     #[arg(long, value_name = "FILE")]
     secret_file: Option<PathBuf>,
-    /// File with a header for the webhook's login, as `Name: value`
+    /// File with the webhook's authentication header, as `Name: value`
     #[arg(long, value_name = "FILE", conflicts_with = "scim")]
     header_file: Option<PathBuf>,
     #[command(flatten)]
     options: ScimOptions,
-    /// Send nothing before `quorid provisioning resume`
+    /// Send nothing until `quorid provisioning resume`
     #[arg(long)]
     paused: bool,
 }
@@ -46,7 +47,7 @@ pub(crate) struct AddArgs {
 pub(crate) struct SecretArgs {
     #[command(flatten)]
     receiver: Selection,
-    /// File with the new secret; without one, a secret for webhooks is generated
+    /// File with the new secret; without one, a webhook secret is generated
     #[arg(long, value_name = "FILE")]
     secret_file: Option<PathBuf>,
 }
@@ -58,7 +59,7 @@ pub(crate) struct HeaderArgs {
     /// File with the header, as `Name: value`
     #[arg(long, value_name = "FILE", required_unless_present = "remove")]
     header_file: Option<PathBuf>,
-    /// Send no such header
+    /// Remove the header
     #[arg(long, conflicts_with = "header_file")]
     remove: bool,
 }
@@ -97,7 +98,7 @@ impl Secret {
         }
         let Receiver { app, protocol, .. } = &receiver;
         context.out.note(&format!(
-            "{} verifies the webhooks with this secret, which is shown only now:",
+            "{} verifies the webhooks with this secret, which is shown only once:",
             escape(app)
         ));
         context.show(
@@ -135,7 +136,7 @@ pub(super) async fn replace_secret(args: SecretArgs, context: &Context) -> Comma
         .filter(|_| receivers.len() == 1)
         .and_then(|receiver| Protocol::parse(&receiver.protocol));
     let protocol = protocol.ok_or_else(|| {
-        CommandFailure::usage("the app has two receivers")
+        CommandFailure::usage("the app has both a SCIM target and a webhook")
             .hint("--protocol scim, or --protocol webhook")
     })?;
     let secret = Secret::read(protocol, args.secret_file.as_deref())?;

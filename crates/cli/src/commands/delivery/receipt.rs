@@ -21,26 +21,26 @@ const PATIENCE: Duration = Duration::from_secs(30);
 
 #[derive(Args, Debug)]
 pub(crate) struct ReceiptArgs {
-    /// Login name or UUID of the account, which may be deleted
+    /// Username, email address or UUID of the account, which may have been deleted
     #[arg(value_name = "USERNAME")]
     login_name: String,
-    /// Ask the apps anew, and wait until each has confirmed, for 30 s or --timeout
+    /// Check with the apps again, and wait up to 30 s, or --timeout, until each has confirmed
     #[arg(long)]
     wait: bool,
-    /// Also fail while an app without a receiver is not ticked off
+    /// Also fail if an app without a SCIM target or webhook is not marked as done
     #[arg(long)]
     strict: bool,
 }
 
 #[derive(Args, Debug)]
 pub(crate) struct TickArgs {
-    /// Login name or UUID of the person, who is disabled, expired or deleted
+    /// Username, email address or UUID of the disabled, expired or deleted user
     #[arg(value_name = "USERNAME")]
     login_name: String,
-    /// Apps in which the person no longer has an active account or a session
+    /// Apps in which the user no longer has an active account or a session
     #[arg(required = true)]
     apps: Vec<String>,
-    /// Open these lines again
+    /// Mark these apps as not done
     #[arg(long)]
     undo: bool,
 }
@@ -65,7 +65,7 @@ fn describe(line: &Confirmation) -> String {
         with_remark("has confirmed", &line.remark)
     } else if !is_open(line) {
         let tick = format!(
-            "ticked off by {} at {}",
+            "marked as done by {} at {}",
             line.ticked_by,
             time(line.tick_time)
         );
@@ -76,7 +76,7 @@ fn describe(line: &Confirmation) -> String {
             format!("{tick}, though not confirmed: {}", line.reason)
         }
     } else if line.protocol.is_empty() {
-        format!("to do by hand: {}", line.reason)
+        format!("manual step: {}", line.reason)
     } else {
         format!("has NOT confirmed: {}", line.reason)
     };
@@ -115,7 +115,7 @@ impl Receipt {
     pub(crate) fn to_text(&self) -> String {
         let mut lines = Vec::from_iter(self.receipt.iter().map(describe));
         if lines.is_empty() {
-            lines.push("no app gets deliveries about this account".to_owned());
+            lines.push("this account is not provisioned to any app".to_owned());
         }
         lines.extend(self.by_hand.iter().map(describe));
         if self.by_hand.iter().any(is_open) {
@@ -166,7 +166,7 @@ pub(super) async fn show(args: ReceiptArgs, context: &Context) -> CommandResult 
     if args.strict && !left.is_empty() {
         return Err(CommandFailure::partly_done(
             Cause::NotDelivered,
-            format!("not ticked off: {}", left.join(", ")),
+            format!("not marked as done: {}", left.join(", ")),
         ));
     }
     Ok(())

@@ -57,7 +57,7 @@ fn describe(receiver: &Receiver) -> String {
         rows.push(
             "existing",
             &format!(
-                "{} persons have an account there that is not from here: {advice}",
+                "{} users have an account in the app that Quorid does not manage: {advice}",
                 receiver.existing
             ),
         );
@@ -78,7 +78,7 @@ fn describe(receiver: &Receiver) -> String {
         rows.push(
             "held",
             &format!(
-                "{} creations and {} deactivations; to allow them: {advice}",
+                "{} creations and {} deactivations; to approve them: {advice}",
                 receiver.held_creations, receiver.held
             ),
         );
@@ -86,7 +86,7 @@ fn describe(receiver: &Receiver) -> String {
         rows.push(
             "held",
             &format!(
-                "{0} deactivations; to allow them: quorid provisioning approve {1} {0}",
+                "{0} deactivations; to approve them: quorid provisioning approve {1} {0}",
                 receiver.held, receiver.app
             ),
         );
@@ -179,7 +179,7 @@ pub(super) async fn plan(selection: Selection, context: &Context) -> CommandResu
 pub(super) async fn existing(args: AppArgs, context: &Context) -> CommandResult {
     let mut existing = pin!(context.client.existing_users(&args.name()));
     while let Some(user) = existing.try_next().await? {
-        let text = with_remark(&user.name, &format!("id {} there", user.detail));
+        let text = with_remark(&user.name, &format!("remote ID {}", user.detail));
         context.out.result(
             &json!({"login_name": user.name, "remote_id": user.detail}),
             escape(&text),

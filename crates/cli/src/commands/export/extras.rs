@@ -18,11 +18,11 @@ use crate::shared::{context::Context, errors::CommandResult, record::time, termi
 /// Data that an export has only on request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, ValueEnum)]
 pub(super) enum Extra {
-    /// The groups that have the account as a direct and permanent member; an import adds it to them
+    /// Groups in which the account is a direct, permanent member; an import adds it to them
     Groups,
-    /// The kinds of its second factors
+    /// The types of its MFA methods
     Factors,
-    /// The day of its last login
+    /// The date of its last login
     LastLogin,
     /// The groups in which its membership expires, with the dates; `groups` adds them with --for-spreadsheet
     ExpiringGroups,

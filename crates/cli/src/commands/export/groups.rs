@@ -23,7 +23,7 @@ pub(crate) async fn with_members(
     };
     let Ok(id) = group.id.parse() else {
         let why = format!(
-            "a server gave a group the id `{}`, which is not a UUID",
+            "a server returned the group ID `{}`, which is not a UUID",
             group.id
         );
         return Err(CommandFailure::fault(why));
@@ -41,7 +41,7 @@ pub(crate) async fn with_members(
     if timed > 0 {
         let name = escape(&line.group_name);
         context.out.warn(&format!(
-            "{name}: {timed} memberships that end are left out; only a backup keeps them"
+            "{name}: {timed} expiring memberships are left out; only a backup keeps them"
         ));
     }
     Ok(Some(line))

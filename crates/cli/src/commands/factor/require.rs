@@ -30,19 +30,19 @@ use crate::{
 #[derive(Args, Debug)]
 #[command(group(ArgGroup::new("holder").required(true).args(["group", "app", "roles", "everybody"])))]
 pub(crate) struct RequirementOptions {
-    /// The requirement is for the members of this group, also those of nested groups
+    /// The requirement applies to the members of this group, including those of nested groups
     #[arg(long, value_name = "GROUP_NAME")]
     group: Option<String>,
-    /// The requirement is for logins to this app
+    /// The requirement applies to logins to this app
     #[arg(long, value_name = "NAME")]
     app: Option<String>,
-    /// The requirement is for all persons with a role
+    /// The requirement applies to all users with a role
     #[arg(long)]
     roles: bool,
-    /// The requirement is for all persons, also future ones
+    /// The requirement applies to all users, including future ones
     #[arg(long, conflicts_with = "fresh_login")]
     everybody: bool,
-    /// The requirement is a fresh login before an app opens, instead of a second factor
+    /// The requirement is re-authentication before opening an app, instead of MFA
     #[arg(long = "reauthenticate", alias = "fresh-login")]
     fresh_login: bool,
     /// Change nothing, and print what would be done
@@ -54,7 +54,7 @@ pub(crate) struct RequirementOptions {
 pub(crate) struct RequireLoginArgs {
     #[command(flatten)]
     requirement: RequirementOptions,
-    /// Do not ask for a confirmation, even if somebody is affected
+    /// Do not ask for confirmation, even if users are affected
     #[arg(long)]
     yes: bool,
 }
@@ -83,7 +83,7 @@ pub(super) async fn require(args: RequireLoginArgs, context: &Context) -> Comman
         if !(dry_run || args.yes || affected.persons.is_empty()) {
             let question = format!("Require {}?", stored.description());
             let refusal =
-                "nothing was changed: the requirement affects people, so it needs a confirmation";
+                "nothing was changed: the requirement affects users, so it needs confirmation";
             require_confirmation(can_ask() && ask_interruptibly(question).await?, refusal)?;
         }
         stored.change(true, &context.client(dry_run)).await?;
@@ -117,7 +117,7 @@ pub(super) async fn waive(args: RequirementOptions, context: &Context) -> Comman
 }
 
 fn persons_table(affected: &Impact) -> String {
-    let mut table = TextTable::new(&["affected person", "has a second factor"]);
+    let mut table = TextTable::new(&["affected user", "has MFA"]);
     for person in &affected.persons {
         table.row([&*person.login_name, yes_or_no(person.has_second_factor)]);
     }
@@ -243,14 +243,14 @@ impl StoredLoginRequirement {
     /// Describes the requirement, as in "a second factor for the group staff".
     fn description(&self) -> String {
         let what = match self.requirement {
-            LoginRequirement::SecondFactor => "a second factor",
-            LoginRequirement::FreshLogin => "a fresh login",
+            LoginRequirement::SecondFactor => "MFA",
+            LoginRequirement::FreshLogin => "re-authentication",
         };
         match &self.holder {
             LoginRequirementHolder::Group(name) => format!("{what} for the group {name}"),
             LoginRequirementHolder::App(name) => format!("{what} for the app {name}"),
-            LoginRequirementHolder::Roles(_) => format!("{what} for all persons with a role"),
-            LoginRequirementHolder::Everybody(_) => format!("{what} for all persons"),
+            LoginRequirementHolder::Roles(_) => format!("{what} for all users with a role"),
+            LoginRequirementHolder::Everybody(_) => format!("{what} for all users"),
         }
     }
 

@@ -23,7 +23,7 @@ Examples:
   quorid group export > groups.jsonl
   quorid group export --out groups.csv       the file appears when it is complete
 
-Accounts are exported by `quorid export`. Import them first: members are named by their login names.";
+Use `quorid export` to export accounts. Import them first, because members are identified by username.";
 
 pub(super) const IMPORT_EXAMPLES: &str = "\
 Examples:
@@ -36,7 +36,7 @@ Missing groups are created, and missing members are added. Nothing else changes 
 repeated. With --dry-run, the servers validate each line and change nothing.
 
 A CSV file begins with a header: group_name and, optionally, members, member_groups and attributes such as description.
-Write several values on separate lines within one quoted field. A JSON file has one object per line, with group_name,
+Put multiple values on separate lines within one quoted field. A JSON file has one object per line, with group_name,
 members, member_groups and attributes, or an array of such objects.
 
 Exit code 7 if something was rejected; the rest is imported.";

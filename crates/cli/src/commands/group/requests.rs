@@ -13,7 +13,7 @@ use crate::shared::{
 pub(super) const EXAMPLES: &str = "\
 Examples:
   quorid group modify payroll --set owned_by=olga --set takes_requests=true
-  quorid group request payroll --reason 'I close the quarter' --user ana
+  quorid group request payroll --reason 'Quarter-end close' --user ana
   quorid group withdraw payroll --user ana
   quorid group requests --user olga
   quorid group approve payroll ana --user olga
@@ -23,7 +23,7 @@ Examples:
 pub(crate) struct RequestArgs {
     /// The group's name or UUID
     group_name: String,
-    /// One line for the group's owners
+    /// One-line reason for the group's owners
     #[arg(long, value_name = "TEXT")]
     reason: String,
 }
@@ -38,7 +38,7 @@ pub(crate) struct WithdrawArgs {
 pub(crate) struct AnswerArgs {
     /// The group's name or UUID
     group_name: String,
-    /// Login name or UUID of the person who has asked
+    /// Username, email address or UUID of the requester
     #[arg(value_name = "USERNAME")]
     login_name: String,
 }
@@ -52,7 +52,7 @@ pub(super) async fn request(args: RequestArgs, context: &Context) -> CommandResu
     context.report(
         "requested",
         name,
-        format!("asked for membership of {}", escape(name)),
+        format!("requested to join {}", escape(name)),
     )
 }
 
@@ -101,7 +101,7 @@ pub(super) async fn refuse(args: AnswerArgs, context: &Context) -> CommandResult
     context.report(
         "refused",
         name,
-        format!("refused the request of {}", escape(name)),
+        format!("denied the request from {}", escape(name)),
     )
 }
 
@@ -113,9 +113,9 @@ pub(super) async fn list(read: ConsistencyOptions, context: &Context) -> Command
     if listed.has_more {
         context
             .out
-            .warn("only the oldest requests are shown; the others follow when these are answered");
+            .warn("only the oldest requests are shown; approve or deny them to see the rest");
     }
-    let mut table = TextTable::new(&["group", "person", "state", "since", "reason"]);
+    let mut table = TextTable::new(&["group", "user", "state", "since", "reason"]);
     let mut requests = Vec::new();
     for request in &listed.requests {
         let since = time(request.update_time);

@@ -11,21 +11,22 @@ pub(super) const EXAMPLES: &str = "\
 Examples:
   quorid group rule sales department=Sales --dry-run
   quorid group rule sales 'department=Sales and not title=Intern*'
-  quorid group rule sales --clear            the members stay
+  quorid group rule sales --clear            keeps the members
 
-From then on, each change of a person also changes their groups. `quorid group show` shows the rule.";
+Once the rule is set, memberships are updated whenever a user changes. `quorid group show` shows the rule.";
 
 #[derive(Args, Debug)]
 pub(crate) struct RuleArgs {
     /// The group's name or UUID
     group_name: String,
-    /// Condition on attributes that only managers set
+    /// Condition on attributes that only managers can set
     #[arg(required_unless_present = "clear")]
     rule: Option<String>,
     /// Remove the rule, and keep the members
     #[arg(long, conflicts_with = "rule")]
     clear: bool,
-    /// Let up to this many persons leave. Needed for more than ten and more than a fifth of the group
+    /// Allow up to this many users to be removed. Required for more than ten and more than a fifth
+    /// of the group
     #[arg(long, value_name = "NUMBER")]
     approve: Option<usize>,
     /// Change nothing, and print who would join and leave

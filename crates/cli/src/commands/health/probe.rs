@@ -68,7 +68,10 @@ pub(super) async fn check(config: &ValidatedServerConfig, probe: Probe) -> Comma
         Err(_) => format!("timed out after {PATIENCE:?}"),
     };
     let (name, address) = (&config.own.name, &config.client_listen);
-    Err(not_ready(format!("{name} does not answer at {address}: {why}")).hint("the server's log"))
+    Err(
+        not_ready(format!("{name} is not responding at {address}: {why}"))
+            .hint("check the server's log"),
+    )
 }
 
 async fn ask(

@@ -34,7 +34,7 @@ pub(crate) struct ImportGroupsArgs {
     /// Ignore all unknown columns and JSON keys, except those that may mark an account as disabled or locked
     #[arg(long)]
     ignore_others: bool,
-    /// Change the attributes of existing groups to the values of the file
+    /// Update the attributes of existing groups with the values in the file
     #[arg(long)]
     update: bool,
     /// Change nothing, and print what would be done for each line

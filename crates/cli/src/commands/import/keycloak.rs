@@ -59,41 +59,46 @@ type Report = Recorder<ImportProgressReporter>;
 
 pub(crate) const EXAMPLES: &str = "\
 Examples:
-  kc.sh export --realm office --dir export   at Keycloak; its console exports no users
+  kc.sh export --realm office --dir export   on the Keycloak host; its console does not export users
   quorid migrate keycloak export --dry-run
   quorid migrate keycloak export --rejected report.csv
   quorid migrate keycloak export --keycloak-host id.example.org --trust-emails
   quorid migrate keycloak export --map costCenter=cost_center --delete
 
-People come with their passwords, second factors, links and ids; groups and roles become groups, and clients keep their
-ids, secrets and claims. The report names all that is left out, and everybody who loses something.
+Users keep their passwords, MFA methods, identity provider links and IDs; groups and roles become groups, and clients
+keep their IDs, secrets and claims. The report lists everything that is left out, and every user who loses something.
 
-You can repeat the migration until you switch: it takes what has changed in Keycloak. Exit code 7 if persons were rejected
-or lost something; the rest is imported.";
+You can repeat the migration until you switch: each run picks up the changes in Keycloak. Exit code 7 if users were
+rejected or lost something; the rest is imported.";
 
 #[derive(Args, Debug)]
 pub(crate) struct KeycloakArgs {
-    /// Directory or file that `kc.sh export` has written
+    /// Directory or file written by `kc.sh export`
     path: PathBuf,
     /// Name of the realm [default: the only one besides master]
     #[arg(long, value_name = "NAME")]
     realm: Option<String>,
-    /// Host at which people opened Keycloak. Its passkeys work only if that is the host of Quorid's issuer
+    /// Domain at which users logged in to Keycloak. Its passkeys work only if Quorid's issuer has
+    /// the same domain
     #[arg(long, value_name = "HOST")]
     keycloak_host: Option<String>,
-    /// Take the mail addresses that Keycloak has not verified; only if people could not choose them. Users who had to verify theirs stay disabled
+    /// Import email addresses that Keycloak has not verified; use only if users could not choose
+    /// their own. Users who were required to verify theirs stay disabled
     #[arg(long = "trust-emails", alias = "trust-addresses")]
     trust_addresses: bool,
-    /// Leave out this identity provider and its links, such as one that no longer answers; may be given more than once
+    /// Skip this identity provider and its links, such as one that no longer responds; may be given
+    /// more than once
     #[arg(long = "without-provider", value_name = "ALIAS")]
     without_providers: Vec<String>,
-    /// Keep client secrets of fewer than 32 characters, although they can be guessed
+    /// Keep client secrets shorter than 32 characters, even though they can be guessed
     #[arg(long)]
     short_secrets: bool,
-    /// Add this realm to the one that is here already: all people can open all apps, and roles with equal names are one
+    /// Merge this realm with the one already migrated: all users get access to all apps, and roles
+    /// with the same name are merged
     #[arg(long)]
     merge_realms: bool,
-    /// Delete the persons, groups, clients and providers of earlier runs that the realm no longer has
+    /// Delete previously migrated users, groups, clients and identity providers that are no longer
+    /// in the realm
     #[arg(long)]
     delete: bool,
     #[command(flatten)]
@@ -134,9 +139,10 @@ pub(crate) async fn run(args: KeycloakArgs, context: &Context) -> CommandResult 
     drop(survey);
     if let Some(other) = planner.other_realm().filter(|_| !args.merge_realms) {
         let why = format!(
-            "another realm is here already, `{other}`; the people of each would open the apps of both"
+            "another realm was already migrated, `{other}`; the users of each would have access to the apps of both"
         );
-        return Err(CommandFailure::input(why).hint("a cluster for each realm; or --merge-realms"));
+        return Err(CommandFailure::input(why)
+            .hint("use a separate cluster for each realm, or --merge-realms"));
     }
     site.notes.iter().for_each(|note| context.out.warn(note));
     warn_of_sessions(&site, context).await?;
@@ -371,7 +377,7 @@ fn check_persons(
     context: &Context,
 ) -> CommandResult {
     let why = format!(
-        "`{}` has no users who are people: they may be in other files, or the export comes from Keycloak's console",
+        "`{}` has no human users: they may be in other files, or the export comes from Keycloak's console",
         args.path.display()
     );
     if survey.has_persons() {
@@ -474,7 +480,8 @@ fn other_passkey_hosts(
         .zip(are_used)
         .any(|(party, is_used)| is_used && party.is_none())
     {
-        let why = "people have passkeys, which work only at the host of Keycloak, and the export does not name it";
+        let why = "some users have passkeys, which work only on Keycloak's domain, and the export does not include \
+            that domain";
         return Err(CommandFailure::usage(why).hint("--keycloak-host HOST"));
     }
     Ok(parties.map(|party| party.map(host).filter(|party| *party != host(issuer))))

@@ -393,9 +393,7 @@ impl ImportProgressReporter {
                     format!("{source}: {}", clauses.join(", and ")),
                 );
                 Err(match listed {
-                    Some(path) => {
-                        failure.hint(format!("look at {}, which lists them", path.display()))
-                    }
+                    Some(path) => failure.hint(format!("see {} for the list", path.display())),
                     None => failure,
                 })
             }
@@ -564,7 +562,7 @@ fn progress(bytes: Option<u64>) -> ProgressBar {
     let (bar, template) = match bytes {
         Some(bytes) => (
             ProgressBar::new(bytes),
-            "{bar:30} {percent:>3}%  {msg}  {elapsed}, {eta} to go",
+            "{bar:30} {percent:>3}%  {msg}  {elapsed}, {eta} left",
         ),
         None => (ProgressBar::new_spinner(), "{spinner} {msg}  {elapsed}"),
     };

@@ -13,17 +13,19 @@ use super::AccountFileFormat;
 use crate::shared::errors::{CommandFailure, IntoCommandFailure as _};
 
 /// Note for a file that was read in an encoding that nobody has named.
-pub(super) const GUESSED_ENCODING: &str = "the file is not UTF-8, and is read as Windows-1252; if names look wrong, give another --encoding";
+pub(super) const GUESSED_ENCODING: &str = "the file is not UTF-8, and is read as Windows-1252; if names look wrong, \
+    specify a different --encoding";
 
 /// The file of an import.
 #[derive(Args, Debug)]
 pub(super) struct SourceArgs {
     /// Import file; `-` for standard input
     pub(super) file: PathBuf,
-    /// The file's format [default: by the file's extension, or else by its content]
+    /// File format [default: detected from the extension, or else from the content]
     #[arg(long, value_enum)]
     format: Option<AccountFileFormat>,
-    /// Encoding of a CSV file, such as windows-1250 or macintosh [default: UTF-8, UTF-16 or windows-1252, by its content]
+    /// Encoding of a CSV file, such as windows-1250 or macintosh [default: UTF-8, UTF-16 or
+    /// windows-1252, detected from the content]
     #[arg(long, value_name = "NAME")]
     encoding: Option<Encoding>,
 }

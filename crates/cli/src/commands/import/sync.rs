@@ -24,17 +24,19 @@ type Reader = AccountImportFileReader<'static, Box<dyn BufRead + Send>>;
 
 #[derive(Args, Debug, Default)]
 pub(crate) struct SyncOptions {
-    /// Like --update, and disable those whom earlier files of this source had and this one lacks; SOURCE is a name such as hr
+    /// Like --update, but also disable users who were in earlier files from this source and are
+    /// missing from this one; SOURCE is a name such as hr
     #[arg(long, value_name = "SOURCE", value_parser = source_name)]
     pub(super) sync: Option<String>,
-    /// With --sync, let up to this many persons be disabled or leave a group. Needed for more than two and more than a tenth,
-    /// and if anybody loses a role
+    /// With --sync, allow up to this many users to be disabled or removed from a group. Required
+    /// for more than two and more than a tenth, and if anyone loses a role
     #[arg(long, value_name = "NUMBER", requires = "sync")]
     approve: Option<usize>,
-    /// With --sync, let rows take over existing accounts that have credentials, and rename and enable an account at once
+    /// With --sync, let rows take over existing accounts that have credentials, and rename and
+    /// enable an account in the same run
     #[arg(long, requires = "sync")]
     adopt: bool,
-    /// With --sync, create no accounts for users who are inactive or whose end date has passed
+    /// With --sync, do not create users who are inactive or whose end date has passed
     #[arg(long, requires = "sync")]
     skip_inactive: bool,
     #[arg(skip)]

@@ -34,16 +34,16 @@ pub(super) struct HttpsOptions {
     /// Accept the terms of service of the ACME CA
     #[arg(long, requires = "acme")]
     agree_tos: bool,
-    /// Contact address for the ACME CA, which also gets expiry warnings
+    /// Contact email for the ACME CA, which also receives expiry warnings
     #[arg(long, value_name = "ADDRESS", requires = "acme")]
     acme_email: Option<String>,
     /// Directory URL of another ACME CA
     #[arg(long, value_name = "URL", requires = "acme")]
     acme_directory: Option<String>,
-    /// Private root that signed the HTTPS certificate of that directory, PEM
+    /// Private root CA that signed the ACME directory's HTTPS certificate (PEM)
     #[arg(long, value_name = "FILE", requires = "acme")]
     acme_root: Option<PathBuf>,
-    /// Key id for external account binding
+    /// Key ID for external account binding
     #[arg(long, value_name = "ID", requires_all = ["acme", "acme_eab_key_file"])]
     acme_eab_id: Option<String>,
     /// File with the MAC key for external account binding
@@ -94,7 +94,7 @@ impl HttpsOptions {
                 url.port()
             ))
             .hint(
-                "run this as root, and stop the program that uses the port; or use --behind-proxy",
+                "run this as root, and stop the process that is using the port; or use --behind-proxy",
             ));
         }
         Ok(request)

@@ -41,14 +41,15 @@ use crate::{
 #[derive(Args, Debug)]
 #[command(next_help_heading = "Backups")]
 pub(super) struct RecoveryOptions {
-    /// Begin with the people, apps, keys, mail server and public name in this backup file, bucket or directory; it keeps the CA and --acme, and otherwise --behind-proxy is the default
+    /// Restore the users, apps, keys, mail server and public URL from this backup file, bucket or
+    /// directory; keeps the CA and --acme, and otherwise defaults to --behind-proxy
     #[arg(long, value_name = "FILE")]
     from_backup: Option<PathBuf>,
     #[command(flatten)]
     keys: BackupDecryptionOptions,
     #[command(flatten)]
     archive: ArchiveOptions,
-    /// End all sessions, logins to apps, remembered devices and password links of that backup
+    /// Revoke all sessions, app logins, remembered devices and password reset links in the backup
     #[arg(
         long = "revoke-sessions",
         alias = "end-sessions",
@@ -58,21 +59,22 @@ pub(super) struct RecoveryOptions {
     /// Restore a copy for testing, which opens no outgoing connections and says so on every page
     #[arg(long, requires = "from_backup", conflicts_with_all = ["acme", "floating_ip"])]
     pub(super) drill: bool,
-    /// Create a new CA and a new backup key instead of keeping those of the backup, as after a theft of either
+    /// Create a new CA and backup key instead of keeping those in the backup, such as after either
+    /// was stolen
     #[arg(long, requires = "from_backup")]
     new_ca: bool,
-    /// Encrypt the scheduled backups for this age public key; may be given several times [default: that of --identity,
-    /// or a new key, which is shown once]
+    /// Encrypt scheduled backups to this age public key; may be given several times [default: the
+    /// public key of --identity, or a new key, which is shown once]
     #[arg(
         long = "backup-recipient",
         value_name = "AGE1...",
         conflicts_with = "no_backups"
     )]
     recipients: Vec<BackupPublicKey>,
-    /// Make no scheduled backups
+    /// Disable scheduled backups
     #[arg(long)]
     no_backups: bool,
-    /// Write no audit log
+    /// Disable the audit log
     #[arg(long)]
     pub(super) no_audit_log: bool,
 }
@@ -165,8 +167,10 @@ impl RecoveryOptions {
         let of_site = source.map_or(&[][..], |source| &source.summary.recipients);
         if !of_site.is_empty() {
             if !self.recipients.is_empty() {
-                return Err(CommandFailure::usage("the backup names the keys for scheduled backups")
-                    .hint("leave out --backup-recipient, and afterwards run: quorid backup set --recipient AGE1..."));
+                return Err(CommandFailure::usage(
+                    "the backup already specifies the keys for scheduled backups",
+                )
+                .hint("omit --backup-recipient, then run: quorid backup set --recipient AGE1..."));
             }
             return Ok(BackupKeys {
                 recipients: of_site.to_vec(),
@@ -233,7 +237,7 @@ impl Source<'_> {
             &self.keys,
         ) {
             Ok(Some(authority)) => return Some(authority),
-            Ok(None) => "it is encrypted to a key that no --identity has".to_owned(),
+            Ok(None) => "no --identity key can decrypt it".to_owned(),
             Err(failure) => failure.message,
         };
         out.warn(&format!("the CA in the backup is not kept: {why}"));
@@ -269,10 +273,11 @@ impl Source<'_> {
     /// Says what is not back, and what to do about the other servers and the old certificates.
     pub(super) fn advise(&self, has_mail: bool, keeps_authority: bool, out: CliOutputWriter) {
         if self.summary.lacks_secret {
-            out.warn(&format!("the backup lacks the cluster secret, so nobody can open an app or use a second factor; {ADVICE}"));
+            out.warn(&format!("the backup does not contain the cluster secret, so users cannot log in to apps or use \
+                MFA; {ADVICE}"));
         }
         if !self.summary.has_mail && !has_mail {
-            out.warn("the backup has no mail settings; try: quorid email set");
+            out.warn("the backup has no email settings; try: quorid email set");
         }
         if self.is_drill {
             return out.note(DRILL);
@@ -280,20 +285,24 @@ impl Source<'_> {
         let sessions = if self.ends_sessions {
             ""
         } else {
-            "sessions and tokens of apps (unless you give --revoke-sessions), "
+            "sessions and app tokens (unless you use --revoke-sessions), "
         };
         out.note(&format!(
-            "what was ended or used since the backup works again: {sessions}{REVIVED}"
+            "anything revoked or used up since the backup is valid again: {sessions}{REVIVED}"
         ));
-        out.note("this is a new cluster: stop the servers of the old one for good, and add new ones by `quorid cluster invite`");
+        out.note("this is a new cluster: permanently stop the old cluster's servers, and add new ones with `quorid \
+            cluster invite`");
         out.note(if keeps_authority && self.supports_certificates() {
-            "the CA is the same: the certificates of the old servers are revoked, and those of admins still work; revoke a stolen one with `quorid cluster revoke`"
+            "the CA is the same: the old server certificates are revoked, but admin certificates still work; revoke \
+             a stolen one with `quorid cluster revoke`"
         } else if keeps_authority {
-            "the certificates of the old servers and operators still work: revoke those of a stolen machine by `quorid cluster revoke`"
+            "the old server and admin certificates still work: if a host was stolen, revoke its certificates with \
+             `quorid cluster revoke`"
         } else {
-            "the authority is new: invite other operators again, and give LDAP and API clients the new ca.crt"
+            "the CA is new: invite the other admins again, and give LDAP and API clients the new ca.crt"
         });
-        out.note("deliveries to apps are paused until `quorid provisioning resume APP`; --ldap, --language, --access and --timing are in no backup");
+        out.note("provisioning is paused until you run `quorid provisioning resume APP`; backups do not include \
+            --ldap, --language, --access or --timing");
     }
 
     pub(super) fn to_text(&self) -> String {

@@ -82,24 +82,25 @@ impl Report<'_> {
                 .map(|source| format!("restored   {}", source.to_text())),
         );
         lines.push(format!(
-            "operator   {OPERATOR}: you, by {}",
+            "admin      credentials for `{OPERATOR}` saved to {}",
             shown(&self.operator_dir.join("client.toml"))
         ));
         lines.push(format!("browser    {}", self.browser()));
         lines.push(match authority_key {
-            Some(path) => format!("authority  {}: whoever has this file can make servers and operators", shown(&path)),
-            None => "CA key     stored in the cluster; the backup key decrypts it, to add a server or recover admin access".to_owned(),
+            Some(path) => format!("CA key     {}: anyone with this file can issue server and admin certificates", shown(&path)),
+            None => "CA key     stored in the cluster; decrypt it with the backup key to add a server or recover \
+                admin access".to_owned(),
         });
         lines.extend(backup_dir.map(|dir| {
             format!(
-                "backups    {}: encrypted; `quorid backup show` says what they lack",
+                "backups    {}: encrypted; run `quorid backup show` to see what is left to set up",
                 shown(&dir)
             )
         }));
-        lines.extend(backup_key.map(|key| format!("their key  {key}\n           {KEY_ADVICE}")));
+        lines.extend(backup_key.map(|key| format!("backup key {key}\n           {KEY_ADVICE}")));
         lines.extend(self.key_file.as_ref().map(|path| {
             format!(
-                "their key  {}: move it off this host with `quorid admin take-backup-key`",
+                "backup key {}: move it off this host with `quorid admin take-backup-key`",
                 shown(path)
             )
         }));
@@ -145,12 +146,14 @@ impl Report<'_> {
     fn browser(&self) -> String {
         match (&self.link, self.url.filter(|_| self.source.is_some())) {
             (Some(link), _) => format!(
-                "{}\n           makes you an operator there too: good once, until {}",
+                "{}\n           creates your admin account (single-use link, valid until {})",
                 escape(&link.url),
                 time(link.expire_time)
             ),
-            (None, Some(url)) => format!("{}: everybody logs in as before", url.url("/console")),
-            (None, None) => "quorid password-link --new-admin, once it runs".to_owned(),
+            (None, Some(url)) => format!("{}: users log in as before", url.url("/console")),
+            (None, None) => {
+                "quorid password-link --new-admin, once the server is running".to_owned()
+            }
         }
     }
 
@@ -158,11 +161,13 @@ impl Report<'_> {
         match (self.url, self.source, &self.proxy) {
             (None, ..) => "quorid cluster invite s2",
             (_, Some(_), Some(_)) => {
-                "let the name lead to this machine, and give your proxy the lines above"
+                "point DNS to this host, and add the lines above to your proxy's configuration"
             }
-            (_, Some(_), None) => "let the name lead to this machine",
-            _ if self.started.is_none() => "quorid sso init, once it runs",
-            (_, None, Some(_)) => "give your proxy the lines above, and open the link",
+            (_, Some(_), None) => "point DNS to this host",
+            _ if self.started.is_none() => "quorid sso init, once the server is running",
+            (_, None, Some(_)) => {
+                "add the lines above to your proxy's configuration, and open the link"
+            }
             (_, None, None) => "open the link",
         }
     }

@@ -19,14 +19,15 @@ use crate::shared::{
 #[command(group(ArgGroup::new("way_in").args(["acme", "behind_proxy", "public_cert"]).requires("source_of_name")))]
 #[command(group(ArgGroup::new("source_of_name").args(["url", "from_backup"])))]
 pub(super) struct PublicNameOptions {
-    /// Address for browsers and apps, such as https://id.example.org; sets up single sign-on there. Needs
-    /// --acme, --behind-proxy or --public-cert
+    /// Public URL for browsers and apps, such as https://id.example.org; sets up single sign-on
+    /// there. Requires --acme, --behind-proxy or --public-cert
     #[arg(long, value_parser = url, requires = "way_in", help_heading = PUBLIC_NAME_HEADING)]
     url: Option<GivenUrl>,
-    /// A reverse proxy on this machine has the certificate for --url; prints the lines for Caddy and nginx
+    /// A reverse proxy on this host has the certificate for --url; prints the configuration for
+    /// Caddy and nginx
     #[arg(long, help_heading = PUBLIC_NAME_HEADING)]
     pub(super) behind_proxy: bool,
-    /// Name of your organisation, for the login page and mails
+    /// Name of your organization, for the login page and emails
     #[arg(long, value_name = "TEXT", value_parser = site_name, requires = "url", conflicts_with = "no_start",
         help_heading = PUBLIC_NAME_HEADING)]
     site_name: Option<String>,
@@ -69,16 +70,17 @@ pub(crate) fn site_name(text: &str) -> Result<String, String> {
 
 #[derive(Args, Debug)]
 pub(super) struct MailOptions {
-    /// Mail server for invitations and forgotten passwords, such as mail.example.org:587
+    /// Mail server for invitations and password resets, such as mail.example.org:587
     #[arg(long, value_name = "HOST:PORT", requires = "mail_from", help_heading = MAIL_HEADING)]
     mail_server: Option<String>,
-    /// Sender address of mails, such as id@example.org
+    /// Sender email address, such as id@example.org
     #[arg(long, value_name = "ADDRESS", requires = "mail_server", help_heading = MAIL_HEADING)]
     mail_from: Option<String>,
-    /// `starttls` for port 587, `implicit` for port 465, `none` for a relay on this machine [default: starttls]
+    /// `starttls` for port 587, `implicit` for port 465, `none` for a relay on this host [default:
+    /// starttls]
     #[arg(long, value_enum, requires = "mail_server", help_heading = MAIL_HEADING)]
     mail_tls: Option<MailTlsMode>,
-    /// User name for the login at the mail server
+    /// Username for the mail server
     #[arg(long, value_name = "NAME", requires_all = ["mail_server", "mail_password_file"], help_heading = MAIL_HEADING)]
     mail_user: Option<String>,
 }

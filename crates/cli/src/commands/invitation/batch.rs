@@ -77,7 +77,7 @@ impl Report {
         } = self.progress;
         let (message, hint) = if let Some(why) = self.progress.hold {
             let message =
-                format!("{waiting} not sent yet: {why}; the servers keep trying by themselves");
+                format!("{waiting} not sent yet: {why}; the servers keep retrying automatically");
             (message, "quorid invitation list")
         } else if failed > 0 {
             let message = format!("{failed} of {} invitations failed", self.invited);
@@ -160,15 +160,15 @@ impl Skipped {
         let hints = [
             (
                 InvitationObstacle::AlreadyInvited,
-                "--again, to send another mail",
+                "--again, to resend the invitation",
             ),
             (
                 InvitationObstacle::CanLogIn,
-                "quorid password-link NAME, for a new password",
+                "quorid password-link NAME, for a password reset link",
             ),
             (
                 InvitationObstacle::NoAddress,
-                "quorid modify NAME --set mail=ADDRESS",
+                "quorid user modify NAME --set email=ADDRESS",
             ),
         ];
         let hints = hints.into_iter().filter(|it| has(it.0)).map(|it| it.1);

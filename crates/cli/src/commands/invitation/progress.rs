@@ -51,7 +51,7 @@ impl fmt::Display for Progress {
 
 /// Waits until the accounts with these ids have left the queue, or the mail server holds it up. Warns of each failure.
 pub(super) async fn follow(ids: BTreeSet<String>, context: &Context) -> CommandResult<Progress> {
-    let style = ProgressStyle::with_template("{bar:30} {percent:>3}%  {msg}  {eta} to go");
+    let style = ProgressStyle::with_template("{bar:30} {percent:>3}%  {msg}  {eta} left");
     let bar = ProgressBar::new(ids.len() as u64).with_style(style.expect("the template is valid"));
     let warn = |text: String| bar.suspend(|| context.out.warn(&text));
     let mut pending: VecDeque<_> = ids.iter().map(|id| AccountName::meant_by(id)).collect();
@@ -90,7 +90,7 @@ pub(super) async fn follow(ids: BTreeSet<String>, context: &Context) -> CommandR
         bar.set_position((ids.len() - pending.len()) as u64);
         bar.set_message(progress.to_string());
         if let Some(why) = deferral.as_ref().filter(|_| !has_warned) {
-            warn(format!("{why}; the servers try again"));
+            warn(format!("{why}; the servers will retry"));
             has_warned = true;
         }
         if moved.elapsed() >= context.timeout.unwrap_or(PATIENCE) {

@@ -11,19 +11,19 @@ use crate::shared::{context::Context, errors::CommandResult};
 #[derive(Args, Debug)]
 #[group(required = true, multiple = false)]
 pub(super) struct Selection {
-    /// Login names or UUIDs of the persons
+    /// Usernames, email addresses or UUIDs of the users
     #[arg(value_name = "NAME")]
     names: Vec<String>,
-    /// Select the persons who match this condition, such as department=Sales
+    /// Select the users who match this condition, such as department=Sales
     #[arg(long = "where", value_name = "CONDITION", value_parser = condition)]
     filter: Option<String>,
-    /// Select the members of this group, and of the groups in it
+    /// Select the members of this group, including those of nested groups
     #[arg(long)]
     group: Option<String>,
-    /// Select all persons
+    /// Select all users
     #[arg(long)]
     all: bool,
-    /// Select all who were invited and have not answered
+    /// Select all users who have not accepted their invitation
     #[arg(long = "pending", alias = "unanswered")]
     pub(super) unanswered: bool,
 }
@@ -31,7 +31,7 @@ pub(super) struct Selection {
 /// Refuses an empty condition, such as an unset variable of the shell, which would select everybody.
 fn condition(text: &str) -> Result<String, &'static str> {
     if text.trim().is_empty() {
-        return Err("the condition is empty; --all selects everybody");
+        return Err("the condition is empty; --all selects all users");
     }
     Ok(text.to_owned())
 }

@@ -42,7 +42,7 @@ Examples:
   quorid platform configure https://setup.s3.eu-west-1.amazonaws.com --region eu-west-1 --role instance \\
       --url https://id.example.org
 
-Uploads backup-key.txt and first-login.txt to admin/. The link in that file works once, for a day.";
+Uploads backup-key.txt and first-login.txt to admin/. The login link is single-use, and valid for a day.";
 
 const SERVER_CERT: &str = "server.crt";
 const SERVER_KEY: &str = "server.key";

@@ -65,7 +65,8 @@ pub(crate) struct OperatorArgs {
     /// Secret with the backup key
     #[arg(long, value_name = "NAME")]
     backup_key_secret: String,
-    /// One of these Secrets that something else manages, so it is never written; may be given several times
+    /// One of these Secrets that is managed externally, and so is never written; may be given
+    /// several times
     #[arg(long = "external-secret", value_name = "NAME")]
     external_secrets: Vec<String>,
     #[command(flatten)]

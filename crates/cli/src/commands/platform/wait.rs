@@ -23,7 +23,8 @@ pub(crate) struct WaitArgs {
     /// In a Kubernetes pod: also wait until every pod of this StatefulSet is a member, and has the current settings
     #[arg(long, value_name = "NAME")]
     statefulset: Option<String>,
-    /// Also wait until its annotation `checksum/values` is this, so that the job of an earlier release never runs
+    /// Also wait until its `checksum/values` annotation has this value, so that the job of an
+    /// earlier release never runs
     #[arg(long, value_name = "HASH", requires = "statefulset")]
     values_hash: Option<String>,
 }
@@ -46,7 +47,7 @@ async fn check(args: &WaitArgs, client: &Client) -> CommandResult {
     if let Some(name) = &args.statefulset {
         let set = Api::in_pod()?.statefulset(name).await?;
         if args.values_hash.is_some() && args.values_hash != set.values_hash {
-            return Err(not_ready("the StatefulSet has other values than this job"));
+            return Err(not_ready("the StatefulSet's values differ from this job's"));
         }
         if !set.is_updated {
             return Err(not_ready("the servers are being restarted"));

@@ -24,64 +24,69 @@ use crate::shared::{
     terminal::escape,
 };
 
-const ACCOUNTS: &str = "Accounts";
+const ACCOUNTS: &str = "Users";
 
 #[derive(Args, Debug)]
 pub(crate) struct AddArgs {
-    /// Name of the provider, which ends its redirect URI
+    /// Name of the identity provider; it is the last part of the redirect URI
     name: String,
-    /// Kind of provider [default: that of a well-known issuer, or the one with the provider's name, or else oidc]
+    /// Type of identity provider [default: detected from a well-known issuer or from the name, or
+    /// else oidc]
     #[arg(long, hide_possible_values = false, value_parser = PossibleValuesParser::new(Preset::ALL.map(Preset::as_str)))]
     preset: Option<String>,
-    /// The provider's issuer: the address before /.well-known/openid-configuration [default: that of the preset]
+    /// Issuer URL: the part before /.well-known/openid-configuration [default: from the preset]
     #[arg(long, value_name = "URL")]
     issuer: Option<String>,
-    /// Id of your tenant of Entra ID, instead of its issuer
+    /// Your Entra ID tenant ID, instead of --issuer
     #[arg(long, value_name = "UUID", conflicts_with = "issuer")]
     tenant: Option<String>,
-    /// Client id that the provider has given you; without one, only workloads use the provider
+    /// Client ID issued by the identity provider; without one, only workloads can use it
     #[arg(long, value_name = "ID")]
     client_id: Option<String>,
     /// File with the client secret
     #[arg(long, value_name = "FILE")]
     secret_file: Option<PathBuf>,
-    /// Name on the login page [default: that of the preset]
+    /// Name on the login page [default: from the preset]
     #[arg(long, value_name = "TEXT")]
     display_name: Option<String>,
-    /// Further scope to ask for, such as groups; may be given more than once
+    /// Additional scope to request, such as groups; may be given more than once
     #[arg(long = "scope", value_name = "NAME")]
     scopes: Vec<String>,
-    /// Way in which the provider differs from others; may be given more than once
+    /// Nonstandard behavior of the identity provider; may be given more than once
     #[arg(long = "quirk", value_name = "NAME", hide_possible_values = false, value_parser = quirk_names())]
     quirks: Vec<String>,
-    /// File with the provider's JSON Web Key Set, for workloads whose issuer the servers cannot reach
+    /// File with the identity provider's JSON Web Key Set, for workloads whose issuer the servers
+    /// cannot reach
     #[arg(long, value_name = "FILE")]
     keys_file: Option<PathBuf>,
-    /// Admit only people of this domain; may be given more than once
+    /// Allow only users from this domain; may be given more than once
     #[arg(long = "domain", value_name = "DOMAIN", help_heading = ACCOUNTS)]
     domains: Vec<String>,
-    /// Admit only members of this organisation of GitHub, or of this group elsewhere; may be given more than once
+    /// Allow only members of this GitHub organization, or of this group at other identity
+    /// providers; may be given more than once
     #[arg(long = "organization", alias = "organisation", value_name = "NAME", help_heading = ACCOUNTS)]
     organisations: Vec<String>,
-    /// Admit only people with this claim; may be given more than once
+    /// Allow only users with this claim; may be given more than once
     #[arg(long = "admit", value_name = "CLAIM=VALUE", help_heading = ACCOUNTS)]
     admits: Vec<String>,
-    /// Create an account at the first login of an admitted person
+    /// Create an account when an allowed user first logs in
     #[arg(long, help_heading = ACCOUNTS)]
     create_accounts: bool,
-    /// Let the accounts that it creates log in without it, by a password, a passkey or a token of their own
+    /// Let the users it creates also log in without it, with their own password, passkey or token
     #[arg(long, help_heading = ACCOUNTS)]
     allow_local_logins: bool,
-    /// Admit the guests of a tenant of Entra ID too
+    /// Also allow guest users of the Entra ID tenant
     #[arg(long, help_heading = ACCOUNTS)]
     allow_guests: bool,
-    /// Confirm the login names of new accounts, so that they get SSH keys; only if people cannot choose their names there
+    /// Confirm the usernames of new users, so that they get SSH keys; use only if users cannot
+    /// choose their name at the identity provider
     #[arg(long, help_heading = ACCOUNTS)]
     confirm_names: bool,
-    /// Link the account whose external id from this SCIM client equals the claim
+    /// Link the user whose external ID from this SCIM client matches the claim
     #[arg(long, value_name = "CLAIM=CLIENT", help_heading = ACCOUNTS)]
     link_by: Option<String>,
-    /// Value of the claim amr that replaces the second factor here, such as mfa; may be given more than once
+    /// Value of the amr claim that satisfies MFA in Quorid, such as mfa; may be given more than
+    /// once
     #[arg(long = "trust-amr", value_name = "VALUE", help_heading = ACCOUNTS)]
     trusted_amr: Vec<String>,
 }
@@ -191,10 +196,10 @@ pub(super) async fn add(
         .transpose()?;
     let issuer = context.client.sso().await?.issuer;
     if issuer.is_empty() {
-        return Err(
-            CommandFailure::usage("providers need single sign-on, which is not set up")
-                .hint("quorid sso init --help"),
-        );
+        return Err(CommandFailure::usage(
+            "identity providers need single sign-on, which is not set up",
+        )
+        .hint("quorid sso init --help"));
     }
     let before = if expected == Expectation::Existing {
         Some(find(&args.name, &context.client).await?)
@@ -230,9 +235,10 @@ pub(super) async fn add(
             Preset::Google | Preset::Gitlab | Preset::Github => "",
         };
         let hint = format!("the same command with{place} --client-id ID --secret-file FILE");
-        return Err(
-            CommandFailure::usage(format!("the provider needs a client id. {why}")).hint(hint),
-        );
+        return Err(CommandFailure::usage(format!(
+            "the identity provider needs a client ID. {why}"
+        ))
+        .hint(hint));
     }
     let former_issuer = stored.issuer.clone();
     let names = Names::read(&context.client, Read::Linearizable).await?;
@@ -264,16 +270,20 @@ pub(super) async fn add(
         .filter(|it| it.links > 0 && former_issuer != output.settings().issuer)
     {
         context.out.warn(&format!(
-            "{} links work only with the former issuer, {}",
+            "{} links work only with the previous issuer, {}",
             before.links,
             escape(&former_issuer)
         ));
     }
-    let done = if before.is_some() { "changed" } else { "added" };
+    let done = if before.is_some() {
+        "updated"
+    } else {
+        "created"
+    };
     context.show(
         &output,
         format!(
-            "{done} the provider {}\n\n{}",
+            "{done} identity provider {}\n\n{}",
             escape(&output.settings().name),
             output.to_text()
         ),

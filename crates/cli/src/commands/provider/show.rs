@@ -131,11 +131,11 @@ impl Output {
         rows.all("quirk", &self.quirks);
         rows.all("admits", &settings.admits);
         rows.push(
-            "new people",
+            "new users",
             if settings.creates {
                 "get an account"
             } else {
-                "link their account in My account, or by an invitation"
+                "link their account in My account, or via an invitation"
             },
         );
         for (label, is_set, text) in [
@@ -145,7 +145,11 @@ impl Output {
                 "allowed",
             ),
             ("guests", self.permissions.allows_guests, "allowed"),
-            ("new names", self.permissions.confirms_names, "confirmed"),
+            (
+                "new usernames",
+                self.permissions.confirms_names,
+                "confirmed",
+            ),
         ] {
             if is_set {
                 rows.push(label, text);

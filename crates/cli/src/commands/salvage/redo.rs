@@ -40,7 +40,7 @@ pub(super) async fn redo(
         difference,
         new_ids: created.map(|effect| (effect.id.clone(), None)).collect(),
         warnings: of_directory
-            .map(|change| format!("{}: repeat this by hand", changes::what(change)))
+            .map(|change| format!("{}: repeat this manually", changes::what(change)))
             .collect(),
     };
     // Deletions and renames free names that new objects may need. References and members need the new objects' ids.
@@ -115,7 +115,7 @@ impl<'a> LostChangeWriter<'a> {
             (Some(_), true, None) => self.delete(&name).await?,
             (Some(_), true, Some(_)) => self.warn(
                 effect,
-                "it is not deleted, because it was changed in the cluster since",
+                "not deleted, because it has since been changed in the cluster",
             ),
             (None, false, None) if effect.is_restored => {
                 drop(self.client.restore(&name, None).await?)
@@ -125,9 +125,7 @@ impl<'a> LostChangeWriter<'a> {
         if effect.is_purged && !later.is_some_and(|it| it.is_purged) {
             self.warn(
                 effect,
-                &format!(
-                    "it was purged, which cannot be undone; repeat that by hand for the id {id}"
-                ),
+                &format!("it was purged, which cannot be undone; repeat that manually for ID {id}"),
             );
         }
         if !effect.is_deleted
@@ -268,7 +266,7 @@ impl<'a> LostChangeWriter<'a> {
             if self.later(id).is_some_and(|it| it.has_new_password) {
                 self.warn(
                     effect,
-                    "its password stays, because somebody or an earlier run has set it in the cluster since",
+                    "its password is unchanged, because someone or an earlier run has since set it in the cluster",
                 );
             } else {
                 let hash = self.password_hash(effect)?;
@@ -364,7 +362,7 @@ impl<'a> LostChangeWriter<'a> {
             if token.created || is_factor {
                 self.warn(
                     effect,
-                    &format!("{}: repeat this by hand", changes::token_detail(token)),
+                    &format!("{}: repeat this manually", changes::token_detail(token)),
                 );
                 continue;
             }
@@ -384,7 +382,7 @@ impl<'a> LostChangeWriter<'a> {
         {
             self.warn(
                 effect,
-                &format!("the end of the membership of {id} was changed: repeat this by hand"),
+                &format!("the membership expiry of {id} was changed: repeat this manually"),
             );
         }
         for member in effect.members.values() {
@@ -396,7 +394,7 @@ impl<'a> LostChangeWriter<'a> {
                 let name = &member.display_name;
                 self.warn(
                     effect,
-                    &format!("{name} was a member for a time, and is not added again"),
+                    &format!("{name} was a temporary member, and is not added again"),
                 );
                 continue;
             }

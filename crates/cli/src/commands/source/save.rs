@@ -207,6 +207,6 @@ impl SourceOptions {
         if bind_dn.is_empty() || bind_dn == stored_bind_dn {
             return Ok(None);
         }
-        password::ask("Password of --bind: ", PASSWORD_OPTIONS).map(Some)
+        password::ask("Bind password: ", PASSWORD_OPTIONS).map(Some)
     }
 }

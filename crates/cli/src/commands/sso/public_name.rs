@@ -22,9 +22,9 @@ Examples:
   quorid sso reinvite --dry-run              lists the users who would get an email
   quorid sso reinvite
 
-Users who have only passkeys of a former domain lose these and their password, and get an email with a link to set up
-their login again. Until then, going back to the former domain lets them in again. Pending invitations are resent with
-the new domain. The exit code is 7 if somebody could not be invited.";
+Users whose only passkeys are for a previous domain lose those passkeys and their password, and get an email with a
+link to set up their login again. Until then, switching back to the previous domain restores their access. Pending
+invitations are resent with the new domain. The exit code is 7 if a user could not be invited.";
 
 const LOOKUP_TIMEOUT: Duration = Duration::from_secs(3);
 
@@ -60,10 +60,9 @@ pub(super) async fn confirm(
     if let Some(new) = new.filter(|_| dry_run || asks) {
         let found = timeout(LOOKUP_TIMEOUT, lookup_host((new.host(), new.port()))).await;
         if !matches!(found, Ok(Ok(_))) {
-            context.out.warn(&format!(
-                "the name {} does not resolve on this machine",
-                new.host()
-            ));
+            context
+                .out
+                .warn(&format!("{} does not resolve on this host", new.host()));
         }
     }
     let names = Vec::from_iter(stranded.locked_out.iter().map(|person| &person.login_name));
@@ -71,10 +70,13 @@ pub(super) async fn confirm(
         let json = json!({ "dry_run": true, "locked_out": names, "others": stranded.others });
         context.out.result(
             &json,
-            format!("would change the public name, and lock out {}", names.len()),
+            format!(
+                "would change the public URL; users locked out: {}",
+                names.len()
+            ),
         )?;
     } else if asks && !(names.is_empty() && stranded.without_password.is_empty()) {
-        let is_confirmed = ask_interruptibly("Change the public name?".to_owned()).await?;
+        let is_confirmed = ask_interruptibly("Change the public URL?".to_owned()).await?;
         require_confirmation(is_confirmed, "nothing was changed")?;
     }
     Ok(Some(names.len() + stranded.invitations.len()))
@@ -89,12 +91,12 @@ pub(super) async fn reinvite(args: ReinviteArgs, context: &Context) -> CommandRe
     if stranded.locked_out.is_empty() && stranded.invitations.is_empty() {
         context
             .out
-            .note("nobody is locked out by a former domain, and no invitation links to one");
+            .note("no users are locked out by a domain change, and no invitations link to a previous domain");
         return Ok(());
     }
     if !args.dry_run && !stranded.locked_out.is_empty() {
         let consequence = format!(
-            "these persons lose their passkeys and passwords: {}",
+            "these users will lose their passkeys and passwords: {}",
             stranded.names()
         );
         args.confirmation.require(&consequence, context).await?;
@@ -137,8 +139,8 @@ pub(super) async fn reinvite(args: ReinviteArgs, context: &Context) -> CommandRe
     }
     if left > 0 {
         let failure =
-            CommandFailure::partly_done(Cause::CheckFailed, format!("{left} got no invitation"));
-        return Err(failure.hint("quorid mfa reset NAME --link, and hand the link over"));
+            CommandFailure::partly_done(Cause::CheckFailed, format!("{left} could not be invited"));
+        return Err(failure.hint("quorid mfa reset NAME --link, and give the link to the user"));
     }
     Ok(())
 }

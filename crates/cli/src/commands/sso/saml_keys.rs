@@ -19,22 +19,22 @@ use crate::shared::{
 pub(super) const EXAMPLES: &str = "\
 Examples:
   quorid sso saml-key add                    the metadata now has both certificates
-  quorid app add crm --saml-key 5e0c7a1b93d2f648    for each app, once it has the new certificate
+  quorid app modify crm --saml-key 5e0c7a1b93d2f648    for each app, once it has the new certificate
   quorid sso saml-key remove 3f9c2a7b1d0e4c55";
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
-    /// Makes a key for SAML. Apps keep the old one until they are switched
+    /// Creates a SAML key. Apps keep the old one until you switch them
     #[command(after_help = EXAMPLES)]
     Add(ClientArgs<NoArgs>),
-    /// Removes a key for SAML that no app uses any more
+    /// Removes a SAML key that no app uses anymore
     #[command(after_help = EXAMPLES)]
     Remove(ClientArgs<RemoveArgs>),
 }
 
 #[derive(Args, Debug)]
 pub(crate) struct RemoveArgs {
-    /// Id of the key, as `quorid sso show` prints it
+    /// ID of the key, as shown by `quorid sso show`
     id: String,
 }
 
@@ -51,8 +51,7 @@ async fn add(_: NoArgs, context: &Context) -> CommandResult {
     let count = context.client.sso().await?.saml_keys.len();
     if count == SsoConfiguration::SAML_KEYS_MAX {
         return Err(
-            CommandFailure::usage("the key for SAML has a successor already")
-                .hint("quorid sso show"),
+            CommandFailure::usage("the SAML key already has a successor").hint("quorid sso show"),
         );
     }
     let change = ChangeSsoRequest {
@@ -66,7 +65,7 @@ async fn remove(RemoveArgs { id }: RemoveArgs, context: &Context) -> CommandResu
     let (client, read) = (&context.client, Read::Linearizable);
     let ids = Vec::from_iter(client.sso().await?.saml_keys.into_iter().map(|it| it.id));
     if !ids.contains(&id) || ids.len() == 1 {
-        let why = format!("`{id}` is no key for SAML, or the only one");
+        let why = format!("`{id}` is not a SAML key, or is the only one");
         return Err(CommandFailure::usage(why).hint("quorid sso show"));
     }
     let names = Names::read(client, read).await?;
@@ -84,10 +83,9 @@ async fn remove(RemoveArgs { id }: RemoveArgs, context: &Context) -> CommandResu
     };
     let users = Vec::from_iter(apps.iter().filter(uses_it).map(|it| it.login_name.as_str()));
     if let (Some(first), Some(other)) = (users.first(), ids.iter().find(|it| **it != id)) {
-        let why = format!("the key still signs for {}", users.join(", "));
-        return Err(
-            CommandFailure::usage(why).hint(format!("quorid app add {first} --saml-key {other}"))
-        );
+        let why = format!("the key is still used by {}", users.join(", "));
+        return Err(CommandFailure::usage(why)
+            .hint(format!("quorid app modify {first} --saml-key {other}")));
     }
     let change = ChangeSsoRequest {
         remove_saml_key: id,

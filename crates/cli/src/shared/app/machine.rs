@@ -26,7 +26,7 @@ pub(crate) fn snippet(
     let name = &machine.login_name;
     let mut notes: Vec<_> = apis.iter().flat_map(|it| joins(name, it, access)).collect();
     if !notes.is_empty() {
-        let lead = "A machine gets scopes from its groups, as a person does.";
+        let lead = "An M2M app gets its scopes from its groups, just like a user.";
         notes.insert(0, lead.to_owned());
     }
     let mut curl = "curl".to_owned();
@@ -36,7 +36,7 @@ pub(crate) fn snippet(
     let mut form = "-d grant_type=client_credentials".to_owned();
     if !values(machine, WORKLOAD).is_empty() {
         notes.push(format!(
-            "$ASSERTION is a JWT of the workload's provider. Its only aud is {}.",
+            "$ASSERTION is a JWT from the workload's identity provider. Its only aud must be {}.",
             issuer.url
         ));
         form += &format!(" -d client_id={name}{ASSERTION}");
@@ -44,8 +44,8 @@ pub(crate) fn snippet(
         curl += &format!(" -u {name}:{}", if_empty(secret, HIDDEN_SECRET));
     } else {
         notes.push(format!(
-            "$ASSERTION is a JWT that the private key signs. Its iss and sub are {name}, its aud is {}, its jti is new, \
-             and its exp is less than an hour ahead.",
+            "$ASSERTION is a JWT signed with the private key. Its iss and sub are {name}, its aud is {}, its jti is \
+             unique, and its exp is less than an hour away.",
             issuer.url
         ));
         form += ASSERTION;
@@ -77,7 +77,7 @@ fn joins(machine: &str, api: &Account, access: &AppGroups) -> Vec<String> {
             let command = scope.groups.first().map_or_else(
                 || {
                     let option = quoted(&format!("{}=GROUP", scope.name));
-                    let add = format!("quorid app add {} --scope {option}", quoted(name));
+                    let add = format!("quorid app modify {} --scope {option}", quoted(name));
                     format!("{add} && {}", join("GROUP"))
                 },
                 |group| join(group),

@@ -168,13 +168,15 @@ impl SsoAppCliOutput {
             .any(|list| list.len() == TriedAddress::LISTED_MAX)
         {
             format!(
-                "\nthe list is full; to empty it: quorid modify {name} --clear tried_redirect_uri --clear tried_logout_uri"
+                "\nthe list is full; to clear it: quorid modify {name} --clear tried_redirect_uri --clear \
+                 tried_logout_uri"
             )
         } else {
             String::new()
         };
         tried.iter().any(|list| !list.is_empty()).then(|| {
-            format!("anybody can try an address, so accept only the app's own: quorid app add {name} --redirect-uri URI, or --logout-uri URI{full}")
+            format!("anyone can add a URL to this list, so accept only the app's own: quorid app modify {name} \
+                --redirect-uri URI, or --logout-uri URI{full}")
         })
     }
 
@@ -184,7 +186,7 @@ impl SsoAppCliOutput {
             return "nobody: it has no redirect URI yet".to_owned();
         }
         if self.redirect_uris.is_empty() && self.api.is_empty() {
-            return "nobody: a machine".to_owned();
+            return "nobody: an M2M app".to_owned();
         }
         let needs_scope = self.redirect_uris.is_empty() && !self.grants.api_scopes.is_empty();
         open_to(self.everybody, &self.groups, needs_scope)
@@ -210,7 +212,7 @@ impl SsoAppCliOutput {
         rows.all("tried redirect URI", &self.tried_redirect_uris);
         rows.all("tried logout URI", &self.tried_logout_uris);
         rows.push("logout notice", &self.logout_notice_address);
-        rows.push("open to", &self.open_to());
+        rows.push("assigned to", &self.open_to());
         rows.push("kind", &self.kinds.join(", "));
         rows.push("flows", &self.flows.join(", "));
         rows.push("token format", &self.token_format);

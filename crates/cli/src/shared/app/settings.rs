@@ -150,16 +150,16 @@ fn summary(plan: &Plan, dry_run: bool) -> String {
         (Outcome::Created, false) => format!("created the {kind} {name}"),
         (Outcome::Changed, true) => format!("would change the {kind} {name}: {changed}"),
         (Outcome::Changed, false) => format!("changed the {kind} {name}: {changed}"),
-        (Outcome::Unchanged, _) => format!("the {kind} {name} exists already"),
+        (Outcome::Unchanged, _) => format!("the {kind} {name} already exists"),
     };
     if plan.kind != Kind::Machine {
         line += &format!(
-            "; open to {}",
+            "; assigned to {}",
             open_to(plan.is_for_everybody(), plan.groups(), plan.needs_scope)
         );
     }
     if !plan.redirect_hosts.is_empty() {
-        line += &format!("; logins return to {}", plan.redirect_hosts.join(", "));
+        line += &format!("; logins redirect to {}", plan.redirect_hosts.join(", "));
     }
     line
 }
@@ -242,7 +242,7 @@ impl SsoAppSettingsOutput {
         if !self.client_secret.is_empty() {
             let name = &self.name;
             context.out.note(&format!(
-                "the client secret is shown only once; `quorid app secret {name}` makes another one"
+                "the client secret is shown only once; `quorid app secret {name}` generates another one"
             ));
         }
         Ok(())
@@ -252,7 +252,7 @@ impl SsoAppSettingsOutput {
         match (self.public, self.client_secret.as_str()) {
             (true, _) => "none: the app is public".to_owned(),
             (false, "") if self.has_workload => {
-                "none needed: it presents a token of its provider".to_owned()
+                "none needed: it presents a token from its identity provider".to_owned()
             }
             (false, "") if self.has_key => "none needed: it has a client key".to_owned(),
             (false, "") => format!("exists; `quorid app secret {}` adds another one", self.name),

@@ -3,15 +3,16 @@
 use quorid_api::{Endpoint, Obstacle, Reason, Rejected, TlsError, tls::Remedy};
 use quorid_node::secrets::ADVICE;
 
-const REACH: &str = "check that the servers run and that --servers names their client addresses";
-const STATUS: &str = "quorid cluster status shows which servers answer";
+const REACH: &str =
+    "check that the servers are running and that --servers lists their client addresses";
+const STATUS: &str = "quorid cluster status shows which servers are responding";
 pub(crate) const STALE: &str =
-    "--consistency stale, in commands that read: one server then answers from its own copy";
-pub(crate) const LOOK: &str = "check whether the change was made before you repeat the command";
+    "--consistency stale, for read commands: a single server then responds from its local copy";
+pub(crate) const LOOK: &str = "check whether the change was made before you rerun the command";
 const ADDRESS: &str = "host:port, such as 127.0.0.1:7400";
 /// Hint for users who have not configured a connection to a cluster yet.
-pub(crate) const BEGIN: &str = "quorid init to create a cluster, quorid join to become an operator of one, or \
-                                quorid demo to try one; if root ran init or join, run this command as root";
+pub(crate) const BEGIN: &str = "quorid init to create a cluster, quorid join to become an admin of one, or quorid \
+    demo to try one; if root ran init or join, run this command as root";
 /// Hint for a server or a health check that was started without a configuration file.
 pub(crate) const SERVER_CONFIG: &str =
     "--config /etc/quorid/quorid.toml, which quorid init and quorid join write";
@@ -27,49 +28,49 @@ pub(crate) fn of_refusal(rejected: &Rejected) -> Option<String> {
     let detail = |key| rejected.metadata.get(key).map(String::as_str);
     let hint = match rejected.reason {
         Reason::PasswordNeeded => {
-            "--password asks for it; --password-stdin and --password-file read it"
+            "--password prompts for it; --password-stdin and --password-file read it"
         }
-        Reason::LoginNeeded => {
-            "the same with --user LOGIN, or with --cert and --key of an operator"
-        }
+        Reason::LoginNeeded => "again with --user USERNAME, or with an admin's --cert and --key",
         Reason::OperatorNeeded => {
-            "the same with --cert and --key of an operator (`quorid cert admin` makes them)"
+            "again with an admin's --cert and --key (`quorid cert admin` creates them)"
         }
         Reason::CertificateRevoked => {
-            "the same with another certificate (`quorid cert admin` makes them)"
+            "again with another certificate (`quorid cert admin` creates one)"
         }
         Reason::NotPermitted if detail("visible_attributes").is_some() => {
             let needed = detail("visible_attributes")?;
             &format!(
-                "the same with --user LOGIN of a service or of an account with a role; or, as an operator, show it \
-                 to everybody: quorid cluster settings --set visible_attributes={needed}"
+                "again with --user USERNAME of a service account or a user with a role; or, as an admin, make it \
+                 visible to everyone: quorid cluster settings --set visible_attributes={needed}"
             )
         }
         Reason::NotPermitted if detail("unconfirmed").is_some() => {
-            "as a user manager, if no host has a local account of that name: quorid modify NAME --set confirmed_login_name=NAME"
+            "as a user manager, if no host has a local account with that name: quorid modify NAME --set \
+             confirmed_login_name=NAME"
         }
         // The message says what to do.
         Reason::NotPermitted if detail("rule").is_some() => return None,
         Reason::NotPermitted => {
-            "the same with --cert and --key of an operator, or with --user LOGIN of an account \
-             that has the required role"
+            "again with an admin's --cert and --key, or with --user USERNAME of an account that has the required role"
         }
-        Reason::SecretMissing => &format!("--without-secret, to save all else now; then {ADVICE}"),
+        Reason::SecretMissing => {
+            &format!("--without-secret, to back up everything else now; then {ADVICE}")
+        }
         Reason::TokenNotFound => "quorid token list",
         Reason::WrongToken => "quorid token create, for a new token",
         Reason::SecondFactorNeeded => {
-            "the same with a token of the account as its password (from the web console, or an operator's \
-             `quorid token create`), or with --cert and --key of an operator; people change their own second \
-             factors in the web console"
+            "again with one of the account's tokens as the password (from the web console, or from an admin's \
+             `quorid token create`), or with an admin's --cert and --key; users manage their own MFA methods in the \
+             web console"
         }
         Reason::OutOfScope if detail("scope").is_some() => {
             "quorid token create --scope write, for a token that allows changes"
         }
         Reason::InsufficientStorage => {
-            "quorid cluster status shows the disks; free space on them, or make them larger. Deleting and \
-             purging still work"
+            "quorid cluster status shows disk usage; free up space or enlarge the disks. Deleting and purging still \
+             work"
         }
-        Reason::FeatureLevel => "quorid cluster raise-level, as an operator",
+        Reason::FeatureLevel => "quorid cluster raise-level, as an admin",
         Reason::ServerNotFound | Reason::ServerExists | Reason::LevelTooLow => {
             "quorid cluster status"
         }
@@ -79,7 +80,8 @@ pub(crate) fn of_refusal(rejected: &Rejected) -> Option<String> {
                 "quorid get deleted; quorid restore restores the deleted object, quorid purge erases it"
             }
             (Some(_), _) => {
-                "quorid get reserved shows when the reservation ends; quorid free-name, as an operator, ends it now"
+                "quorid get reserved shows when the reservation expires; an admin can release it now with quorid \
+                 free-name"
             }
             (None, Some(holder)) => &format!("quorid reverse-lookup {holder}"),
             (None, None) => "quorid get groups --output json",
@@ -95,7 +97,7 @@ pub(crate) fn of_refusal(rejected: &Rejected) -> Option<String> {
         Reason::DeletedNotFound => "quorid get deleted lists what can be restored",
         Reason::NotReserved => "quorid get reserved lists the names",
         Reason::ChangeNotFound => "quorid changes lists the changes",
-        Reason::AccountNotFound | Reason::ReferenceInvalid => "quorid get users lists the accounts",
+        Reason::AccountNotFound | Reason::ReferenceInvalid => "quorid user list shows all users",
         Reason::GroupNotFound => "quorid get groups lists the groups",
         Reason::UnknownAttribute | Reason::AttributeExists => "quorid schema list",
         _ if rejected.code == quorid_api::Code::Unimplemented => {
@@ -132,22 +134,21 @@ pub(crate) fn of_tls(error: &TlsError) -> &'static str {
         TlsError::File(_) => {
             "check --ca, --cert and --key; `quorid init` and `quorid join` put these files into ~/.config/quorid"
         }
-        TlsError::Incomplete { .. } => "give both --cert and --key, or neither",
+        TlsError::Incomplete { .. } => "specify both --cert and --key, or neither",
         TlsError::Handshake { remedy, .. } => match remedy {
-            Remedy::Authority => "give the certificate of the cluster's own authority with --ca",
+            Remedy::Authority => "specify the cluster's own CA certificate with --ca",
             Remedy::Dates => {
-                "check the clocks of both machines; renew the server's certificate with \
-                 `quorid cert`"
+                "check the clocks of both hosts; renew the server's certificate with `quorid cert`"
             }
             Remedy::Name => {
                 "use an address that is in the server's certificate, or renew it with this host added"
             }
             Remedy::Port => "check the port: it must be the server's client address",
             Remedy::OwnCertificate => {
-                "check that --cert and --key were issued by the cluster's authority and are still valid, and that the \
-                 port is the one for clients; for a new certificate, run `quorid admin recover` on a server"
+                "check that --cert and --key were issued by the cluster's CA and are still valid, and that the port \
+                 is the client port; for a new certificate, run `quorid admin recover` on a server"
             }
-            Remedy::Operator => "give an operator's certificate with --cert and --key",
+            Remedy::Operator => "specify an admin certificate with --cert and --key",
         },
     }
 }

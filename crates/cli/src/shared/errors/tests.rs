@@ -146,7 +146,7 @@ fn hints_name_this_programs_options() {
     let text = rejected(Code::PermissionDenied, "OPERATOR_NEEDED").to_text();
     assert!(text.contains("--cert"), "{text}");
     let text = rejected(Code::NotFound, "ACCOUNT_NOT_FOUND").to_text();
-    assert!(text.contains("quorid get users"), "{text}");
+    assert!(text.contains("quorid user list"), "{text}");
 }
 
 #[test]

@@ -17,13 +17,15 @@ pub(super) const MAIL_PASSWORD: &str = "mail.password";
 
 #[derive(Args, Clone, Debug, Default)]
 pub(crate) struct GivenFiles {
-    /// Publicly trusted certificate for the public name, with its intermediate certificates, PEM; it is copied
+    /// Publicly trusted certificate for the domain, including intermediate certificates (PEM); the
+    /// file is copied
     #[arg(long, value_name = "FILE", requires = "public_key", help_heading = PUBLIC_NAME_HEADING)]
     pub(crate) public_cert: Option<PathBuf>,
-    /// The private key of that certificate, PEM; it is copied
+    /// Private key for that certificate (PEM); the file is copied
     #[arg(long, value_name = "FILE", requires = "public_cert", help_heading = PUBLIC_NAME_HEADING)]
     public_key: Option<PathBuf>,
-    /// File with the password for the mail server, or with the client secret if the cluster uses XOAUTH2; it is copied
+    /// File containing the SMTP password, or the client secret if the cluster uses XOAUTH2; the
+    /// file is copied
     #[arg(long, value_name = "FILE", help_heading = MAIL_HEADING)]
     pub(crate) mail_password_file: Option<PathBuf>,
 }

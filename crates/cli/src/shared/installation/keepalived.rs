@@ -30,7 +30,7 @@ impl FloatingIp {
     pub(crate) fn new(address: Ipv4Addr, interface: Option<String>) -> CommandResult<Self> {
         let routes = || fs::read_to_string("/proc/net/route").unwrap_or_default();
         let interface = interface.or_else(|| interface_of(address, &routes())).ok_or_else(|| {
-            CommandFailure::usage(format!("{address} is in no subnet of this host"))
+            CommandFailure::usage(format!("{address} is not in any subnet of this host"))
                 .hint(format!("another address; or later: quorid keepalived {address} --interface NAME --install"))
         })?;
         Ok(Self { address, interface })
@@ -39,14 +39,14 @@ impl FloatingIp {
     /// Returns the configuration for the server with this configuration file.
     pub(crate) fn configuration(&self, server_config: &Path) -> CommandResult<String> {
         let program =
-            env::current_exe().or_failure(CommandFailure::io, "cannot find this program")?;
+            env::current_exe().or_failure(CommandFailure::io, "cannot find the quorid binary")?;
         let Self { address, interface } = self;
         let [program, server_config] = [&program, server_config].map(|path| path.to_string_lossy());
         for word in [&*program, &server_config, interface] {
             let is_plain = |c: char| c.is_ascii_alphanumeric() || "/._-+:@".contains(c);
             if word.is_empty() || !word.chars().all(is_plain) {
                 return Err(CommandFailure::usage(format!(
-                    "keepalived cannot use `{word}`: it has a space or a special character"
+                    "keepalived cannot use `{word}`: it contains a space or a special character"
                 )));
             }
         }
@@ -92,11 +92,12 @@ vrrp_instance quorid {{
     pub(crate) fn check_installable(&self) -> CommandResult<PathBuf> {
         let address = self.address;
         if fs::read_to_string(CONFIG).is_ok_and(|text| !text.starts_with(HEADER)) {
-            return Err(
-                CommandFailure::usage(format!("{CONFIG} has another configuration")).hint(format!(
-                    "merge the output of `quorid keepalived {address}` into it"
-                )),
-            );
+            return Err(CommandFailure::usage(format!(
+                "{CONFIG} contains a different configuration"
+            ))
+            .hint(format!(
+                "merge the output of `quorid keepalived {address}` into it"
+            )));
         }
         let path = env::var_os("PATH").unwrap_or_default();
         let mut candidates = env::split_paths(&path)

@@ -12,7 +12,7 @@ use crate::shared::{
 
 #[derive(Args, Clone, Debug)]
 pub(crate) struct ClientDirOption {
-    /// Directory for an operator's certificates and client.toml [default: ~/.config/quorid]
+    /// Directory for the admin's certificates and client.toml [default: ~/.config/quorid]
     #[arg(long, value_name = "DIR")]
     client_dir: Option<PathBuf>,
 }
@@ -44,7 +44,7 @@ impl ClientDirOption {
         let config = dir.join("client.toml");
         if config.exists() && !replaces {
             let why = format!(
-                "you are a client of a cluster already: {}",
+                "a client configuration for a cluster already exists: {}",
                 config.display()
             );
             return Err(CommandFailure::usage(why)

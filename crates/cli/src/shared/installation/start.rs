@@ -109,7 +109,7 @@ impl LocalServerInstallation {
 fn start_service() -> CommandResult {
     if systemctl(["cat", "quorid"]).is_err() {
         let program =
-            env::current_exe().or_failure(CommandFailure::io, "cannot find this program")?;
+            env::current_exe().or_failure(CommandFailure::io, "cannot find the quorid binary")?;
         let unit = UNIT.replace(UNIT_PROGRAM, &program.to_string_lossy());
         write_file(Path::new(UNIT_FILE), &unit, 0o644, true)?;
         systemctl(["daemon-reload"])?;
@@ -138,7 +138,8 @@ fn start_process(installed: &LocalServerInstallation) -> CommandResult<Child> {
         let file = File::options().create(true).append(true).open(&log);
         Ok(file.or_failure(CommandFailure::io, log.display())?.into())
     };
-    let program = env::current_exe().or_failure(CommandFailure::io, "cannot find this program")?;
+    let program =
+        env::current_exe().or_failure(CommandFailure::io, "cannot find the quorid binary")?;
     let mut command = Command::new(program);
     command
         .args([OsStr::new("serve"), OsStr::new("--config"), installed.config().as_os_str()])

@@ -158,7 +158,7 @@ fn errors_of_invalid_values_name_their_source() {
         ("servers = ['one']", "port is missing"),
         ("timeout = 'soon'", "`timeout`"),
         ("output = 'xml'", "xml"),
-        ("servers = 7400", "addresses of servers"),
+        ("servers = 7400", "server addresses"),
         ("servers = [", "client.toml"),
     ] {
         let failure = CliSettingsTestFixture::config(text).resolve().unwrap_err();

@@ -31,11 +31,11 @@ fn the_page_of_commands_is_current() {
             .to_owned(),
         table(["command", "purpose"], overview),
         format!(
-            "{} are [short forms](command-line.md#verbs) for accounts.",
+            "{} are [short forms](command-line.md#verbs) for managing users.",
             code_list(SHORT_FORMS.split(' '))
         ),
         "## Shared options".to_owned(),
-        "The commands that connect to a cluster take these options.".to_owned(),
+        "All commands that connect to a cluster accept these options.".to_owned(),
     ];
     blocks.extend(options(shared.iter().copied()));
     for command in commands {
@@ -56,7 +56,7 @@ fn describe(command: &Command, parent: &str, shared: &[&Arg], blocks: &mut Vec<S
         .get_arguments()
         .any(|arg| arg.get_id() == "initial_servers")
     {
-        blocks.push("It takes the [settings of a server](configuration.md#settings).".to_owned());
+        blocks.push("Accepts all [server settings](configuration.md#settings).".to_owned());
     } else {
         let is_shared = |arg: &Arg| {
             shared

@@ -50,13 +50,13 @@ fn the_pages_of_presets_are_current() {
         overview.push([format!("[{program}]({preset}.md)"), headings.join("; ")]);
     }
     let blocks = [
-        "Other programs connect by [OpenID Connect](../../operations/sso.md), [SAML](../../operations/saml.md) or \
-         [LDAP](../README.md) without a preset.".to_owned(),
-        table(["program", "presets"], overview),
+        "Apps without a preset can connect via [OpenID Connect](../../operations/sso.md), [SAML](../../operations/saml.md) or \
+         [LDAP](../README.md).".to_owned(),
+        table(["app", "presets"], overview),
     ];
     assert_current(
         &format!("{FOLDER}/README.md"),
-        &page("Integrations: programs with a preset", &blocks),
+        &page("Integrations: apps with a preset", &blocks),
     );
     let files = fs::read_dir(path(FOLDER)).expect("a folder").count();
     assert_eq!(
@@ -91,13 +91,13 @@ fn single_sign_on(preset: &SsoAppPreset) -> Section {
     };
     let (heading, reference) = if preset.is_proxy() {
         (
-            "Forward auth for an app without a login",
-            "[Forward authentication](../../reference/forward-auth.md) has the headers that the app gets. \
+            "Forward auth for apps without their own login",
+            "[Forward authentication](../../reference/forward-auth.md) lists the headers that the app receives. \
           To serve Quorid itself, see [reverse proxies](../../operations/reverse-proxy.md).",
         )
     } else {
         (
-            "Single sign-on by OpenID Connect (OIDC)",
+            "Single sign-on with OpenID Connect (OIDC)",
             "Next: [roles and claims](../../reference/apis.md#claims), or \
           [troubleshooting](../../troubleshooting.md#an-app-does-not-work).",
         )
@@ -115,9 +115,9 @@ fn single_sign_on(preset: &SsoAppPreset) -> Section {
         program: preset.program(),
         heading,
         blocks: vec![
-            "[Set up single sign-on](../../operations/sso.md). Then open the app to an existing group:".to_owned(),
+            "[Set up single sign-on](../../operations/sso.md). Then create the app and assign it to an existing group:".to_owned(),
             format!("    quorid app create {name} --preset {}{address} --group staff", preset.name),
-            format!("This registers {}, and prints the following with your values. {}:", code_list(redirect_uris), snippet.place),
+            format!("This registers {} and prints the following settings, filled in with your values. {}:", code_list(redirect_uris), snippet.place),
             code_block(&snippet.settings),
             Vec::from_iter(notes).join("\n"),
             reference.to_owned(),
@@ -129,12 +129,12 @@ fn saml(preset: &SamlPreset) -> Section {
     Section {
         preset: preset.name,
         program: preset.title,
-        heading: "Single sign-on by SAML",
+        heading: "Single sign-on with SAML",
         blocks: vec![
             format!("    quorid app create {0} --preset {0} --tenant TENANT --group staff", preset.name),
-            format!("The tenant is {}. The command prints the address of Quorid's metadata. {}", preset.tenant, inline(preset.steps)),
-            format!("- Entity id: `{}`\n- Assertion consumer (ACS): `{}`\n- Attributes: {}", preset.entity_id, preset.consumer, code_list(preset.attributes)),
-            "The preset follows the service's documentation, and was not tried with it. [SAML](../../operations/saml.md) has the options.".to_owned(),
+            format!("The tenant is {}. The command prints Quorid's metadata URL. {}", preset.tenant, inline(preset.steps)),
+            format!("- Entity ID: `{}`\n- Assertion consumer service (ACS) URL: `{}`\n- Attributes: {}", preset.entity_id, preset.consumer, code_list(preset.attributes)),
+            "The preset follows the service's documentation but has not been tested against the service. See [SAML](../../operations/saml.md) for all options.".to_owned(),
         ],
     }
 }
@@ -142,29 +142,29 @@ fn saml(preset: &SamlPreset) -> Section {
 fn provisioning(preset: &ScimPreset) -> Section {
     let name = preset.name;
     let user_name = if preset.needs_address {
-        "mail address"
+        "email address"
     } else {
-        "login name"
+        "username"
     };
     let mut facts = vec![
         format!(
-            "- If you have no such app, first run `quorid service create {name}`. It gets all persons until you \
+            "- If the app does not exist yet, first run `quorid service create {name}`. All users are provisioned until you \
                  [restrict it to groups](../../reference/access.md#everybody-or-groups)."
         ),
-        format!("- A person's user name there is the {user_name}."),
+        format!("- The SCIM `userName` is the user's {user_name}."),
     ];
     if !preset.lacks.is_empty() {
-        facts.push(format!("- Quorid [works around the parts of SCIM that the app lacks](../../reference/scim-receivers.md#fallbacks): {}.", code_list(preset.lacks)));
+        facts.push(format!("- Quorid [works around the SCIM features that the app does not support](../../reference/scim-receivers.md#fallbacks): {}.", code_list(preset.lacks)));
     }
-    facts.push("- The preset was tried only with a mock. Read [what to know](../../reference/scim-receivers.md#presets) about it.".to_owned());
+    facts.push("- The preset has only been tested against a mock. See the [preset notes](../../reference/scim-receivers.md#presets).".to_owned());
     Section {
         preset: name,
         program: preset.title,
         heading: "Provisioning by SCIM",
         blocks: vec![
             format!(
-                "Get the SCIM address and a token for your {}, and save the token in a file. Everybody who may open your \
-                     [app](../../operations/deliveries.md#add-a-scim-receiver) `{name}` gets a user there:",
+                "Get the SCIM URL and a token for your {}, and save the token in a file. Everyone with access to your \
+                     [app](../../operations/deliveries.md#add-a-scim-receiver) `{name}` is provisioned there:",
                 preset.title
             ),
             format!(
@@ -189,12 +189,12 @@ fn provider(preset: Preset) -> Section {
     Section {
         preset: name,
         program,
-        heading: "Log in to Quorid with it (federation)",
+        heading: "Use as an identity provider (federation)",
         blocks: vec![
             format!("{} The redirect URI is `{ISSUER}/login/callback/{name}-login`. Save the client secret in a file, and run:", inline(preset.registration())),
             format!("    quorid provider create {name}-login --preset {name}{place} --client-id ID --secret-file secret"),
-            "People then [link their accounts, or get new ones](../../operations/providers.md#links). The preset was tried only with a mock; \
-             read [its notes](../../operations/providers.md#add-a-provider).".to_owned(),
+            "Users can then [link their accounts or get new ones](../../operations/providers.md#links). The preset has only been tested against a mock; \
+             see the [preset notes](../../operations/providers.md#add-a-provider).".to_owned(),
         ],
     }
 }

@@ -99,8 +99,8 @@ fn the_table_of_attributes_is_current() {
         let has = |kind| row.kinds.contains(&kind);
         let accounts = match (has(ObjectKind::Person), has(ObjectKind::Service)) {
             (true, true) => Some("accounts"),
-            (true, false) => Some("persons"),
-            (false, true) => Some("services"),
+            (true, false) => Some("users"),
+            (false, true) => Some("service accounts"),
             (false, false) => None,
         };
         let flag = flags().find(|(option, _)| option.attribute == row.number);
@@ -142,7 +142,7 @@ fn the_page_of_metrics_is_current() {
     }));
     rows.sort();
     let blocks = [
-        "Each server has these at `/metrics`. [Monitoring](../operations/monitoring.md) has the alerts and a dashboard.".to_owned(),
+        "Each server exposes these metrics at `/metrics`. See [Monitoring](../operations/monitoring.md) for alerts and a dashboard.".to_owned(),
         table(["metric", "type", "labels", "meaning"], rows),
     ];
     assert_current(

@@ -94,7 +94,7 @@ async fn a_document_is_copied_once_from_its_own_trusted_url() {
         assert!(code == Some(exit) && text.contains(part), "{url}: {text}");
     }
     let (_, text) = add(&url, &authority, &["--dry-run"]);
-    assert!(text.contains("logins return to a.example.org"), "{text}");
+    assert!(text.contains("logins redirect to a.example.org"), "{text}");
     assert_eq!(directory.revision(), before);
 
     let (code, text) = add(&url, &authority, &[]);

@@ -74,7 +74,7 @@ async fn a_mistake_names_its_cause_and_changes_nothing() {
         ("provider add acme --tenant common", "only Entra ID"),
         ("provider add ci --issuer http://ci.example.org", "https://"),
         (GITHUB, "secret is missing"),
-        ("provider unlink github ana", "has no link"),
+        ("provider unlink github ana", "is not linked to"),
         (
             "app add reports --calls billing --workload ci:repo:shop",
             "no identity provider `ci`",

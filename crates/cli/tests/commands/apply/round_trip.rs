@@ -34,7 +34,9 @@ impl CliTestCluster {
         let differences = String::from_utf8_lossy(&ended.stdout);
         let notes = String::from_utf8_lossy(&ended.stderr);
         assert!(
-            ended.status.success() && differences.is_empty() && !notes.contains("which stays"),
+            ended.status.success()
+                && differences.is_empty()
+                && !notes.contains("not in the file, but kept"),
             "{context}\n{differences}{notes}\n{export}"
         );
     }

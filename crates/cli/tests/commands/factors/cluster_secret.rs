@@ -112,7 +112,7 @@ async fn encrypted_backups_fail_without_the_secret_and_each_advice_helps() {
         directory.refuse(&backup),
         (Some(1), "SECRET_MISSING".to_owned())
     );
-    assert!(directory.succeed(&verify).contains("all is whole"));
+    assert!(directory.succeed(&verify).contains("all is intact"));
 
     directory.succeed(&[&backup[..], &["--without-secret"]].concat());
     assert!(
@@ -150,7 +150,7 @@ async fn encrypted_backups_fail_without_the_secret_and_each_advice_helps() {
     let warning = String::from_utf8_lossy(&warning);
     for loss in [
         "authenticator apps",
-        "secrets for mail",
+        "secrets for email",
         "no SAML app works",
     ] {
         assert!(warning.contains(loss), "{warning}");

@@ -182,7 +182,7 @@ async fn without_single_sign_on_a_requirement_is_refused_or_warned_about() {
     );
     assert!(warned.contains("quorid sso init"), "{warned}");
     let waived = directory.succeed(&words("factor waive --group staff"));
-    assert_eq!(waived, "waived a second factor for the group staff\n");
+    assert_eq!(waived, "waived MFA for the group staff\n");
 }
 
 #[tokio::test(flavor = "multi_thread")]

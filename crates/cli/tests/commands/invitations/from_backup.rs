@@ -86,12 +86,12 @@ async fn a_backup_and_its_key_bring_back_people_keys_mail_and_the_name() {
         ports[1]
     );
     for (rest, expected) in [
-        ("whole", "no key is given"),
-        ("whole --identity other", "none of the given keys"),
+        ("whole", "no key was provided"),
+        ("whole --identity other", "none of the provided keys"),
         ("cut --identity key", "cannot be restored"),
         (
             &format!("later --identity later-key --backup-recipient {recipient}"),
-            "the backup names the keys",
+            "the backup already specifies the keys",
         ),
     ] {
         let refusal = told(&run(&new, &format!("{init} {rest}"))).expect_err(rest);

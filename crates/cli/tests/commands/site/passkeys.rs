@@ -149,7 +149,7 @@ async fn a_new_name_counts_whom_it_locks_out_and_invites_only_them_again() {
         directory
             .errors_of("sso reinvite --yes")
             .1
-            .contains("nobody is locked out")
+            .contains("no users are locked out")
     );
     assert!(directory.passkey_suffices(None, &mut of_ana).await);
 
@@ -242,7 +242,10 @@ async fn pending_invitations_are_resent_once_with_the_new_domain() {
     );
     assert_eq!(directory.json_of("sso reinvite")["error"], "");
     let (_, note) = directory.errors_of("sso reinvite");
-    assert!(note.contains("no invitation links to one"), "{note}");
+    assert!(
+        note.contains("no invitations link to a previous domain"),
+        "{note}"
+    );
 
     let mails = mail.wait_for(4).await;
     assert!(

@@ -96,7 +96,7 @@ pub(super) fn translate(source: &Client, has_logins: bool, record: &mut Record) 
         let options = format!("{}--path-wildcards", options.collect::<Vec<_>>().concat());
         record.advise(
             "can keep its deep links, if it uses PKCE",
-            "app add",
+            "app modify",
             options,
         );
     }

@@ -19,13 +19,12 @@ const PREFERRED: &str = "joão.brandão";
 
 pub(super) async fn tell(tour: &mut DemoTourState<'_>, samples: Option<PathBuf>) -> LabResult {
     tour.narrator
-        .chapter("accounts", "Accounts come in, and are looked up")?;
+        .chapter("accounts", "Users are imported and looked up")?;
     tour.narrator.say(
-        "A client is configured with one or more servers and learns the others and the leader from \
-         them. The leader writes each change to its log and sends it to the followers. It \
-         acknowledges a change once a majority, here two of three servers, has it on disk. Some of \
-         the sample accounts have a password. Hashing passwords is slow on purpose, so these \
-         accounts take most of the time.",
+        "A client is configured with one or more servers and discovers the others and the leader from them. The \
+         leader writes each change to its log and sends it to the followers. It acknowledges a change once a \
+         majority, here two of three servers, has it on disk. Some of the sample users have a password. Password \
+         hashing is deliberately slow, so these users take most of the time.",
     )?;
     import(tour, samples).await?;
     let account = pick(tour).await?;
@@ -60,7 +59,7 @@ async fn import(tour: &mut DemoTourState<'_>, samples: Option<PathBuf>) -> LabRe
     tour.narrator.figures(json!({"imported": accounts.len()}));
     tour.narrator.check(
         said.exit == Some(0) && summary.contains(&created) && !accounts.is_empty(),
-        "the sample accounts are imported",
+        "the sample users are imported",
         summary,
     )?;
     tour.ledger = DemoAcknowledgedAccounts::begin(accounts);
@@ -80,13 +79,13 @@ async fn pick(tour: &DemoTourState<'_>) -> LabResult<Account> {
 
 async fn lookup(tour: &mut DemoTourState<'_>, account: &Account) -> LabResult {
     tour.narrator
-        .say("An account is found by its login name and by its UUID, which never changes.")?;
+        .say("A user can be looked up by username or by UUID, which never changes.")?;
     let by_name = tour.show(&["lookup", &account.login_name]).await?;
     let by_id = tour.show(&["reverse-lookup", &account.id]).await?;
     let same = by_name.exit == Some(0) && by_name.text == by_id.text;
     tour.narrator.check(
         same && by_name.text.contains(&account.id),
-        "both lookups show the same account",
+        "both lookups show the same user",
         account.id.clone(),
     )
 }
@@ -104,21 +103,21 @@ async fn rename_and_delete(tour: &mut DemoTourState<'_>, account: &Account) -> L
     tour.ledger.rename(&account.id, &new_name);
     tour.narrator.check(
         found.login_name == new_name && old.exit == Some(NOT_FOUND),
-        "a renamed account keeps its UUID, and its old name is not found",
+        "a renamed user keeps their UUID, and the old username is not found",
         format!("{} is now {new_name}", account.login_name),
     )?;
     tour.show(&["delete", &new_name]).await?;
     let gone = tour.show(&["reverse-lookup", &account.id]).await?;
     tour.narrator.check(
         gone.exit == Some(NOT_FOUND),
-        "a deleted account is not found",
+        "a deleted user is not found",
         format!("{new_name} can be restored for 30 days"),
     )?;
     tour.show(&["restore", &new_name]).await?;
     let back = client.get_account(&id, Read::Linearizable).await?;
     tour.narrator.check(
         back.login_name == new_name && back.create_time == found.create_time,
-        "a restored account is the one that was deleted",
-        format!("{} accounts are there", tour.ledger.len()),
+        "a restored user is the one that was deleted",
+        format!("{} users exist", tour.ledger.len()),
     )
 }

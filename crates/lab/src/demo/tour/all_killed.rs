@@ -15,10 +15,9 @@ pub(super) async fn tell(tour: &mut DemoTourState<'_>) -> LabResult {
     tour.narrator
         .chapter("all_killed", "All servers are killed at once")?;
     tour.narrator.say(
-        "All three servers are killed with kill -9 while clients write, as in a power failure, and \
-         then started again. Every acknowledged change was on the disks of a majority before its \
-         acknowledgement, so no such change is lost. The clients repeat their unanswered requests, \
-         which are executed after the restart, each of them once.",
+        "All three servers are killed with kill -9 while clients write, as in a power failure, and then restarted. \
+         Every acknowledged change was on the disks of a majority before it was acknowledged, so none is lost. The \
+         clients retry their unanswered requests, and each is executed exactly once after the restart.",
     )?;
     tour.cluster.wait_ready(PATIENCE).await?;
     let writers = tour.start_writers("dark", PACE, CREATES).await?;
@@ -49,7 +48,7 @@ pub(super) async fn tell(tour: &mut DemoTourState<'_>) -> LabResult {
         written.failed.is_empty() && pause.is_some(),
         "the cluster recovers by itself, and no client gets an error",
         format!(
-            "{} leads in term {term}; writes stood still for {}; {} creates, {}",
+            "{} leads in term {term}; writes paused for {}; {} creates, {}",
             tour.name(leader),
             pause.map_or_else(|| "ever".to_owned(), ms),
             written.acknowledged.len(),

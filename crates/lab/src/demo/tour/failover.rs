@@ -91,12 +91,12 @@ impl DemoFailoverMeasurement {
         )?;
         tour.narrator.check(
             self.heard.leader() == new && self.heard.sender() != tour.name(self.old),
-            "a server told a listening client of it",
+            "a server notified a listening client",
             format!("{}, {told} ms after the {}", self.heard.sender(), self.harm),
         )?;
         tour.narrator.check(
             pause.is_some_and(|pause| pause < PAUSE_MAX),
-            format!("writes stood still for less than {} s", PAUSE_MAX.as_secs()),
+            format!("writes paused for less than {} s", PAUSE_MAX.as_secs()),
             pause.map_or_else(|| "they never resumed".to_owned(), ms),
         )?;
         tour.narrator.check(

@@ -85,7 +85,7 @@ pub(super) async fn tell(tour: &mut DemoTourState<'_>) -> LabResult {
     }));
     tour.narrator.check(
         installed.number("revision").unwrap_or(0) >= purged && status.applied_index >= goal,
-        "a follower that was away for too long catches up by snapshot",
+        "a follower that was away for too long catches up from a snapshot",
         format!(
             "{name} from revision {had} to {revision}, {} after its start",
             ms(caught_up)

@@ -50,7 +50,7 @@ pub(super) async fn tell(tour: &mut DemoTourState<'_>) -> LabResult {
         .iter()
         .any(|event| event.at >= healed.wall && follows(event));
     let mut timeline = DemoTimeline::new(tour.cluster, cut, &events);
-    timeline.begin_with("cut", &format!("{name} is cut off from everybody"));
+    timeline.begin_with("cut", &format!("{name} is cut off from the network"));
     let restored = format!("the connection of {name} is restored");
     timeline.add(healed.process, "tour", "healed", &restored);
     timeline.add_catch_up(healed.process + caught_up, &name, &status);

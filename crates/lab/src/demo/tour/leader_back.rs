@@ -61,7 +61,7 @@ pub(super) async fn tell(tour: &mut DemoTourState<'_>, old: usize) -> LabResult 
     let by_snapshot = events.iter().any(|event| event.is("snapshot_installed"));
     tour.narrator.check(
         !by_snapshot && status.applied_index >= goal && had > 0 && had < goal,
-        "it catches up by log",
+        "it catches up from the log",
         format!(
             "from revision {had} to {}, {caught_up} ms after its start",
             status.applied_index

@@ -23,10 +23,10 @@ pub(super) async fn tell(tour: &mut DemoTourState<'_>) -> LabResult {
     tour.narrator
         .chapter("leader_cut_off", "The leader's network is cut")?;
     tour.narrator.say(&format!(
-        "The leader keeps running, but it can neither send nor receive anything. It cannot know \
-         whether it is still the leader. So when no majority has answered it for the length of its \
-         lease, it refuses changes and linearizable reads. The others then elect a new leader. All \
-         the time, {WRITERS} clients create accounts."
+        "The leader keeps running, but it can neither send nor receive anything. It cannot know whether it is still \
+         the leader. So when it has not heard from a majority for the length of its lease, it rejects changes and \
+         linearizable reads. The others then elect a new leader. Meanwhile, {WRITERS} clients keep creating \
+         accounts."
     ))?;
     let old = tour.cluster.wait_ready(PATIENCE).await?;
     let writers = tour.start_writers("cut", PACE, CREATES).await?;
@@ -53,7 +53,7 @@ pub(super) async fn tell(tour: &mut DemoTourState<'_>) -> LabResult {
     let failover = DemoFailoverMeasurement {
         began: cut,
         harm: "cut",
-        harmed: "is cut off from everybody",
+        harmed: "is cut off from the network",
         old,
         new,
         events,

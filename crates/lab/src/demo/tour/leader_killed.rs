@@ -24,11 +24,10 @@ pub(super) async fn tell(tour: &mut DemoTourState<'_>) -> LabResult<usize> {
     tour.narrator
         .chapter("leader_killed", "The leader is killed")?;
     tour.narrator.say(&format!(
-        "{WRITERS} clients create one account after the other while the leader's process is killed \
-         with kill -9, so it can write and send nothing more. The others see that its port refuses \
-         connections, or that its heartbeats stop. Then they ask for votes, one after the other. A \
-         server gets votes only if its log contains every acknowledged change. Clients repeat \
-         their requests with the same request ids, so nothing is done twice."
+        "{WRITERS} clients keep creating accounts while the leader's process is killed with kill -9, so it cannot \
+         write or send anything more. The others see that its port refuses connections, or that its heartbeats \
+         stop. Then they ask for votes, one after the other. A server gets votes only if its log contains every \
+         acknowledged change. Clients retry their requests with the same request IDs, so nothing is done twice."
     ))?;
     let old = tour.cluster.wait_ready(PATIENCE).await?;
     let writers = tour.start_writers("killed", PACE, CREATES).await?;

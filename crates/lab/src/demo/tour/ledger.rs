@@ -109,7 +109,7 @@ pub(super) async fn verify(tour: &mut DemoTourState<'_>) -> LabResult {
     let digest = digests.of.first().map_or("", |(_, digest)| digest.as_str());
     tour.narrator.check(
         digests.equal(),
-        format!("the states of {} are the same", tour.running()),
+        format!("the states of {} are identical", tour.running()),
         format!(
             "SHA-256 {}.. at revision {}",
             digest.get(..12).unwrap_or(digest),

@@ -59,8 +59,8 @@ const NOT_A_PROXY: &[u8] = b"HTTP/1.1 403 Forbidden\r\n\
     Connection: close\r\n\r\n\
     this port is for reverse proxies; the setting http_proxies lists them, and your address isn't\n";
 
-const NEEDS_TLS: &str = "Open this address with https:// instead of http://, because passwords must be encrypted.\n\n\
-    For administrators: the reverse proxy reports that it was reached by http. Let it redirect to https.\n";
+const NEEDS_TLS: &str = "Open this URL with https:// instead of http://, because passwords must be encrypted.\n\nFor \
+    administrators: the reverse proxy reports that it was reached over http. Configure it to redirect to https.\n";
 
 /// Settings of the port for reverse proxies, which speaks HTTP without TLS.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -295,7 +295,7 @@ impl PortState {
             Err(full) => {
                 self.refuse(address, &full.to_string());
                 let text =
-                    format!("The server refused this request: {full}. Try again in a moment.\n");
+                    format!("The server rejected this request: {full}. Try again in a moment.\n");
                 return Ok((StatusCode::SERVICE_UNAVAILABLE, text).into_response());
             }
         };
@@ -415,7 +415,7 @@ mod tests {
         let refused = ask(address, "192.0.2.1").await;
         assert!(refused.starts_with("HTTP/1.1 503 "), "{refused}");
         assert!(
-            refused.contains("its address has 3 connections already"),
+            refused.contains("its address already has 3 connections"),
             "{refused}"
         );
 

@@ -99,7 +99,7 @@ fn check_registration(
     {
         let why =
             format!("`{name}` would become public, and its tokens would work without its secret");
-        let hint = format!("another name; or first: quorid app add {name} --public");
+        let hint = format!("another name; or first: quorid app modify {name} --public");
         return Err(Error::invalid(why).hint(hint));
     }
     let is_stored = before.is_set(ALLOWS_REGISTRATION) && !before.is_set(ASKS_CONSENT);
@@ -126,7 +126,7 @@ fn hints(violation: &Violation, name: &str, old: &App<'_>, new: &App<'_>) -> Vec
         Violation::NoKind => {
             let mut hints = vec![
                 REDIRECT_HINT.to_owned(),
-                "--preset and --url, for the apps that `quorid app add --help` lists".to_owned(),
+                "--preset and --url, for the apps that `quorid app create --help` lists".to_owned(),
                 "--api for an API, or --calls for an M2M app".to_owned(),
             ];
             if old.is_client {

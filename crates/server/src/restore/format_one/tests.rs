@@ -440,7 +440,6 @@ fn names_that_are_refused_today_are_kept_as_they_are() {
 fn two_accounts_of_one_name_are_both_named() {
     let fault =
         check(&FormatV1TestAccountRows::named(&["ana", "ben", "ana"])).expect_err("the same name");
-    let expected = "00000000-0000-0000-0000-000000000001 and 00000000-0000-0000-0000-000000000003 have the same login \
-                    name, `ana`";
+    let expected = "00000000-0000-0000-0000-000000000001 and 00000000-0000-0000-0000-000000000003 have the same username, `ana`";
     assert!(fault.to_string().contains(expected), "{fault}");
 }

@@ -211,7 +211,7 @@ fn a_segment_of_another_cluster_history_or_key_is_rejected() {
         .segment(21, 30, 0)
         .seal(&[BackupPublicKey::generate().0]);
     fs::write(fixture.segment_path(21, 30), sealed.unwrap()).unwrap();
-    fixture.assert_stops(20, "none of the given keys");
+    fixture.assert_stops(20, "none of the provided keys");
     let hints = fixture.rebuild(Until::Latest).unwrap_err().hints();
     assert!(hints[0].contains("--identity"), "{hints:?}");
 

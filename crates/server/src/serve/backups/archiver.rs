@@ -40,7 +40,7 @@ const RETRY_AFTER: Duration = Duration::from_secs(5);
 /// Interval between scans while a gap is open. They notice an outage of the place, and its end.
 const GAP_SCAN_EVERY: Duration = Duration::from_secs(30);
 const BRIDGING: &str =
-    "it waits for a full backup, because the log was truncated before it was archived";
+    "it is waiting for a full backup, because the log was truncated before it was archived";
 
 /// Connects the two tasks of a place: the one for full backups, and the archiver.
 #[derive(Default)]

@@ -123,8 +123,8 @@ impl<'a> InviterSession<'a> {
             return self.context.out.json(&told);
         }
         let whose = match &self.invited {
-            Invited::Server(_) => "on the new machine, as root",
-            Invited::Operator(_) => "on that person's machine",
+            Invited::Server(_) => "on the new host, as root",
+            Invited::Operator(_) => "on the new admin's computer",
         };
         self.context.out.note(&format!(
             "run the next line {whose}: it works once, until {expires}, while this command runs"
@@ -176,8 +176,9 @@ impl<'a> InviterSession<'a> {
         {
             let first = &taken.from;
             self.context.out.warn(&format!(
-                "{from} has the token of {invited} too, which was already used from {first}; if one of these addresses is unknown \
-                 to you, run: quorid cluster revoke {invited}"
+                "{from} also has the token for {invited}, which was already used from {first}; if you do not \
+                 recognize one of these IP addresses, run: {}",
+                revoke_command(invited)
             ));
             let why = format!("it was already used from {first}");
             return Ok(refused(Refusal::Over, why));
@@ -200,16 +201,14 @@ impl<'a> InviterSession<'a> {
             Err(error) => return Ok(refused(Refusal::Hosts, error.to_string())),
         };
         let authorities = std::fs::read_to_string(&self.context.ca);
-        let authorities = authorities.or_failure(
-            CommandFailure::input,
-            "cannot read the authority's certificate",
-        )?;
+        let authorities =
+            authorities.or_failure(CommandFailure::input, "cannot read the CA certificate")?;
         let hosts = match request.hosts.as_slice() {
             [] => String::new(),
             hosts => format!(" for {}", hosts.join(", ")),
         };
         self.context.out.note(&format!(
-            "{invited} is at {from}, and has a certificate{hosts}"
+            "{invited} connected from {from}, and received a certificate{hosts}"
         ));
         // Restart the invitation's validity period, so that the invited machine has time to
         // complete its installation.
@@ -253,7 +252,7 @@ impl<'a> InviterSession<'a> {
         let invited = &self.invited;
         match &self.taken {
             None => {
-                let why = format!("nobody has used the invitation of {invited} in time");
+                let why = format!("the invitation for {invited} expired unused");
                 CommandFailure::check_failed(Cause::Invitation, why).hint("invite again")
             }
             Some(Invitee { from, .. }) => {
@@ -261,7 +260,8 @@ impl<'a> InviterSession<'a> {
                     "{invited} has a certificate, but `quorid join` did not finish at {from}"
                 );
                 CommandFailure::check_failed(Cause::Invitation, why).hint(format!(
-                    "quorid cluster revoke {invited}, and then invite again"
+                    "{}, and then invite again",
+                    revoke_command(invited)
                 ))
             }
         }
@@ -304,7 +304,7 @@ impl<'a> InviterSession<'a> {
         {
             let why = failure.message;
             self.context.out.warn(&format!(
-                "the certificate of {name} will not renew itself: {why}; try: quorid cert manage"
+                "the certificate of {name} will not renew automatically: {why}; try: quorid cert manage"
             ));
         }
     }
@@ -362,6 +362,14 @@ fn host_of_another(others: &[(String, String)], hosts: &[String], from: &str) ->
 pub(crate) fn host_of(address: &str) -> String {
     let endpoint = address.parse::<Endpoint>();
     endpoint.map_or_else(|_| address.to_owned(), |it| it.host().to_owned())
+}
+
+fn revoke_command(invited: &Invited) -> String {
+    let role = match invited {
+        Invited::Server(_) => "server",
+        Invited::Operator(_) => "admin",
+    };
+    format!("quorid cluster revoke {role} {}", invited.name())
 }
 
 #[cfg(test)]

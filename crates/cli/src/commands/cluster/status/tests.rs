@@ -108,8 +108,7 @@ fn time_outs_that_are_too_short_are_shown_with_the_preset_for_the_longest_round_
         };
         member(id, Ok(status))
     });
-    let advice = "a round trip from s2 to another server takes 200 ms, too long for its time-outs, so leaders may \
-                  change without need; set timing = \"wan\" on all servers";
+    let advice = "a round trip from s2 to another server takes 200 ms, too long for its timeouts, which can cause unnecessary elections; set timing = \"wan\" on all servers";
     assert_eq!(to_text(&view, &members).lines().last(), Some(advice));
     assert!(!to_text(&view, &members[..1]).contains("round trip"));
 }
@@ -124,10 +123,9 @@ fn low_disks_are_shown_with_their_effect() {
         creates_refused,
         ..status(ServerRole::Follower, 100)
     };
-    let low = "the disk of s2 has 12.0 MiB free, and needs a quarter more than its reserve of 256.0 MiB: make it \
-                   larger, or free space on it";
-    let refused = "new accounts, groups and members are refused until a majority of the servers has enough free disk space; \
-                       everything else still works, also deleting and purging";
+    let low = "the disk of s2 has 12.0 MiB free, and needs 25% more than its reserve of 256.0 MiB: enlarge it, or free up space";
+    let refused = "new accounts, groups and members are rejected until a majority of the servers has enough free disk space; \
+                       everything else still works, including deleting and purging";
     for (creates_refused, expected) in [(false, vec![low]), (true, vec![low, refused])] {
         let members = [(1, 1 << 30), (2, 12 << 20)];
         let members = members.map(|(id, free)| member(id, Ok(disk(free, creates_refused))));
@@ -157,13 +155,12 @@ fn certificates_that_expire_soon_are_shown_with_the_command_that_renews_them() {
         status.public_certificate_expires_ms = 11 * DAY;
         status.public_certificate_expires_soon = true;
     }
-    let of_public = "the public certificate of s2 expires at 1970-01-12T00:00:00Z, and browsers refuse it after that; \
-                     renew it where it came from, and copy it to the server";
-    let own = "the certificate of s2 expires at 1970-01-13T00:00:00Z, and nobody can connect to s2 after that; make \
-                   a new one where the authority's key is, and copy it to s2: quorid cert server s2 --ca certs \
+    let of_public = "the public certificate of s2 expires at 1970-01-12T00:00:00Z, and browsers reject it after that; \
+                     renew it with its issuer, and copy it to the server";
+    let own = "the certificate of s2 expires at 1970-01-13T00:00:00Z, and nobody can connect to s2 after that; create a new one on the host that has the CA key, and copy it to s2: quorid cert server s2 --ca certs \
                    --force";
-    let authority = "the authority of the cluster expires at 1970-01-21T00:00:00Z, and no certificate that it \
-                         signs is valid for longer; replace it, beginning with: quorid cert ca --out new-certs";
+    let authority = "the cluster's CA expires at 1970-01-21T00:00:00Z, and no certificate that it \
+                         signs is valid after that; to replace it, start with: quorid cert ca --out new-certs";
     for (members, expected) in [
         ([ending(1, 40, 90), ending(2, 50, 90)], vec![]),
         ([ending(1, 40, 90), ending(2, 12, 90)], vec![own]),
@@ -221,7 +218,7 @@ fn a_lost_majority_is_distinguished_from_an_election() {
     view.leader_id = 0;
     for (silent, reason, told) in [
         (1, "NO_LEADER", "an election is under way"),
-        (2, "NO_QUORUM", "2 of 3 voters do not answer (s1, s2)"),
+        (2, "NO_QUORUM", "2 of 3 voters are not responding (s1, s2)"),
     ] {
         let failure = explain_missing_leader(&view, &answers(silent)).expect("nobody leads");
         assert_eq!(failure.to_json()["reason"], reason);

@@ -16,7 +16,7 @@ use quorid_formats::{
 use crate::shared::errors::{CommandFailure, CommandResult, IntoCommandFailure as _};
 
 pub(super) const WHOLE_EXPORT: &str =
-    "kc.sh export --realm NAME --dir DIRECTORY, and then that directory";
+    "kc.sh export --realm NAME --dir DIRECTORY, then migrate that directory";
 
 /// One realm of an export.
 pub(super) struct Export {
@@ -143,7 +143,7 @@ fn choose(
     found.ok_or_else(|| match names.as_str() {
         "" => CommandFailure::input("it has no realm").hint(WHOLE_EXPORT),
         _ => CommandFailure::usage(format!("its realms are: {names}"))
-            .hint("--realm with one of them"),
+            .hint("select one with --realm"),
     })
 }
 
@@ -160,7 +160,7 @@ fn check_numbers(parts: &[(PathBuf, usize, u64)]) -> CommandResult {
     let numbers: HashSet<_> = parts.iter().filter_map(|it| number(&it.0)).collect();
     match (0..numbers.len()).find(|it| !numbers.contains(it)) {
         Some(missing) => Err(CommandFailure::input(format!(
-            "the export lacks its file of users with the number {missing}"
+            "users file number {missing} is missing from the export"
         ))),
         None => Ok(()),
     }

@@ -33,7 +33,7 @@ enum Step {
 fn next_step(entries: &[&Server], state: State) -> Option<Step> {
     let has_voter = entries.iter().any(|entry| entry.voter);
     match (state, entries.len()) {
-        (State::Unreachable, _) => Some(Step::Report("does not answer")),
+        (State::Unreachable, _) => Some(Step::Report("is not responding")),
         (State::HasData, 0) => Some(Step::Report("has data, but is not a member")),
         (State::Empty, 0) => Some(Step::Add),
         // A second entry, or a learner, is left from an interrupted change.
@@ -62,7 +62,7 @@ impl Members<'_> {
         let replicas = self.api.statefulset(name).await?.replicas;
         if !(SERVERS_MIN..=SERVERS_MAX).contains(&replicas) {
             return Ok(format!(
-                "not changing any member: the replicas must be between {SERVERS_MIN} and {SERVERS_MAX}"
+                "not changing any member: the number of replicas must be between {SERVERS_MIN} and {SERVERS_MAX}"
             ));
         }
         let entries_of = |server: &NamedServer| {
@@ -136,7 +136,7 @@ mod tests {
             ..Server::default()
         };
         let learner = &Server::default();
-        let silent = Some(Report("does not answer"));
+        let silent = Some(Report("is not responding"));
         let foreign = Some(Report("has data, but is not a member"));
         for (entries, state, expected) in [
             (&[voter][..], HasData, None),

@@ -151,7 +151,7 @@ async fn programs_need_a_token_instead_of_the_password_of_a_person_who_needs_a_s
         .send("GET", "/scim/v2/Users", &headers, "")
         .await;
     assert!(
-        scim.status() == 401 && scim.body().contains("second factor"),
+        scim.status() == 401 && scim.body().contains("MFA"),
         "{scim:?}"
     );
     let check = CheckPasswordRequest {
