@@ -5,7 +5,7 @@ mod require;
 use std::process::ExitCode;
 
 use clap::{Args, Subcommand};
-use quorid_api::{AccountName, ListFactorsResponse, NewPasswordLink};
+use quorid_api::{ListFactorsResponse, NewPasswordLink};
 use quorid_lab::table::TextTable;
 use serde_json::{Value, json};
 

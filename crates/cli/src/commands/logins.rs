@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use clap::Args;
 use futures_util::TryStreamExt as _;
-use quorid_api::{AccountName, CountLoginsResponse, ListLoginsResponse, LoginEntry};
+use quorid_api::{CountLoginsResponse, ListLoginsResponse, LoginEntry};
 use quorid_lab::table::TextTable;
 use serde_json::{Value, json};
 

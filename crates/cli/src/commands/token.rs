@@ -4,7 +4,7 @@ use std::{process::ExitCode, time::Duration};
 
 use clap::{Args, Subcommand, ValueEnum};
 use futures_util::TryStreamExt as _;
-use quorid_api::{AccountName, NewToken, Token, TokenName};
+use quorid_api::{NewToken, Token, TokenName};
 use quorid_directory::PresentedToken;
 use quorid_lab::table::TextColumn;
 use serde::Serialize;

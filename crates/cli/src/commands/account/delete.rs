@@ -1,7 +1,7 @@
 //! `quorid delete`: deletes an account.
 
 use clap::Args;
-use quorid_api::{AccountName, DeleteAccount};
+use quorid_api::DeleteAccount;
 
 use crate::{
     commands::account::modify::{read_current_password, with_current_password},

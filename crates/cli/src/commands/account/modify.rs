@@ -1,7 +1,7 @@
 //! `quorid modify`: changes the names, attributes or password of an account.
 
 use clap::Args;
-use quorid_api::{AccountName, Error, Password, PasswordChange, Reason, UpdateAccount};
+use quorid_api::{Error, Password, PasswordChange, Reason, UpdateAccount};
 use quorid_plans::{
     app::warnings::{Baseline, after_renaming},
     requirement::{Scope, Warnings},

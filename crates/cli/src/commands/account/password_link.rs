@@ -57,7 +57,7 @@ pub(crate) async fn run(args: PasswordLinkArgs, context: &Context) -> CommandRes
                 ..NewPasswordLink::of(user.clone())
             };
             let link = context.client.create_password_link(new).await?;
-            warn_of_factors(&user, &account, context).await;
+            warn_of_factors(&user, context).await;
             link
         }
         None => context.client.create_operator_link(lifetime).await?,
@@ -83,7 +83,7 @@ pub(crate) fn show(link: &CreatePasswordLinkResponse, context: &Context) -> Comm
 }
 
 /// The link is made, so a failure here only costs the advice.
-async fn warn_of_factors(user: &AccountName, account: &str, context: &Context) {
+async fn warn_of_factors(user: &AccountName, context: &Context) {
     let listed = context.client.list_factors(user, Read::Linearizable).await;
     if let Ok(listed) = listed
         && !listed.factors.is_empty()

@@ -1,7 +1,7 @@
 //! `quorid app preview`: prints the claims that somebody would get from an app, or why they get none.
 
 use clap::Args;
-use quorid_api::{AccountName, Read, proto::PreviewClaimsRequest};
+use quorid_api::{Read, proto::PreviewClaimsRequest};
 use quorid_directory::is_app;
 use quorid_plans::app::stored::{account_name, find, to_service};
 use serde::Serialize;

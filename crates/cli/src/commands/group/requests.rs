@@ -1,7 +1,7 @@
 //! `quorid group request`, `withdraw`, `requests`, `approve` and `refuse`.
 
 use clap::Args;
-use quorid_api::{AccountName, GroupName};
+use quorid_api::GroupName;
 use quorid_lab::table::TextTable;
 use serde_json::json;
 
