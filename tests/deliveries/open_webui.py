@@ -102,7 +102,7 @@ def users_and_their_group_are_created(quorid: Quorid, webui: OpenWebUi) -> None:
     token_file = quorid.cluster.processes.folder / "token"
     token_file.write_text(webui.scim.token)
     values = {"https://wiki.example.org/scim/v2": webui.scim.url, "file token": f"file {token_file}"}
-    for command in ("add", "plan", "resume"):
+    for command in ("create", "plan", "resume"):
         quorid.cluster.follow_page(f"quorid provisioning {command}", values, DELIVERIES)
     quorid.settle()
     expect("the users are created", webui.roles(), {email(name): "user" for name in names})

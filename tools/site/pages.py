@@ -94,5 +94,5 @@ def menu() -> dict[str, dict[str, str]]:
 
 def synonyms() -> list[list[str]]:
     """The single words that each row of the glossary has for one thing."""
-    rows = re.findall(r"^\| (?!Here|---)(.+?) \| ([^|]+) \|", (TOP / "docs/glossary.md").read_text(), re.M)
+    rows = re.findall(r"^\| (?!Term|---)(.+?) \| ([^|]+) \|", (TOP / "docs/glossary.md").read_text(), re.M)
     return [[term for term in ", ".join(row).split(", ") if " " not in term] for row in rows]

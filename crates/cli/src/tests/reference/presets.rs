@@ -149,7 +149,7 @@ fn provisioning(preset: &ScimPreset) -> Section {
     let mut facts = vec![
         format!(
             "- If the app does not exist yet, first run `quorid service create {name}`. All users are provisioned until you \
-                 [restrict it to groups](../../reference/access.md#everybody-or-groups)."
+                 [restrict it to groups](../../reference/access.md#everyone-or-groups)."
         ),
         format!("- The SCIM `userName` is the user's {user_name}."),
     ];
@@ -164,7 +164,7 @@ fn provisioning(preset: &ScimPreset) -> Section {
         blocks: vec![
             format!(
                 "Get the SCIM URL and a token for your {}, and save the token in a file. Everyone with access to your \
-                     [app](../../operations/deliveries.md#add-a-scim-receiver) `{name}` is provisioned there:",
+                     [app](../../operations/deliveries.md#add-a-scim-target) `{name}` is provisioned there:",
                 preset.title
             ),
             format!(
