@@ -16,7 +16,7 @@ async fn an_owner_answers_requests_and_changes_only_her_group() {
     let file = directory.write_file("groups.toml", file);
     directory.succeed(&["apply", &file]);
     for (user, command, succeeds, expected) in [
-        ("ana", "request team --reason quarter", true, "asked"),
+        ("ana", "request team --reason quarter", true, "requested"),
         ("ana", "request team --reason again", false, "already"),
         ("ana", "approve team ana", false, "this is for"),
         ("ben", "requests", true, "no requests"),

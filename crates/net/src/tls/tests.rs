@@ -201,7 +201,7 @@ fn the_peer_port_accepts_only_servers() {
     assert!(knock(&server).is_ok());
     let refused = knock(&ca.issue("ana", OPERATOR_UNIT, |_| {})).expect_err("not a server");
     let refused = handshake_failure(&io::Error::other(refused));
-    assert!(refused.contains("operator `ana`"), "{refused}");
+    assert!(refused.contains("admin `ana`"), "{refused}");
     assert!(knock(&ca.issue("eve", "visitors", |_| {})).is_err());
     assert!(knock(&new_ca().issue("n1", SERVER_UNIT, |_| {})).is_err());
 

@@ -96,7 +96,7 @@ pub struct AppSpec {
     /// are in use]
     #[arg(long, value_name = "TIME")]
     pub refresh_token_lifetime: Option<String>,
-    /// Signing algorithm for the app's tokens: RS256 or ES256 [default: RS256; ES256 for an API]
+    /// Signing algorithm for the app's tokens: RS256 or ES256 [default: RS256; ES256 for an API without a redirect URI]
     #[arg(long, value_name = "NAME")]
     pub signing_algorithm: Option<String>,
     /// Register an API with this URL, which is the audience of its tokens

@@ -251,7 +251,7 @@ fn errors_name_the_key_and_the_reason() {
     );
     let error = load(&[]).expect_err("missing").to_string();
     assert!(
-        error.contains("--initial-servers, as QUORID_INITIAL_SERVERS"),
+        error.contains("--initial-servers, with QUORID_INITIAL_SERVERS"),
         "{error}"
     );
 }

@@ -311,7 +311,7 @@ async fn a_connection_without_a_certificate_has_at_most_two_streams() {
         .await;
     let refused = refused.expect_err("one too many");
     assert_eq!(refused.code(), Code::ResourceExhausted);
-    assert!(refused.message().contains("2 streams"), "{refused}");
+    assert!(refused.message().contains("2 open streams"), "{refused}");
     open.push(RequestStreamTestClient::open(&operator).await);
     // When one `Exchange` stream ends, the client can open another one.
     let first = open.swap_remove(0);

@@ -141,7 +141,7 @@ fn too_few_open_files_are_named_and_no_reason_to_remove_anything() {
     let error = why_not(directory.open_log(&LogOptions::default()));
     drop(open);
     assert!(
-        error.to_string().contains("may have 40 files open"),
+        error.to_string().contains("limited to 40 open files"),
         "{error}"
     );
     assert!(!loses(remedy(&error, false)), "{error}");

@@ -52,7 +52,7 @@ pub(super) async fn request(args: RequestArgs, context: &Context) -> CommandResu
     context.report(
         "requested",
         name,
-        format!("requested to join {}", escape(name)),
+        format!("requested membership in {}", escape(name)),
     )
 }
 

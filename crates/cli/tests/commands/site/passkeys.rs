@@ -90,7 +90,7 @@ async fn a_lost_passkey_has_a_way_back_that_a_link_alone_is_not() {
         directory
             .errors_of("password-link ana")
             .1
-            .contains("factor reset ana --link")
+            .contains("mfa reset ana --link")
     );
 
     let reset = directory.json_of("factor reset ana --link");
