@@ -84,7 +84,9 @@ pub(super) async fn find(
         .filter(|_| query.sorted_by().is_none())
         .map(|it| it.id);
     let search = reading.search(filter, after_id).await?;
-    let follows_login_names = search.is_scan() && !query.is_descending;
+    // Service accounts are few among the usernames, so the search index finds them sooner.
+    let follows_login_names =
+        search.is_scan() && !query.is_descending && query.kind != ListKind::ServiceAccounts;
     let scan = ListScan {
         reading,
         query,
