@@ -35,7 +35,7 @@ pub struct AttributeSpec {
     /// Who can change the attribute: owner, manager or operator (the Admin role)
     #[arg(long, value_name = "WHO", default_value = "manager")]
     changed_by: String,
-    /// Who can read the attribute in a closed directory: everyone (who can log in) or staff
+    /// Who can read the attribute in a closed directory: everyone (anyone who can log in) or staff
     #[arg(long, value_name = "WHO", default_value = "everyone")]
     read_by: String,
 }

@@ -22,15 +22,15 @@ use crate::shared::{
 
 pub(crate) const EXAMPLES: &str = "\
 Examples:
-  quorid access ana                          her apps, APIs and roles
-  quorid access ana --app payroll            why she has access, or why not
+  quorid access ana                          Ana's apps, APIs and roles
+  quorid access ana --app payroll            why Ana does or does not have access
   quorid access --app payroll --at 2026-03-03
   quorid access --app payroll --since 2026-01-01
-  quorid access --group staff                its users, including those of nested groups
+  quorid access --group staff                the group's users, including those in nested groups
   quorid access --unused 90d
   quorid access --privileged --csv privileged.csv
 
-For auditors, user managers and admins. The help desk can view the current access of a single account.";
+Auditors, user managers and admins can run this command. The help desk can only view one account's current access.";
 
 const TIME: &str =
     "expected a date such as 2026-03-31, or a time such as 2026-03-31T14:30:00+01:00";
@@ -39,14 +39,14 @@ const TIME: &str =
 pub(crate) struct AccessArgs {
     /// Username, email address or UUID of a user or an M2M app [default: all accounts]
     account: Option<String>,
-    /// Only this app or API
+    /// Show only this app or API
     #[arg(long, value_name = "NAME")]
     app: Option<String>,
     /// List the members of this group, including those of nested groups
     #[arg(long, value_name = "NAME", conflicts_with = "app")]
     group: Option<String>,
-    /// Show access as of this time, or the end of this day (UTC); with --since, the end of the
-    /// period
+    /// Show access as of this time, or as of the end of this day (UTC). With --since, this sets the
+    /// end of the period
     #[arg(long, value_name = "DATE", value_parser = end)]
     at: Option<Timestamp>,
     /// List who gained and lost access since this time or day (UTC), and who made each change
@@ -58,11 +58,11 @@ pub(crate) struct AccessArgs {
     /// Also list denied access, with the reasons
     #[arg(long = "denied", alias = "refused")]
     refused: bool,
-    /// Only accounts that have a role or can grant themselves one, and the admin certificates in
-    /// use
+    /// Show only privileged access: accounts that have a role or can grant themselves one, and
+    /// admin certificates that are in use
     #[arg(long)]
     privileged: bool,
-    /// Only apps that the user has not opened for this long, such as 90d
+    /// Show only apps that the user has not opened for this long, such as 90d
     #[arg(long, value_name = "DURATION", value_parser = ago, conflicts_with_all = ["at", "since", "group"])]
     unused: Option<Timestamp>,
     /// Write the report to this file as CSV; `-` for standard output

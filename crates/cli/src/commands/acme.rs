@@ -34,7 +34,8 @@ Examples:
   quorid acme set --agree-tos --directory https://ca.example.org/acme/directory --root root.crt
   quorid acme set --profile shortlived
 
-All servers then serve the public URL, and redirect port 80 to it. Requires single sign-on and feature level 15.";
+All servers then serve the public URL and redirect requests on port 80 to that URL. Requires single sign-on and
+feature level 15.";
 const SHOW_EXAMPLES: &str = "\
 Examples:
   quorid acme show";
@@ -49,7 +50,7 @@ Examples:
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum AcmeCommand {
-    /// Turns on HTTPS with an ACME certificate, or changes its settings
+    /// Turns on HTTPS with ACME, or changes the ACME settings
     #[command(after_help = SET_EXAMPLES)]
     Set(Box<ClientArgs<SetArgs>>),
     /// Shows the certificate, its next renewal and the last error
@@ -58,7 +59,7 @@ pub(crate) enum AcmeCommand {
     /// Orders a new certificate now, and waits for it
     #[command(after_help = RENEW_EXAMPLES)]
     Renew(ClientArgs<NoArgs>),
-    /// Deletes the certificate, and closes the HTTPS and redirect ports
+    /// Deletes the certificate; closes the HTTPS and redirect ports
     #[command(after_help = OFF_EXAMPLES)]
     Off(ClientArgs<NoArgs>),
 }
@@ -78,7 +79,7 @@ pub(crate) struct AcmeOptions {
     /// Accept the CA's terms of service
     #[arg(long)]
     pub(crate) agree_tos: bool,
-    /// Contact email address for the CA, which also receives expiry warnings; '' for none
+    /// Email address at which the CA can contact you, including for expiry warnings; '' for none
     #[arg(long, value_name = "ADDRESS")]
     pub(crate) email: Option<String>,
     /// Directory URL of the CA [default: Let's Encrypt]

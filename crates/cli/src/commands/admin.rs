@@ -30,8 +30,8 @@ Examples:
   quorid admin recover                       as root on any server; asks for the backup key
   quorid admin recover --identity key.txt --save-ca-key
 
-Decrypts the cluster's copy of the CA key, and signs a new admin certificate with it. It needs no quorum, and the server
-may be stopped.";
+Decrypts the cluster's copy of the CA key, and signs a new admin certificate with it. The command works without a
+quorum, even while the server is stopped.";
 
 const TAKE_EXAMPLES: &str = "\
 Examples:
@@ -42,10 +42,10 @@ pub(crate) enum AdminCommand {
     /// Invites an admin, and prints the `join` command
     #[command(after_help = invite::OPERATOR_EXAMPLES)]
     Invite(ClientArgs<invite::InviteOperatorArgs>),
-    /// Creates an admin certificate on a server, with the backup key
+    /// Creates an admin certificate on a server, using the backup key
     #[command(after_help = RECOVER_EXAMPLES)]
     Recover(OfflineCommandArgs<RecoverArgs>),
-    /// Prints and deletes the backup key that `init --unattended` saved
+    /// Prints and deletes the backup key saved by `init --unattended`
     #[command(after_help = TAKE_EXAMPLES)]
     TakeBackupKey(OfflineCommandArgs<ClientDirOption>),
 }

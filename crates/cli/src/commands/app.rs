@@ -54,12 +54,12 @@ Examples:
   quorid app create reports --calls billing  an M2M app, which gets tokens for that API
   quorid app create assistant --document https://assistant.example.org/client.json --calls billing
 
-The command prints the settings to paste into the app. If it was interrupted, run it again to resume.";
+The command prints the settings to paste into the app. If the command is interrupted, run it again to resume.";
 
 const MODIFY_EXAMPLES: &str = "\
 Examples:
   quorid app modify wiki --flow authorization_code --flow refresh_token --pkce
-  quorid app modify wiki --everybody         grants access to everyone instead of its groups
+  quorid app modify wiki --everybody         grants access to everyone, not just the app's groups
   quorid app modify wiki --calls billing --role admin=engineers --claim dept=department
 
 List options, such as --group and --redirect-uri, add to the app's current values.";
@@ -68,7 +68,7 @@ const ADD_EXAMPLES: &str = "\
 Examples:
   quorid app add gitea --url https://git.example.org --group engineers
 
-It acts as `quorid app create` for a new app, and as `quorid app modify` for one that exists.";
+This works like `quorid app create` for a new app, and like `quorid app modify` for an existing one.";
 
 const APPLY_EXAMPLES: &str = "\
 Examples:
@@ -106,7 +106,7 @@ Examples:
 
 const PREVIEW_EXAMPLES: &str = "\
 Examples:
-  quorid app preview wiki ana                her claims, or why she is denied access
+  quorid app preview wiki ana                Ana's claims, or why she is denied access
   quorid app preview wiki ana --scope \"openid billing:read\"
   quorid app preview reports                 the token that this M2M app gets
   quorid app preview wiki ana --output json | jq -e .allowed";
@@ -130,7 +130,7 @@ To rotate a client secret without downtime, add a new one, configure the app wit
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum SsoAppSubcommand {
-    /// Registers an app, an API or an M2M app, and prints the settings to paste into it
+    /// Registers an app, API or M2M app, and prints its settings
     #[command(after_help = CREATE_EXAMPLES)]
     Create(Box<ClientArgs<AddAppArgs>>),
     /// Modifies an app, an API or an M2M app
@@ -142,13 +142,13 @@ pub(crate) enum SsoAppSubcommand {
     /// Registers or updates the apps listed in a TOML or JSON file
     #[command(after_help = APPLY_EXAMPLES)]
     Apply(ClientArgs<ApplyAppsArgs>),
-    /// Lists all apps, APIs and M2M apps, with the groups that have access
+    /// Lists all apps, APIs and M2M apps with their assigned groups
     #[command(after_help = LIST_EXAMPLES)]
     List(ClientArgs<ConsistencyOptions>),
-    /// Shows an app, the settings to paste into it, and its client secrets without their values
+    /// Shows an app's settings and client secrets (values hidden)
     #[command(after_help = SHOW_EXAMPLES)]
     Show(ClientArgs<ShowAppArgs>),
-    /// Shows the claims that an app would receive for a user, or why access is denied
+    /// Previews a user's claims for an app, or why access is denied
     #[command(after_help = PREVIEW_EXAMPLES)]
     Preview(ClientArgs<PreviewArgs>),
     /// Sets or removes an app's icon

@@ -34,9 +34,9 @@ Examples:
   quorid apply --schema > quorid.schema.json for editors
 
 The file contains [settings], [sso] and the lists attribute, group, service, provider, app, receiver and source. Users
-are added with `quorid import` or via SCIM. With managed_by = \"NAME\" as its first line, the file owns its objects, and
---prune deletes those that it no longer lists. With whole = \"entries\" or \"directory\", removing a line revokes what it
-granted.";
+are added with `quorid import` or via SCIM. If the first line is managed_by = \"NAME\", the file owns the objects in
+it, and --prune deletes any that you later remove from the file. If the file sets whole = \"entries\" or
+\"directory\", removing a line revokes whatever that line granted.";
 
 const FOREIGN: &str = "was exported from another cluster, so applying it keeps whatever it omits; \
     to remove that too, delete its exported_from line";
@@ -48,7 +48,7 @@ const PARTLY_COMPARED: &str = "not compared: what the file omits, expiring membe
 
 #[derive(Args, Debug)]
 pub(crate) struct ApplyArgs {
-    /// TOML or JSON files, which are merged; `-` is standard input
+    /// TOML or JSON files, which are merged; `-` for standard input
     #[arg(required_unless_present = "schema")]
     file: Vec<PathBuf>,
     /// Change nothing, and print what would be done
@@ -57,11 +57,12 @@ pub(crate) struct ApplyArgs {
     /// Delete objects that the file owns but no longer lists
     #[arg(long)]
     prune: bool,
-    /// Apply a file that sets `whole` even if it removes a lot, or locks out the last admin or this
-    /// command
+    /// Apply a file that sets `whole` even if that would remove many objects or memberships, or
+    /// lock out the last admin or your own account
     #[arg(long)]
     force: bool,
-    /// Change nothing, show each difference and who caused it, and fail if there are any
+    /// Show each difference and who caused it, without changing anything; fail if there are
+    /// differences
     #[arg(long, conflicts_with = "dry_run")]
     check: bool,
     /// Print the JSON Schema of the file

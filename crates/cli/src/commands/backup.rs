@@ -48,8 +48,8 @@ Examples:
 
 A backup contains IDs, password hashes, groups and history, but no server private keys. Only an encrypted backup
 contains the cluster secret, which decrypts the single sign-on keys. The cluster keeps serving requests during a
-backup. A follower sends the backup, if one is available. To write a file that is named like a subcommand, give its
-path, such as ./list.";
+backup. The backup is taken from a follower whenever one is available. To write a file that is named like a
+subcommand, give its path, such as ./list.";
 
 const CONSEQUENCE: &str = "so it cannot restore signing keys or authenticator apps on its own";
 
@@ -59,7 +59,7 @@ Examples:
   quorid backup verify monday.backup --identity key.txt
   quorid backup verify - < monday.backup
 
-Reads the whole backup and changes nothing. The printed digest equals the one that `quorid check` or a server reports
+Reads the whole backup and changes nothing. The printed digest matches the one that `quorid check` or a server reports
 at the same revision.";
 
 #[derive(Args, Debug)]
@@ -97,7 +97,7 @@ impl BackupSubcommand {
 pub(crate) enum BackupSubcommand {
     #[command(flatten)]
     Scheduled(scheduled::BackupsCommand),
-    /// Lists the scheduled backups; with a location, also the periods that can be restored
+    /// Lists scheduled backups, and a location's restorable periods
     #[command(after_help = list::EXAMPLES)]
     List(Box<ClientArgs<list::ListArgs>>),
     /// Checks whether a backup file is complete and intact
@@ -107,14 +107,15 @@ pub(crate) enum BackupSubcommand {
 
 #[derive(Args, Debug)]
 pub(crate) struct CreateBackupArgs {
-    /// Backup file to write, which appears once it is complete and verified; `-` for standard
-    /// output
+    /// Backup file to write, or `-` for standard output. The file appears only once the backup is
+    /// complete and verified
     #[arg(value_name = "FILE", required = true)]
     file: Option<PathBuf>,
     /// Encrypt the backup to this age public key; can be repeated
     #[arg(long = "recipient", value_name = "AGE1...")]
     recipients: Vec<BackupPublicKey>,
-    /// Omit the cluster secret from an encrypted backup, which otherwise fails if no server has it
+    /// Omit the cluster secret from an encrypted backup. Without this option, the backup fails if
+    /// no server has the secret
     #[arg(long)]
     without_secret: bool,
     /// Replace the backup file if it exists

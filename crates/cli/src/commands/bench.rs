@@ -26,7 +26,7 @@ pub(crate) const EXAMPLES: &str = "\
 Examples:
   quorid bench create --clients 64 --seconds 10
   quorid bench create --count 100000 --prefix load
-  quorid bench lookup --clients 1            latency without other requests
+  quorid bench lookup --clients 1            latency with no concurrent requests
   quorid bench lookup --clients 256 --connections 4
   quorid bench lookup --consistency stale
   quorid bench mixed --reads 90 --output json
@@ -35,10 +35,10 @@ Examples:
   quorid bench mail --names 1000000          lookups by email address, compared with lookups by username
   quorid bench title --names 100000          searches by title, compared with lookups by username
 
-The created accounts are not deleted. They are about 250 bytes each, named <prefix>-<key> in random order.
-`member`, `groups`, `mail` and `title` require an admin. They compare two kinds of requests in
-alternating rounds. RATIO is the second kind's time divided by the first's, as the median of all rounds.
-LONGEST GAP is the longest time in which no request at all succeeded.";
+The created accounts are not deleted. They are about 250 bytes each, named <prefix>-<key> in random order. `member`,
+`groups`, `mail` and `title` require an admin. These workloads compare two kinds of requests in alternating rounds.
+RATIO is the time for the second kind divided by the time for the first (median of all rounds). LONGEST GAP is the
+longest time in which no request at all succeeded.";
 
 /// Kind of requests that `quorid bench` sends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
@@ -71,7 +71,7 @@ pub(crate) struct BenchArgs {
     /// Duration of the benchmark, after which no new requests are sent [default: 10, or no limit with --count]
     #[arg(long, value_name = "SECONDS", value_parser = parse_duration)]
     seconds: Option<Duration>,
-    /// Number of requests to send; if two kinds of requests are compared, the number of each kind in a round
+    /// Number of requests to send; in a comparison, the number of each kind per round
     #[arg(long, value_name = "NUMBER", value_parser = clap::value_parser!(u64).range(1..))]
     count: Option<u64>,
     /// Number of rounds of a comparison; each round measures both kinds of requests [default: 11]
@@ -83,11 +83,12 @@ pub(crate) struct BenchArgs {
     /// Username prefix for the created accounts
     #[arg(long, default_value = "bench")]
     prefix: String,
-    /// Percentage of lookups among the requests of `mixed`
+    /// Percentage of requests that are lookups in the `mixed` workload
     #[arg(long, value_name = "PERCENT", default_value_t = 90,
         value_parser = clap::value_parser!(u8).range(0..=100))]
     reads: u8,
-    /// Number of accounts that lookups choose from; for the workload `member`, size of the group
+    /// Number of accounts that lookups choose from; for the `member` workload, the size of the
+    /// group
     #[arg(long, value_name = "NUMBER", default_value_t = 10_000,
         value_parser = clap::value_parser!(u32).range(1..=10_000_000))]
     names: u32,

@@ -36,10 +36,10 @@ pub(crate) enum CertCliCommand {
     /// Creates an admin certificate
     #[command(name = "admin", alias = "operator", after_help = OPERATOR_EXAMPLES)]
     Operator(OfflineCommandArgs<OperatorCertArgs>),
-    /// Turns on automatic renewal of server certificates, and CA recovery
+    /// Turns on CA recovery and automatic server certificate renewal
     #[command(after_help = manage::EXAMPLES)]
     Manage(Box<ClientArgs<manage::ManageArgs>>),
-    /// Shows the names, role, expiry and fingerprint in a certificate
+    /// Shows a certificate's names, role, expiry and fingerprint
     #[command(after_help = SHOW_EXAMPLES)]
     Show(OfflineCommandArgs<ShowCertificateArgs>),
 }

@@ -44,13 +44,13 @@ Examples:
 
 pub(crate) const REVERT_EXAMPLES: &str = "\
 Examples:
-  quorid history ana                         shows the revisions of her changes
-  quorid revert 4711                         undoes this change, and prints the reverting change";
+  quorid history ana                         shows the revision of each change to ana
+  quorid revert 4711                         undoes revision 4711, and prints the resulting change";
 
 #[derive(Args, Debug)]
 pub(crate) struct ListChangesArgs {
-    /// Show only changes after this revision, or since this date or time (UTC, unless it has an
-    /// offset)
+    /// Show only changes after this revision, or since this date or time (UTC, unless you specify
+    /// an offset)
     #[arg(long, value_name = "REVISION|DATE")]
     since: Option<Start>,
     /// Keep running and show each new change; without --since, show only changes made from now on

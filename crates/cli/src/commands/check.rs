@@ -16,8 +16,8 @@ Examples:
   quorid check /var/lib/quorid
   quorid check /var/lib/quorid --output json
 
-Reads every record of the log and every row of the state, and changes nothing. The server must be
-stopped. `quorid cluster verify` compares running servers.";
+Reads every record of the log and every row of the state, and changes nothing. The server must be stopped. To compare
+running servers, use `quorid cluster verify`.";
 
 #[derive(Debug, Args)]
 pub(crate) struct CheckDataDirectoryArgs {

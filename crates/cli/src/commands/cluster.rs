@@ -25,13 +25,13 @@ pub(crate) enum ClusterCliCommand {
     /// Shows the status of every server
     #[command(after_help = status::EXAMPLES)]
     Status(ClientArgs<status::ClusterStatusArgs>),
-    /// Shows the leader of the cluster; with --watch, also each change of leader
+    /// Shows the cluster's leader, or watches for leader changes
     #[command(after_help = leader::EXAMPLES)]
     Leader(ClientArgs<leader::ShowLeaderArgs>),
-    /// Adds a server to the cluster, after it was started with --join
+    /// Adds a server that was started with --join to the cluster
     #[command(after_help = members::ADD_EXAMPLES)]
     Add(ClientArgs<members::AddServerArgs>),
-    /// Invites a new server to the cluster, and prints the `join` command for it
+    /// Invites a new server, and prints the `join` command
     #[command(after_help = invite::SERVER_EXAMPLES)]
     Invite(ClientArgs<invite::InviteServerArgs>),
     /// Permanently removes a server from the cluster
@@ -40,22 +40,22 @@ pub(crate) enum ClusterCliCommand {
     /// Replaces a lost server with a new one
     #[command(after_help = members::REPLACE_EXAMPLES)]
     Replace(ClientArgs<members::ReplaceServerArgs>),
-    /// Updates the addresses of a server that has moved to another host or port
+    /// Updates a server's addresses after its host or port changes
     #[command(after_help = members::MOVE_EXAMPLES)]
     Move(ClientArgs<members::ChangeServerAddressesArgs>),
     /// Makes another server the leader of the cluster
     #[command(after_help = members::TRANSFER_EXAMPLES)]
     Transfer(ClientArgs<members::TransferLeadershipArgs>),
-    /// Checks every server's copy of the directory, and compares them
+    /// Checks and compares the servers' copies of the directory
     #[command(after_help = verify::EXAMPLES)]
     Verify(ClientArgs<NoArgs>),
-    /// Shows and changes the directory settings, which apply to all servers
+    /// Shows or changes the cluster-wide directory settings
     #[command(after_help = settings::EXAMPLES)]
     Settings(ClientArgs<settings::SettingsArgs>),
-    /// Revokes server and admin certificates, and lists revocations
+    /// Revokes server or admin certificates, or lists revocations
     #[command(after_help = revoke::EXAMPLES)]
     Revoke(ClientArgs<revoke::RevokeCertificatesArgs>),
-    /// Raises the feature level after an upgrade, which enables the new version's features
+    /// Raises the feature level to enable an upgrade's new features
     #[command(after_help = level::EXAMPLES)]
     RaiseLevel(ClientArgs<level::RaiseFeatureLevelArgs>),
 }

@@ -20,7 +20,7 @@ const SHELLS: [&str; 4] = ["bash", "zsh", "fish", "powershell"];
 
 #[derive(Args, Debug)]
 pub(crate) struct ShellCompletionsArgs {
-    /// Shell that the completion script is for
+    /// Shell to generate the completion script for
     #[arg(value_parser = PossibleValuesParser::new(SHELLS).try_map(|name| name.parse::<Shell>()))]
     shell: Shell,
 }

@@ -28,7 +28,7 @@ use crate::{
 pub(crate) const RESTORE_EXAMPLES: &str = "\
 Examples:
   quorid get deleted                         lists what can be restored
-  quorid restore ana                         with her ID, password, groups and numbers
+  quorid restore ana                         with her ID, password, groups and POSIX IDs
   quorid restore group:staff                 with its members
   quorid restore 0199e0f2-7c3a-7b52-9a4e-0c5f3f1f2a10
 
@@ -42,16 +42,17 @@ Examples:
       --identity key.txt --server-config s1.toml --drill
   quorid restore /var/lib/quorid --server-config s1.toml
 
-With --server-config or --data-dir, the command creates the data directory for the first server of a new cluster. Its
-source is a backup file, a bucket or directory with scheduled backups, or a data directory of format version 1.
-Servers of the old cluster can join the new one only with an empty data directory.";
+With --server-config or --data-dir, the command creates the data directory for the first server of a new cluster. It
+can restore from a backup file, a bucket or directory of scheduled backups, or a data directory in format version 1.
+To join the new cluster, a server from the old cluster must start with an empty data directory.";
 
 pub(crate) const PURGE_EXAMPLES: &str = "\
 Examples:
   quorid user delete ana && quorid purge ana  asks for confirmation
   quorid purge group:staff --yes
 
-A purged object cannot be restored, and its names can be used again. Older logs and backups still contain it.";
+A purged object cannot be restored. Its names become available again. Older logs and backups still contain the
+object.";
 
 pub(crate) const FREE_NAME_EXAMPLES: &str = "\
 Examples:
@@ -60,8 +61,8 @@ Examples:
 
 #[derive(Args, Debug)]
 pub(crate) struct RestoreArgs {
-    /// Deleted account or group: a username, `group:NAME` or a UUID; with --server-config or
-    /// --data-dir, a backup file, a bucket URL or a directory
+    /// Deleted account or group to restore: a username, `group:NAME` or a UUID. With
+    /// --server-config or --data-dir, the backup to restore: a file, a bucket URL or a directory
     #[arg(value_name = "NAME")]
     pub(crate) of: String,
     #[command(flatten)]

@@ -30,8 +30,8 @@ Examples:
   quorid provisioning create chat --preset zulip --scim https://chat.example.org/scim/v2 --secret-file token
   quorid provisioning create audit --webhook https://audit.example.org/hook  prints the secret once
 
-A SCIM target receives all users who have access to the app, and the groups that grant it. A webhook receives every
-directory change.";
+A SCIM target receives all users who have access to the app, and the groups that grant that access. A webhook receives
+every directory change.";
 
 const LIST_EXAMPLES: &str = "\
 Examples:
@@ -57,7 +57,7 @@ Examples:
 
 const TICK_EXAMPLES: &str = "\
 Examples:
-  quorid provisioning mark-done ana gitea forum       after you have deactivated the accounts there
+  quorid provisioning mark-done ana gitea forum       after you have deactivated Ana's accounts in these apps
   quorid provisioning mark-done ana forum --undo";
 
 const TEST_EXAMPLES: &str = "\
@@ -71,7 +71,7 @@ Examples:
 
 const COMPARE_EXAMPLES: &str = "\
 Examples:
-  quorid provisioning compare wiki               otherwise this happens once a day";
+  quorid provisioning compare wiki               also runs automatically once a day";
 
 const APPROVE_EXAMPLES: &str = "\
 Examples:
@@ -79,12 +79,12 @@ Examples:
 
 const REWIND_EXAMPLES: &str = "\
 Examples:
-  quorid provisioning rewind audit 1200          the next webhook is the first change after revision 1200";
+  quorid provisioning rewind audit 1200          continues with the first change after revision 1200";
 
 const SECRET_EXAMPLES: &str = "\
 Examples:
   quorid provisioning secret wiki --secret-file token
-  quorid provisioning secret audit               prints a new secret; webhooks are signed with both for a day";
+  quorid provisioning secret audit               prints a new secret; old and new secrets both sign webhooks for a day";
 
 const DELETE_EXAMPLES: &str = "\
 Examples:
@@ -107,13 +107,13 @@ pub(crate) enum DeliveryCommand {
     /// Shows an app's SCIM target and webhook
     #[command(after_help = SHOW_EXAMPLES)]
     Show(ClientArgs<Selection>),
-    /// Lists what would be sent to an endpoint next, without sending it
+    /// Previews what would be sent to an endpoint next
     #[command(after_help = PLAN_EXAMPLES)]
     Plan(ClientArgs<Selection>),
-    /// Lists users who have an account in the app that Quorid does not manage
+    /// Lists users whose account in the app is not managed by Quorid
     #[command(after_help = EXISTING_EXAMPLES)]
     Existing(ClientArgs<AppArgs>),
-    /// Tests an endpoint without changing anything, and lists unsupported features
+    /// Tests an endpoint (read-only), and lists unsupported features
     #[command(after_help = TEST_EXAMPLES)]
     Test(ClientArgs<Selection>),
     /// Pauses provisioning to an app
@@ -122,13 +122,13 @@ pub(crate) enum DeliveryCommand {
     /// Resumes provisioning to an app
     #[command(after_help = PAUSE_EXAMPLES)]
     Resume(ClientArgs<Selection>),
-    /// Reads a SCIM target's users and groups, and repairs the differences
+    /// Compares a SCIM target's users and groups, and repairs drift
     #[command(after_help = COMPARE_EXAMPLES)]
     Compare(ClientArgs<AppArgs>),
-    /// Approves deactivations and creations held by the deletion threshold
+    /// Approves changes held back by the deletion threshold
     #[command(after_help = APPROVE_EXAMPLES)]
     Approve(ClientArgs<ApproveArgs>),
-    /// Resends webhooks from a revision, or skips ahead to it
+    /// Rewinds or fast-forwards webhooks to a given revision
     #[command(after_help = REWIND_EXAMPLES)]
     Rewind(ClientArgs<RewindArgs>),
     /// Replaces an endpoint's secret
@@ -159,7 +159,7 @@ pub(crate) struct AppArgs {
 pub(crate) struct Selection {
     #[command(flatten)]
     app: AppArgs,
-    /// Only the endpoint with this protocol, if the app has both
+    /// Protocol of the endpoint to select, if the app has both a SCIM target and a webhook
     #[arg(long, value_parser = ["scim", "webhook"])]
     protocol: Option<String>,
 }

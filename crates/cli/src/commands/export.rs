@@ -75,15 +75,16 @@ enum ExportFormat {
 /// Options of the commands that export accounts or groups to a file.
 #[derive(Args, Debug)]
 pub(crate) struct ExportFileCliOptions {
-    /// Format of the exported file [default: from the extension of --out; on standard output csv,
-    /// or jsonl for groups]
+    /// Format of the exported file [default: based on the extension of --out; standard output uses
+    /// csv for accounts and jsonl for groups]
     #[arg(long, value_enum)]
     format: Option<ExportFormat>,
-    /// Write the export to this file, which is replaced when the export is complete, or to this device or pipe; `-` for
-    /// standard output
+    /// Write the export to this file, device or pipe; `-` for standard output. An existing file is
+    /// replaced only when the export is complete
     #[arg(long, value_name = "FILE")]
     pub(crate) out: Option<PathBuf>,
-    /// Put an apostrophe before CSV values that a spreadsheet would run as a formula; an import removes it
+    /// Put an apostrophe before CSV values that a spreadsheet would run as a formula; the
+    /// apostrophe is removed on import
     #[arg(long)]
     for_spreadsheet: bool,
     #[command(flatten)]
@@ -92,13 +93,14 @@ pub(crate) struct ExportFileCliOptions {
 
 #[derive(Args, Debug)]
 pub(crate) struct ExportAccountsArgs {
-    /// Base DN of an LDIF export: all entries are below this name
+    /// Base DN of an LDIF export: all entries are placed under this DN
     #[arg(long, value_name = "DN", default_value = "dc=example,dc=org")]
     base: String,
     /// Additional CSV columns or JSON fields, separated by commas
     #[arg(long, value_enum, value_delimiter = ',', value_name = "EXTRA")]
     with: Vec<Extra>,
-    /// Write a CSV report of the users for auditors, with status, MFA and all current memberships. It cannot be imported
+    /// Write a CSV report of the users for auditors, with status, MFA and all current memberships.
+    /// The report cannot be imported
     #[arg(long, conflicts_with_all = ["with", "format"])]
     report: bool,
     #[command(flatten)]

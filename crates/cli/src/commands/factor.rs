@@ -34,20 +34,20 @@ Examples:
   quorid mfa reset ana
   quorid mfa reset ana --link             for a lost passkey, including your own
 
-First verify that the request comes from the user: after a reset, the password alone is enough to log in.
-The user's sessions are revoked, and the user is notified by email. The help desk can reset users without a role;
-admins can reset all users. A user without a password then needs the link.";
+First verify that the request comes from the user: after a reset, the password alone is enough to log in. The user's
+sessions are revoked, and the user is notified by email. The help desk can reset MFA for users who have no role;
+admins can reset it for anyone. A user who has no password needs the link from --link to log in again.";
 
 const REQUIRE_EXAMPLES: &str = "\
 Examples:
   quorid mfa require --group staff --dry-run      lists the affected users
-  quorid mfa require --group staff                asks first if any users are affected
+  quorid mfa require --group staff                asks for confirmation if any users are affected
   quorid mfa require --roles --yes
   quorid mfa require --everybody
   quorid mfa require --app vault --reauthenticate
 
-Users without an MFA method must add one at their next browser login. Unless you use --app, the affected users need
-tokens for LDAP, SCIM and the API, which reject their passwords. Requires an admin, and single sign-on.";
+Users without an MFA method must add one at their next browser login. Unless you use --app, LDAP, SCIM and the API
+reject the passwords of the affected users, who must use tokens instead. Requires admin access and single sign-on.";
 
 const WAIVE_EXAMPLES: &str = "\
 Examples:
@@ -61,10 +61,10 @@ pub(crate) enum FactorCliCommand {
     /// Lists a user's MFA methods and remembered devices
     #[command(after_help = LIST_EXAMPLES)]
     List(ClientArgs<ListFactorsArgs>),
-    /// Removes all MFA methods of a user who has lost them
+    /// Removes all of a user's MFA methods after they are lost
     #[command(after_help = RESET_EXAMPLES)]
     Reset(ClientArgs<ResetFactorsArgs>),
-    /// Requires MFA or re-authentication for a group, an app or all roles
+    /// Requires MFA or re-authentication for a group, app or roles
     #[command(after_help = REQUIRE_EXAMPLES)]
     Require(ClientArgs<RequireLoginArgs>),
     /// Removes an MFA or re-authentication requirement
@@ -84,7 +84,7 @@ pub(crate) struct ListFactorsArgs {
 pub(crate) struct ResetFactorsArgs {
     /// Username, email address or UUID of the user whose MFA methods are removed
     account: String,
-    /// Also print a link with which the user sets up a new passkey or password
+    /// Also print a link that lets the user set up a new passkey or password
     #[arg(long, conflicts_with = "dry_run")]
     link: bool,
     /// Change nothing, and print what would be done

@@ -24,10 +24,10 @@ pub(crate) struct ConsistencyOptions {
 enum ReadConsistencyCliValue {
     /// Includes every change acknowledged before the request; the leader must confirm this
     Linearizable,
-    /// Like linearizable, except for the latest logins; a server with a read lease responds on its
-    /// own
+    /// Like linearizable, but may be missing the latest logins; a server with a read lease responds
+    /// without contacting the leader
     Leased,
-    /// Includes every change that this user's earlier commands on this host saw or made; any server
+    /// Includes every change that your earlier commands on this host have seen or made; any server
     /// can respond
     Session,
     /// May be missing recent changes; any server can respond without waiting

@@ -52,14 +52,15 @@ pub(crate) struct ServerInstallOptions {
     /// Directory for the server's data
     #[arg(long, value_name = "DIR", default_value = SYSTEM_DATA_DIR)]
     pub(crate) data_dir: PathBuf,
-    /// Port for client connections [default: 7400; with --public-cert, the port of --url or 443]
+    /// Port for client connections [default: 7400; with --public-cert, the port in --url, or 443 if
+    /// the URL has none]
     #[arg(long, value_name = "PORT")]
     pub(crate) client_port: Option<u16>,
     /// Port for connections from the other servers
     #[arg(long, value_name = "PORT", default_value_t = 7401)]
     peer_port: u16,
-    /// Port for a reverse proxy, if the server has one [default: 7480, or the same as the other
-    /// servers]
+    /// Port that a reverse proxy connects to, if you use one [default: 7480, or the same as the
+    /// other servers]
     #[arg(long, value_name = "PORT", value_parser = clap::value_parser!(u16).range(1..))]
     pub(crate) proxy_port: Option<u16>,
     /// Only write the server's files, without starting the server

@@ -29,8 +29,8 @@ pub(crate) struct ConnectionOptions {
     /// Addresses of one or more servers; the client discovers the others [env: QUORID_SERVERS]
     #[arg(long, value_name = "HOST:PORT,..", value_delimiter = ',')]
     pub(crate) servers: Vec<String>,
-    /// Connect only to the addresses of --servers, and accept any server of the cluster there; for load balancers [env:
-    /// QUORID_ANY_SERVER]
+    /// Connect only to the addresses in --servers, and accept whichever cluster member responds;
+    /// use this with a load balancer [env: QUORID_ANY_SERVER]
     #[arg(long)]
     pub(crate) any_server: bool,
     /// The cluster's CA certificate (PEM) [env: QUORID_CA]

@@ -47,7 +47,7 @@ pub(crate) struct NewPasswordOptions {
     /// Read the new password from this file; a trailing newline is ignored
     #[arg(long, value_name = "FILE", group = "new-password-source")]
     new_password_file: Option<PathBuf>,
-    /// Remove the account's password; in an open directory, anyone can then change or delete the
+    /// Remove the account's password. In an open directory, anyone can then change or delete the
     /// account, unless it is a service account or has a role
     #[arg(long, group = "new-password-source")]
     pub(crate) remove_password: bool,

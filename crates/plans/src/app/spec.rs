@@ -71,7 +71,7 @@ pub struct AppSpec {
     /// Group whose members have access to the app; may be repeated [default: everyone has access]
     #[arg(long = "group", value_name = "GROUP_NAME")]
     pub groups: Option<Vec<String>>,
-    /// Give everyone access to the app, instead of only its groups
+    /// Give everyone access to the app, not just the members of its assigned groups
     #[arg(long, action = ArgAction::SetTrue, conflicts_with = "groups")]
     pub everybody: Option<bool>,
     /// Allow only these flows; may be repeated [default: all, except client_credentials for an
@@ -89,10 +89,11 @@ pub struct AppSpec {
     /// Lifetime of the app's ID tokens, from 1m to 24h [default: 1h, or the preset's value]
     #[arg(long, value_name = "TIME")]
     pub id_token_lifetime: Option<String>,
-    /// Lifetime of access tokens issued to the client or for the API, from 1m to 24h [default: 10m]
+    /// Lifetime of access tokens that are issued to this client or for this API, from 1m to 24h
+    /// [default: 10m]
     #[arg(long, value_name = "TIME")]
     pub access_token_lifetime: Option<String>,
-    /// How long after login tokens can be refreshed, such as 8h or 90d [default: as long as they
+    /// How long tokens can be refreshed after login, such as 8h or 90d [default: as long as they
     /// are in use]
     #[arg(long, value_name = "TIME")]
     pub refresh_token_lifetime: Option<String>,
@@ -102,7 +103,7 @@ pub struct AppSpec {
     /// Register an API with this URL, which is the audience of its tokens
     #[arg(long, value_name = "URL", help_heading = APIS)]
     pub api: Option<String>,
-    /// API scope, and a group whose members are granted it; may be repeated
+    /// API scope to grant to the members of a group; may be repeated
     #[arg(long = "scope", value_name = "NAME[=GROUP]", value_parser = Grant::parse_scope, help_heading = APIS)]
     #[serde(
         default,
@@ -127,8 +128,8 @@ pub struct AppSpec {
     /// rotated keys
     #[arg(long = "client-keys-url", value_name = "URL", help_heading = APIS)]
     pub keys_url: Option<String>,
-    /// Identity provider and exact subject of the tokens to accept instead of a client secret; may
-    /// be repeated
+    /// Accept tokens from this identity provider with this exact subject instead of a client
+    /// secret; may be repeated
     #[arg(long = "workload", value_name = "PROVIDER:SUBJECT", help_heading = APIS)]
     pub workloads: Option<Vec<String>>,
     /// Value of the `roles` claim for a group's members; may be repeated
@@ -157,7 +158,7 @@ pub struct AppSpec {
         schemars(with = "Option<std::collections::BTreeMap<String, String>>")
     )]
     pub claims: Option<Vec<String>>,
-    /// Like --claim, for an attribute that only staff can otherwise read
+    /// Like --claim, but for an attribute that is normally visible only to staff
     #[arg(long = "staff-claim", value_name = "NAME=ATTRIBUTE", help_heading = CLAIMS)]
     #[serde(
         default,
@@ -192,8 +193,8 @@ pub struct AppSpec {
     /// Register a SAML app from its metadata file
     #[arg(long, value_name = "FILE", help_heading = SAML)]
     pub metadata: Option<PathBuf>,
-    /// Entity ID of a SAML app without metadata; --redirect-uri is its assertion consumer service
-    /// (ACS) URL
+    /// Entity ID of a SAML app that has no metadata; pass its assertion consumer service (ACS) URL
+    /// with --redirect-uri
     #[arg(long, value_name = "ID", help_heading = SAML)]
     pub saml_entity: Option<String>,
     /// Attribute to send instead of the default ones, such as 'mail={email}'; may be repeated
@@ -209,14 +210,15 @@ pub struct AppSpec {
     /// RelayState for logins started from the Apps page
     #[arg(long, value_name = "TEXT", help_heading = SAML)]
     pub saml_relay_state: Option<String>,
-    /// Your tenant at the service of a SAML preset, such as an AWS account number
+    /// Your tenant ID in the app, such as an AWS account number; used by SAML presets
     #[arg(long, value_name = "NAME", help_heading = SAML)]
     pub tenant: Option<String>,
     /// File containing the client secret, at least 32 random characters long. If omitted, a secret
     /// is generated
     #[arg(skip)]
     pub secret_file: Option<PathBuf>,
-    /// Number of client secrets that a whole file accepts without a secret_file [default: 1, or 0 if the app needs none]
+    /// Number of client secrets that the app may have if the file sets `whole` and the app has no
+    /// secret_file [default: 1, or 0 if the app needs none]
     #[arg(skip)]
     pub secret_count: Option<usize>,
     /// The content of `secret_file`.

@@ -14,10 +14,10 @@ use crate::{Error, Result};
 #[derive(Args, Debug, Default, PartialEq, Eq)]
 #[group(id = "scim_options", conflicts_with = "webhook")]
 pub struct ScimOptions {
-    /// Use the userName and requests that a known app expects, and hold bulk creations
+    /// Use the userName format and request types that this app expects; implies --limit-creations
     #[arg(long, value_name = "NAME", value_parser = PossibleValuesParser::new(SCIM_PRESETS.map(|preset| preset.name)))]
     pub preset: Option<String>,
-    /// Adopt the app's existing active users and groups with matching names
+    /// Take over the active users and groups that already exist in the app, if their names match
     #[arg(long)]
     pub adopt: bool,
     /// Delete a user or group in the app once it can no longer be restored in Quorid
@@ -27,7 +27,7 @@ pub struct ScimOptions {
     /// login_name]
     #[arg(long, value_name = "ATTRIBUTE", value_parser = ["login_name", "mail"])]
     pub user_name: Option<String>,
-    /// Send users only
+    /// Send only users, not groups
     #[arg(long)]
     pub no_groups: bool,
     /// Never use this SCIM feature, such as patch or member_filter; may be repeated

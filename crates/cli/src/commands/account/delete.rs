@@ -12,7 +12,7 @@ pub(crate) const EXAMPLES: &str = "\
 Examples:
   quorid user delete ana                  asks for the account's password if it is needed
   quorid user delete ana --password-file ana.pw
-  quorid user delete ana --etag 12f3      only if it has not changed since";
+  quorid user delete ana --etag 12f3      only if the account still has this etag";
 
 #[derive(Args, Debug)]
 pub(crate) struct DeleteAccountArgs {

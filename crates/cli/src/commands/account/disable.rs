@@ -25,15 +25,15 @@ Examples:
   quorid user disable ana --wait          waits until every app has confirmed, and lists the remaining manual steps
   quorid user disable ana --output json | jq -r '.apps[] | select(.told | not).client_id'
 
-The output lists the apps that the account was logged in to. The account keeps its attributes and groups.
-A sync or SCIM client cannot enable it again; use `quorid user enable ana`.";
+The output lists the apps that the account was logged in to. The account keeps its attributes and groups. Neither a
+sync nor a SCIM client can re-enable the account; use `quorid user enable ana`.";
 
 pub(crate) const ENABLE_EXAMPLES: &str = "\
 Examples:
   quorid user enable ana                  ana can log in again, with the same password
 
-This lifts every hold on the account. A source or SCIM client that still lists the user as inactive
-disables them again; the output names it.";
+This lifts every hold on the account. If a source or SCIM client still lists the user as inactive, it will disable the
+account again. The output names any such source or client.";
 
 #[derive(Args, Debug)]
 pub(crate) struct ActivationArgs {
@@ -46,7 +46,8 @@ pub(crate) struct ActivationArgs {
 pub(crate) struct DisableArgs {
     #[command(flatten)]
     account: ActivationArgs,
-    /// Wait up to 30 s, or --timeout, until every provisioned app has confirmed
+    /// Wait until every provisioned app has confirmed the change, for up to 30 s or the time set by
+    /// --timeout
     #[arg(long)]
     wait: bool,
     /// Change nothing, and print what the account would lose

@@ -15,13 +15,13 @@ use crate::shared::{
 pub(super) const EXAMPLES: &str = "\
 Examples:
   quorid user inactive --after 90d                  a dry run
-  quorid cluster settings --set dormant_after=90d   warns them, and disables them 14 days later
+  quorid cluster settings --set dormant_after=90d   warns inactive users, then disables them 14 days later
   quorid user inactive                              who has been warned, and their deadlines
   quorid user modify ana --set never_dormant=true   exempts ana";
 
 #[derive(Args, Debug)]
 pub(crate) struct DormantArgs {
-    /// Time without a login, such as 90d [default: the setting dormant_after]
+    /// Time without a login, such as 90d [default: the dormant_after setting]
     #[arg(long, value_name = "DURATION", value_parser = humantime::parse_duration)]
     after: Option<Duration>,
 }

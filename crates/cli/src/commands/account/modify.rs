@@ -23,7 +23,7 @@ Examples:
   quorid user modify ana ana.lima         renames the user; the UUID stays the same
   quorid user modify ana --full-name \"Ana Lima-Cruz\"
   quorid user modify ana --set email=ana@example.org --add phone=\"+351 21 000 0000\" --clear title
-  quorid user modify ana --new-password   asks for the new one, and for the old one if needed
+  quorid user modify ana --new-password   asks for the new password, and for the old one if needed
   quorid user modify ana ana.lima --etag \"$(quorid user show ana --output json | jq -r .etag)\"
   printf '%s\\n' \"$OLD\" \"$NEW\" | quorid user modify ana --password-stdin --new-password-stdin";
 

@@ -17,13 +17,14 @@ Examples:
   quorid password-link ana --expires 1h
   quorid password-link --new-admin           for a new admin who has no account yet
 
-Anyone who has the link can use it once, so send it only to the account's owner. A newer link invalidates it.";
+Anyone who has the link can use it once, so send it only to the account's owner. Creating a new link invalidates the
+previous one.";
 
 const WEEK: Duration = Duration::from_secs(7 * 24 * 60 * 60);
 
 #[derive(Args, Debug)]
 pub(crate) struct PasswordLinkArgs {
-    /// Username, email address or UUID of the account whose password the link sets
+    /// Username, email address or UUID of the account to create the link for
     #[arg(required_unless_present = "new_operator")]
     account: Option<String>,
     /// Lifetime of the link, such as 1h or 3d; at most a week [default: a day]

@@ -22,7 +22,7 @@ use crate::shared::{
 
 #[derive(Args, Debug)]
 pub(crate) struct ApplyAppsArgs {
-    /// TOML or JSON file with the apps; `-` is standard input
+    /// TOML or JSON file with the apps; `-` for standard input
     file: PathBuf,
     /// Change nothing, and print what would be done
     #[arg(long)]

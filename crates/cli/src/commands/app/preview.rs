@@ -18,8 +18,8 @@ use crate::shared::{
 pub(crate) struct PreviewArgs {
     /// Name of the app or M2M app
     name: String,
-    /// Username, email address or UUID of the user who logs in [default: none; the client gets a
-    /// token for itself]
+    /// Username, email address or UUID of the user whose login to preview [default: preview the
+    /// token that the client gets for itself]
     person: Option<String>,
     /// Scopes that the app requests, separated by spaces [default for a user: openid profile email
     /// phone groups]

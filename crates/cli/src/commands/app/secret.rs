@@ -33,7 +33,7 @@ pub(crate) struct SecretArgs {
     /// Lifetime of the new client secret, such as 90d [default: never expires]
     #[arg(long, value_name = "TIME", value_parser = lifetime)]
     expires: Option<Duration>,
-    /// Revoke the client secret with this ID, as shown by `quorid app show`, instead of adding one
+    /// Revoke the client secret with this ID instead of adding one; `quorid app show` lists the IDs
     #[arg(long, value_name = "ID", conflicts_with_all = ["label", "expires"])]
     revoke: Option<String>,
 }

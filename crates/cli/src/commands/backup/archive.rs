@@ -35,7 +35,8 @@ pub(crate) struct ArchiveOptions {
     /// Restore the state at this time, such as 2027-01-04T09:30:00Z, or at this revision [default: the latest point]
     #[arg(long, value_name = "TIME|REVISION", value_parser = until)]
     until: Option<Until>,
-    /// The cluster to restore if there are backups of several, as shown by `quorid backup list`
+    /// Cluster to restore if the location holds backups of several clusters; `quorid backup list`
+    /// shows them
     #[arg(long, value_name = "ID")]
     cluster: Option<String>,
     #[command(flatten)]

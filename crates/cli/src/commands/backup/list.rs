@@ -25,8 +25,8 @@ Examples:
   quorid backup list /var/backups/quorid
   quorid backup list https://s3.example.org/backups/quorid --access-key ID --secret-file secret.txt
 
-With a location, the command needs no server and no backup key. It also shows the periods that can be restored, based
-on the file names. Only a restore drill proves that the files are intact.";
+If you specify a location, the command needs neither a server nor the backup key. It also shows the periods that can
+be restored, based on the file names. Only a restore drill proves that the files are intact.";
 
 #[derive(Args, Debug)]
 pub(crate) struct ListArgs {

@@ -47,8 +47,8 @@ Examples:
   quorid backup set --new-key               replaces the key, and shows the new one once
   quorid backup set --bucket ''             stops sending backups to the bucket
 
-The settings apply to all servers at once. A bucket is saved only if it works. A [backup] table in a server's
-configuration file takes precedence for that server's directory. Requires single sign-on.";
+The settings apply to all servers at once. Bucket settings are saved only if the bucket passes a test. A [backup]
+table in a server's configuration file takes precedence for that server's backup directory. Requires single sign-on.";
 
 const NOW_EXAMPLES: &str = "\
 Examples:
@@ -58,13 +58,13 @@ The exit code is 1 if the backup fails in any location.";
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum BackupsCommand {
-    /// Shows the last backup and the latest recoverable time in each location
+    /// Shows each location's last backup and latest recovery point
     #[command(after_help = SHOW_EXAMPLES)]
     Show(ClientArgs<NoArgs>),
     /// Sets the schedule, the key or the S3 bucket
     #[command(after_help = SET_EXAMPLES)]
     Set(Box<ClientArgs<SetArgs>>),
-    /// Creates a backup in each location, and waits for it
+    /// Creates a backup in each location, and waits until it is done
     #[command(after_help = NOW_EXAMPLES)]
     Now(ClientArgs<NoArgs>),
 }
@@ -78,10 +78,10 @@ pub(crate) struct SetArgs {
     /// Number of backups to keep in each location
     #[arg(long, value_name = "NUMBER", value_parser = clap::value_parser!(u32).range(1..))]
     keep: Option<u32>,
-    /// Encrypt to this age public key instead of the current ones; can be repeated
+    /// Encrypt to this age public key instead of the current keys; can be repeated
     #[arg(long = "recipient", value_name = "AGE1...")]
     recipients: Vec<BackupPublicKey>,
-    /// Encrypt to a new key instead of the current ones, and show it once
+    /// Encrypt to a new key instead of the current keys; the new key is shown only once
     #[arg(long)]
     new_key: bool,
     /// Endpoint, bucket and folder, such as https://s3.example.org/backups/quorid; '' for none
@@ -94,7 +94,7 @@ pub(crate) struct SetArgs {
     no_test: bool,
     #[command(flatten)]
     ca: CaKeyOptions,
-    /// Change the key even though the old one is lost, and with it the only copy of the CA key
+    /// Change the backup key even though both the old backup key and the CA key are lost
     #[arg(long)]
     old_key_lost: bool,
 }

@@ -26,15 +26,15 @@ Examples:
   quorid cert manage                         on the host that has ca.key
   quorid cert manage --identity key.txt      with the backup key instead
 
-Signs renewals for each server until the CA expires, and stores the CA key in the cluster, encrypted to the backup key.
-It is safe to run again. Requires feature level 15.";
+Signs each server's certificate renewals in advance, up to the CA's expiry date. Also stores the CA key in the
+cluster, encrypted to the backup key. It is safe to run the command again. Requires feature level 15.";
 
 #[derive(Args, Debug)]
 pub(crate) struct ManageArgs {
     #[command(flatten)]
     ca: CaKeyOptions,
-    /// Delete ca.key afterward; requires the backup key, to verify that it decrypts the cluster's
-    /// copy
+    /// Delete ca.key afterward. Requires the backup key, which is used to verify that the cluster's
+    /// copy of the CA key can be decrypted
     #[arg(long)]
     remove_ca_key: bool,
     #[command(flatten)]

@@ -35,15 +35,17 @@ use crate::{
 
 pub(crate) const SERVER_EXAMPLES: &str = "\
 Examples:
-  quorid cluster invite s4                   prints the command for the new host, and waits for it
+  quorid cluster invite s4                   prints the command to run on the new host, and waits for s4 to join
   quorid cluster invite s4 --replace s3      s4 replaces s3, which is lost
 
-Requires an admin certificate, and ca.key or the backup key: the new certificate is signed here.";
+Requires an admin certificate. The new certificate is signed on this host, so you also need ca.key or the backup
+key.";
 pub(crate) const OPERATOR_EXAMPLES: &str = "\
 Examples:
   quorid admin invite ana --days 30       prints the command for Ana, and waits for her to run it
 
-Requires an admin certificate, and ca.key or the backup key: the new certificate is signed here.";
+Requires an admin certificate. The new certificate is signed on this host, so you also need ca.key or the backup
+key.";
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum OperatorCliCommand {

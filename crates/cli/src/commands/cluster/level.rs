@@ -11,8 +11,8 @@ Examples:
   quorid cluster raise-level                 to the highest level that every server supports
   quorid cluster raise-level 2
 
-Raise the level only after every server runs the new version: servers of older versions can no longer be members
-afterward. The level cannot be lowered. Requires an admin certificate.";
+Raise the level only after every server runs the new version. Once it is raised, servers that run an older version
+cannot be members of the cluster. The level cannot be lowered. Requires an admin certificate.";
 
 #[derive(Args, Debug)]
 pub(crate) struct RaiseFeatureLevelArgs {

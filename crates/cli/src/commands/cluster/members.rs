@@ -32,7 +32,7 @@ Start the new server with `quorid serve --join` first. The command waits up to -
 catch up. Requires an admin certificate.";
 pub(crate) const REMOVE_EXAMPLES: &str = "\
 Examples:
-  quorid cluster remove s3                   asks first, and warns if fault tolerance drops
+  quorid cluster remove s3                   asks for confirmation, and warns if fault tolerance drops
   quorid cluster remove s3 --yes
 
 The server's ID is never reused. Requires an admin certificate.";
@@ -41,13 +41,13 @@ Examples:
   quorid cluster replace s3                  the same host with an empty data directory
   quorid cluster replace s3 --name s4 --client-address 10.0.0.4:7400 --peer-address 10.0.0.4:7401
 
-Asks first if the server is still running. Requires an admin certificate.";
+Asks for confirmation if the old server is still running. Requires an admin certificate.";
 pub(crate) const MOVE_EXAMPLES: &str = "\
 Examples:
   quorid cluster move s3 --client-address 10.0.1.3:7400 --peer-address 10.0.1.3:7401
 
-First update the addresses in the server's configuration, and start it with its data directory. Requires an admin
-certificate.";
+First update the addresses in the server's configuration, and start the server with its existing data directory.
+Requires an admin certificate.";
 pub(crate) const TRANSFER_EXAMPLES: &str = "\
 Examples:
   quorid cluster transfer s2
@@ -57,7 +57,7 @@ Requires an admin certificate.";
 
 #[derive(Args, Debug)]
 pub(crate) struct AddServerArgs {
-    /// Name in the new server's certificate
+    /// Name of the new server, as it appears in its certificate
     name: String,
     /// Address at which clients reach the new server
     #[arg(long, value_name = "HOST:PORT", value_parser = address)]

@@ -25,9 +25,9 @@ Examples:
   quorid cluster revoke admin ana
   quorid cluster revoke server s2 --except certs/s2.crt  after s2 has switched to this certificate
 
-Revokes all certificates issued for this name so far or, with --except, those issued before that certificate. Later
-ones are valid. A server whose own certificate is revoked stops. Without --except, the command asks first. Requires an
-admin certificate.";
+Revokes all certificates issued for this name so far. With --except, revokes only those issued before the specified
+certificate. Certificates issued later are valid. A server shuts down if its own certificate is revoked. Without
+--except, the command asks for confirmation. Requires an admin certificate.";
 
 #[derive(Args, Debug)]
 pub(crate) struct RevokeCertificatesArgs {

@@ -48,7 +48,7 @@ pub(super) enum StatusQuery {
 
 #[derive(Args, Debug)]
 pub(crate) struct ClusterStatusArgs {
-    /// Also compare the servers' copies of the directory, by their digests at one revision;
+    /// Also compare the servers' copies of the directory, using digests taken at the same revision;
     /// requires an admin certificate
     #[arg(long)]
     digest: bool,

@@ -12,9 +12,9 @@ Examples:
   quorid cluster verify --timeout 10m        for directories with millions of accounts
   quorid cluster verify --output json
 
-Every server reads its whole directory and checks it. Then the copies are compared at one revision; writes can
-continue meanwhile. Exit code 0 only if all servers answered and have the same data. `quorid check` checks a stopped
-server.";
+Each server reads and checks its entire copy of the directory. The copies are then compared at the same revision,
+without blocking writes. The exit code is 0 only if all servers respond and have the same data. To check a stopped
+server, use `quorid check`.";
 
 pub(super) async fn run(context: &Context) -> CommandResult {
     let view = context.client.cluster().await?;

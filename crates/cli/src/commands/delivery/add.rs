@@ -26,11 +26,12 @@ pub(crate) struct AddArgs {
     /// Base URL of the app's SCIM server, without /Users
     #[arg(long, value_name = "URL", requires = "secret_file")]
     scim: Option<String>,
-    /// URL that receives every change. A service account is created for it if there is none
+    /// Webhook URL that receives every change. If the app does not exist, a service account is
+    /// created for the webhook
     #[arg(long, value_name = "URL")]
     webhook: Option<String>,
-    /// File with the app's SCIM token or client secret, or with a webhook secret; without one, a
-    /// secret is generated
+    /// File with the app's SCIM token or client secret, or with a webhook secret. If omitted, a
+    /// webhook secret is generated
     #[arg(long, value_name = "FILE")]
     secret_file: Option<PathBuf>,
     /// File with the webhook's authentication header, as `Name: value`
@@ -38,7 +39,7 @@ pub(crate) struct AddArgs {
     header_file: Option<PathBuf>,
     #[command(flatten)]
     options: ScimOptions,
-    /// Send nothing until `quorid provisioning resume`
+    /// Send nothing until you run `quorid provisioning resume`
     #[arg(long)]
     paused: bool,
 }
@@ -47,7 +48,7 @@ pub(crate) struct AddArgs {
 pub(crate) struct SecretArgs {
     #[command(flatten)]
     receiver: Selection,
-    /// File with the new secret; without one, a webhook secret is generated
+    /// File with the new secret. If omitted, a webhook secret is generated
     #[arg(long, value_name = "FILE")]
     secret_file: Option<PathBuf>,
 }

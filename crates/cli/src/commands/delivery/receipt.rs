@@ -21,13 +21,14 @@ const PATIENCE: Duration = Duration::from_secs(30);
 
 #[derive(Args, Debug)]
 pub(crate) struct ReceiptArgs {
-    /// Username, email address or UUID of the account, which may have been deleted
+    /// Username, email address or UUID of the account; deleted accounts are also accepted
     #[arg(value_name = "USERNAME")]
     login_name: String,
-    /// Check with the apps again, and wait up to 30 s, or --timeout, until each has confirmed
+    /// Check the apps again and wait until each has confirmed, for up to 30 s or the time set by
+    /// --timeout
     #[arg(long)]
     wait: bool,
-    /// Also fail if an app without a SCIM target or webhook is not marked as done
+    /// Also fail if an app that has no SCIM target or webhook has not been marked as done
     #[arg(long)]
     strict: bool,
 }

@@ -18,13 +18,14 @@ use crate::shared::{context::Context, errors::CommandResult, record::time, termi
 /// Data that an export has only on request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, ValueEnum)]
 pub(super) enum Extra {
-    /// Groups in which the account is a direct, permanent member; an import adds it to them
+    /// The account's direct, permanent group memberships, which are added on import
     Groups,
-    /// The types of its MFA methods
+    /// The types of MFA methods that the account has
     Factors,
-    /// The date of its last login
+    /// The date of the account's last login
     LastLogin,
-    /// The groups in which its membership expires, with the dates; `groups` adds them with --for-spreadsheet
+    /// The account's temporary group memberships and their expiry dates; with --for-spreadsheet,
+    /// `groups` includes this column
     ExpiringGroups,
 }
 

@@ -42,7 +42,7 @@ pub(crate) struct RequirementOptions {
     /// The requirement applies to all users, including future ones
     #[arg(long, conflicts_with = "fresh_login")]
     everybody: bool,
-    /// The requirement is re-authentication before opening an app, instead of MFA
+    /// The requirement is to re-authenticate before opening an app, rather than to use MFA
     #[arg(long = "reauthenticate", alias = "fresh-login")]
     fresh_login: bool,
     /// Change nothing, and print what would be done

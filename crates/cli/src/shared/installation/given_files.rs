@@ -21,7 +21,7 @@ pub(crate) struct GivenFiles {
     /// file is copied
     #[arg(long, value_name = "FILE", requires = "public_key", help_heading = PUBLIC_NAME_HEADING)]
     pub(crate) public_cert: Option<PathBuf>,
-    /// Private key for that certificate (PEM); the file is copied
+    /// Private key for --public-cert (PEM); the file is copied
     #[arg(long, value_name = "FILE", requires = "public_cert", help_heading = PUBLIC_NAME_HEADING)]
     public_key: Option<PathBuf>,
     /// File containing the SMTP password, or the client secret if the cluster uses XOAUTH2; the
