@@ -33,13 +33,12 @@ pub const EXAMPLES: &str = "\
 Examples:
   quorid demo                                three servers, until Ctrl-C
   quorid demo --servers 5 --access open      anyone can create and look up accounts
-  quorid demo --dir demo                     kept in ./demo, with any settings you add to its files
-  quorid demo --tour                         elections and crashes, shown and checked
+  quorid demo --dir demo                     keeps the cluster in ./demo, including settings you add
+  quorid demo --tour                         demonstrates and checks elections and crashes
   quorid demo --tour --stage stage.toml      the same on hosts or in containers
   quorid demo --bench                        speed, memory, disk, and recovery time
 
-The tour needs no input. Its exit code is 0 only if all checks pass.
-deploy/README.md explains stages.";
+The tour needs no input. Its exit code is 0 only if all checks pass. deploy/README.md explains stage files.";
 
 /// Options of `quorid demo`.
 #[derive(Args, Debug)]
@@ -58,7 +57,7 @@ pub struct DemoCommandArgs {
     /// Timeout preset for the servers [default: lan, or as configured in --dir; busy for --tour]
     #[arg(long, value_enum, conflicts_with_all = ["stage", "trace"])]
     timing: Option<RaftTimingPreset>,
-    /// Show elections, crashes and recoveries on three servers, with checks, and exit
+    /// Demonstrate elections, crashes and recoveries on three servers, check the results, and exit
     #[arg(long, conflicts_with = "servers")]
     tour: bool,
     /// Run the tour on the hosts or containers listed in this stage file instead of locally

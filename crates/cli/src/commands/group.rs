@@ -47,7 +47,7 @@ Examples:
 
 const SHOW_EXAMPLES: &str = "\
 Examples:
-  quorid group show staff                    with its direct members
+  quorid group show staff                    includes its direct members
   quorid group show staff --output json | jq -r '.members[].login_name'";
 
 const MODIFY_EXAMPLES: &str = "\
@@ -63,13 +63,13 @@ Examples:
 const DELETE_EXAMPLES: &str = "\
 Examples:
   quorid group delete staff
-  quorid group delete staff --etag 12f3      only if it has not changed since";
+  quorid group delete staff --etag 12f3      only if the group still has this etag";
 
 const MEMBERS_EXAMPLES: &str = "\
 Examples:
   quorid group add staff ana ben
   quorid group add admins ana --for 2h --reason 'ticket 4711'
-  quorid group add staff --group developers  all of that group's members, now and later
+  quorid group add staff --group developers  adds all current and future members of that group
   quorid group remove staff ana --group developers";
 
 #[derive(Debug, Subcommand)]
@@ -104,22 +104,22 @@ pub(crate) enum GroupCliCommand {
     /// Withdraws your membership request
     #[command(after_help = requests::EXAMPLES)]
     Withdraw(ClientArgs<requests::WithdrawArgs>),
-    /// Lists your membership requests, and those awaiting your approval
+    /// Lists your membership requests and those you can approve
     #[command(after_help = requests::EXAMPLES)]
     Requests(ClientArgs<ConsistencyOptions>),
-    /// Approves a request, which adds the user to the group
+    /// Approves a membership request and adds the user to the group
     #[command(after_help = requests::EXAMPLES)]
     Approve(ClientArgs<requests::AnswerArgs>),
     /// Denies a membership request
     #[command(name = "deny", alias = "refuse", after_help = requests::EXAMPLES)]
     Refuse(ClientArgs<requests::AnswerArgs>),
-    /// Sets a member rule, such as department=Sales, that determines a group's users
+    /// Sets a group's membership rule, such as department=Sales
     #[command(after_help = rule::EXAMPLES)]
     Rule(ClientArgs<rule::RuleArgs>),
-    /// Writes all groups and their members to a CSV or JSON lines file
+    /// Exports all groups and members to a CSV or JSON Lines file
     #[command(after_help = files::EXPORT_EXAMPLES)]
     Export(ClientArgs<ExportFileCliOptions>),
-    /// Imports groups and their members from a CSV or JSON lines file
+    /// Imports groups and their members from a CSV or JSON Lines file
     #[command(after_help = files::IMPORT_EXAMPLES)]
     Import(ClientArgs<ImportGroupsArgs>),
 }
@@ -201,15 +201,15 @@ pub(crate) struct MembershipArgs {
 pub(crate) struct AddMembersArgs {
     #[command(flatten)]
     members: MembershipArgs,
-    /// Make the memberships expire after this time, such as 2h or 30d; also applies to existing
-    /// ones
+    /// Make the memberships expire after this duration, such as 2h or 30d; also applies to existing
+    /// memberships
     #[arg(long = "for", value_name = "DURATION", value_parser = seconds)]
     seconds: Option<u32>,
-    /// Remove the expiry of these memberships. Without --for or --permanent, a member keeps its
-    /// expiry
+    /// Remove the expiry of these memberships. Without --for or --permanent, existing memberships
+    /// keep their expiry
     #[arg(long)]
     permanent: bool,
-    /// One-line reason for the history and the audit log
+    /// One-line reason, recorded in the history and the audit log
     #[arg(long, value_name = "TEXT", requires = "term")]
     reason: Option<String>,
 }

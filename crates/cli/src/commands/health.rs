@@ -22,8 +22,8 @@ Examples:
   quorid health --config /etc/quorid/quorid.toml
 
 A health check for containers and service managers. Reads the same settings as `quorid serve` (flags, QUORID_*
-variables, file) and runs the /readyz check at the server's client port. Exit code 0 if the server is ready to
-serve clients; otherwise the command prints the reason and exits with 5.";
+variables, file) and runs the /readyz check on the server's client port. The exit code is 0 if the server is ready to
+serve clients; otherwise the command prints the reason and exits with code 5.";
 
 /// Time for a ready server to open its HTTPS port, and for keepalived to run its first check.
 const ENTRANCE_TIMEOUT: Duration = Duration::from_secs(15);

@@ -59,7 +59,7 @@ Examples:
   quorid import staff.csv --username '{given_name}.{family_name}' --map 'End Date=last_day'
   quorid import people.csv --invite          emails an invitation to each user
   quorid import slapcat.ldif --ignore jpegPhoto
-  quorid import .htpasswd                    also Authelia users files, and Auth0 and Okta JSON
+  quorid import .htpasswd                    also reads Authelia user files, and JSON from Auth0 and Okta
   quorid export | quorid import - --servers other:7400 --ca other/ca.crt
 
 A CSV file begins with a header that names the columns: login_name, real_name and, optionally, password and attributes
@@ -79,16 +79,16 @@ Special columns:
   last_day                  last day of work; the account expires at the end of that day
   manager_number            employee number of the manager
 
-Common column names such as E-mail and First Name are recognized. The read-only columns of an export are ignored. So
-is second_factors: only a backup restores MFA methods. Any other column is an error without --map, --ignore or
---ignore-others. --map ignores case and surrounding spaces in column names. If a column's name suggests that it
-controls who can log in, map it to active, disabled, expires or last_day, or skip it with --ignore, which prints a
-warning. --ignore-others also skips columns such as subject and managed_by, unless --map names them or the file is a
-Quorid export.
+Common column names such as E-mail and First Name are recognized. The read-only columns of an export are ignored, as
+is second_factors, because MFA methods can be restored only from a backup. Any other column causes an error unless you
+use --map, --ignore or --ignore-others. --map ignores case and surrounding spaces in column names. If a column's name
+suggests that it controls who can log in, map it to active, disabled, expires or last_day, or skip it with --ignore,
+which prints a warning. --ignore-others also skips columns such as subject and managed_by, unless --map names them or
+the file is a Quorid export.
 
 If a file has names and email addresses but no usernames, the email addresses become the usernames. --username takes a
 template with {email}, {email_local}, {given_name}, {family_name} and {employee_number}; {given_name:1} is the first
-letter.
+letter of the given name.
 
 An LDIF file contains the entries of an LDAP server. Its users are imported, and so are its groups with their members.
 Other entries are ignored. Attributes use their LDAP names.
@@ -106,8 +106,8 @@ Repeating an import does not email anyone twice. A dry run sends no invitations.
 With --dry-run, the servers validate each line and change nothing. The command prints what an import would do, and
 exits with the same code.
 
-An invalid descriptive value, such as a telephone number, is left out, and the account is imported without it. Exit
-code 7 if lines were rejected or values left out; the rest is imported.";
+If a descriptive value, such as a phone number, is invalid, the account is imported without it. If lines are rejected
+or values are left out, the rest is still imported and the exit code is 7.";
 
 #[derive(Args, Debug)]
 pub(crate) struct ImportAccountsArgs {
@@ -137,7 +137,7 @@ pub(crate) struct AccountImportOptions {
     #[arg(long, value_name = "NUMBER", default_value_t = 64,
         value_parser = clap::value_parser!(u16).range(1..=4096))]
     in_flight: u16,
-    /// Read this column, JSON key or LDAP attribute as the field after the `=`; may be given more than once
+    /// Import COLUMN (a column, JSON key or LDAP attribute) as FIELD; may be given more than once
     #[arg(long = "map", value_name = "COLUMN=FIELD", value_parser = checked_mapping)]
     maps: Vec<String>,
     /// Ignore this column, JSON key or LDAP attribute; may be given more than once

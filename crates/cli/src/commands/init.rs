@@ -53,7 +53,7 @@ Examples:
   quorid init --url https://id.example.org --acme --agree-tos
   quorid init --url https://id.example.org --behind-proxy
   quorid init --url https://id.example.org --public-cert fullchain.pem --public-key privkey.pem
-  quorid init s1 --host 10.0.0.1             without a public URL
+  quorid init s1 --host 10.0.0.1             sets up a cluster that has no public URL
   quorid init --from-backup monday.backup --identity key.txt     after losing all hosts
   quorid init --from-backup https://s3.example.org/backups/quorid --access-key ID --identity key.txt
   quorid init --from-backup /mnt/backups --identity key.txt --until 2027-01-04T09:30:00Z --drill
@@ -61,8 +61,8 @@ Examples:
 
 Creates the cluster's certificate authority (CA), installs and starts the first server, and makes you an admin of the
 cluster. If you run it as root on a host with systemd, the server also starts at boot. The server creates encrypted
-backups every day. The backup key is shown once, and also decrypts the cluster's copy of the CA key. Without --acme,
-the CA key is also written to ~/.config/quorid: see docs/operations/certificates.md for where to keep it.";
+backups every day. The backup key, which also decrypts the cluster's copy of the CA key, is shown only once. Without
+--acme, the CA key is also written to ~/.config/quorid: see docs/operations/certificates.md for where to keep it.";
 
 /// Name of the operator that `quorid init` creates.
 pub(crate) const OPERATOR: &str = "admin";
@@ -73,28 +73,28 @@ pub(crate) struct InitClusterArgs {
     /// Name of the new server
     #[arg(default_value = "s1")]
     name: String,
-    /// Host name or IP address at which clients and other servers reach this host; may be given
-    /// more than once: the first is advertised to them, and all are in the server's certificate
-    /// [default with --url: this host's IP address]
+    /// Host name or IP address at which clients and other servers reach this host; may be repeated.
+    /// The first value is advertised, and all values go into the server's certificate [default with
+    /// --url: this host's IP address]
     #[arg(long = "host", value_name = "HOST", required_unless_present_any = ["url", "from_backup"])]
     hosts: Vec<String>,
-    /// Who can look up and create accounts: anyone with `open`, only admins and logged-in users
-    /// with `closed`
+    /// Who can look up and create accounts: `open` allows anyone, `closed` allows only admins and
+    /// logged-in users
     #[arg(long, value_enum, default_value_t)]
     access: AccessMode,
-    /// Raft timeouts for round trips between servers of up to 30 ms (lan), 150 ms (busy) or 375 ms
-    /// (wan); busy also suits overloaded hosts
+    /// Raft timeout preset, by round-trip time between servers: `lan` up to 30 ms, `busy` up to 150
+    /// ms or for overloaded hosts, `wan` up to 375 ms
     #[arg(long, value_enum, default_value = "lan")]
     timing: RaftTimingPreset,
-    /// Language of pages and emails for users who request no supported language [default: en]
+    /// Language of pages and emails if none of the user's languages is supported [default: en]
     #[arg(long, value_parser = PossibleValuesParser::new(Language::all().map(Language::tag)))]
     language: Option<String>,
     /// Also serve LDAP, on port 636 with TLS and on port 389 with StartTLS; BASE is the base DN,
     /// such as dc=example,dc=org
     #[arg(long, value_name = "BASE")]
     ldap: Option<String>,
-    /// For containers: do nothing if the server is installed; otherwise save the backup key to a file, and stop the server
-    /// once it is set up
+    /// For containers: do nothing if the server is already installed; otherwise save the backup key
+    /// to a file, and stop the server once it is set up
     #[arg(long, conflicts_with_all = ["no_start", "floating_ip"])]
     unattended: bool,
     #[command(flatten)]

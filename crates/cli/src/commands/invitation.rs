@@ -28,9 +28,10 @@ Examples:
   quorid invitation send --group staff --no-wait
   quorid invitation send --pending           resends all pending invitations
 
-Each user gets an email with a link, valid for a week, to set up a passkey or a password. Users who can already log
-in, have no email address or were invited before are skipped and counted. The servers keep sending after this command
-exits. Exit code 7 if an email failed or is still waiting, or if a named user was not invited.";
+Each user gets an email with a link, valid for a week, to set up a passkey or a password. The command skips users who
+can already log in, have no email address or were invited before, and reports how many it skipped. The servers keep
+sending after this command exits. The exit code is 7 if an email failed or is still queued, or if a user you named was
+not invited.";
 
 const LIST_EXAMPLES: &str = "\
 Examples:

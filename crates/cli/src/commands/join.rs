@@ -41,11 +41,11 @@ use crate::{
 
 pub(crate) const EXAMPLES: &str = "\
 Examples:
-  quorid join quorid1-...                    as root for a new server, as yourself for an admin
+  quorid join quorid1-...                    run as root to add a server, or as yourself to become an admin
   quorid join < token.txt                    hides the token from other users of this host
 
-`quorid cluster invite` and `quorid admin invite` print the whole command. Keep the inviting command running until
-`quorid join` has finished. If `quorid join` is interrupted, run it again.";
+`quorid cluster invite` and `quorid admin invite` print the full `quorid join` command. Keep the invite command
+running until `quorid join` has finished. If `quorid join` is interrupted, run it again.";
 
 /// Interval at which the invited machine asks for the answer to its request.
 const ASK_EVERY: Duration = Duration::from_millis(200);
@@ -59,10 +59,11 @@ const READY_WITHIN: Duration = Duration::from_secs(60);
 
 #[derive(Args, Debug)]
 pub(crate) struct JoinClusterArgs {
-    /// Invitation token; read from standard input if it is not given
+    /// Invitation token; if omitted, it is read from standard input
     token: Option<String>,
-    /// For a server: a host name or IP address at which others reach this host; the first is
-    /// advertised to them [default: the IP address from which this host reaches the cluster]
+    /// When joining as a server: host name or IP address at which clients and other servers reach
+    /// this host; the first value is advertised [default: the IP address from which this host
+    /// reaches the cluster]
     #[arg(long = "host", value_name = "HOST")]
     hosts: Vec<String>,
     #[command(flatten)]

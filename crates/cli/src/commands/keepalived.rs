@@ -18,13 +18,13 @@ Examples:
   quorid keepalived 10.0.0.100 --install     as root, on each host
   quorid keepalived 10.0.0.100               only prints the configuration
 
-Point DNS to that address. keepalived moves it to a host whose server is ready.";
+Point your DNS record to the floating IP. keepalived moves the IP to a host whose server is ready.";
 
 #[derive(Args, Debug)]
 pub(crate) struct KeepalivedArgs {
-    /// The floating IP: a free IPv4 address in the hosts' subnet
+    /// The floating IP: an unused IPv4 address in the hosts' subnet
     address: Ipv4Addr,
-    /// Network interface for it [default: the one in its subnet]
+    /// Network interface for the floating IP [default: the interface on the same subnet]
     #[arg(long, value_name = "NAME")]
     interface: Option<String>,
     /// Directory with the server's configuration

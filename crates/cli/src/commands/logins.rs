@@ -23,14 +23,14 @@ Examples:
   quorid logins --all --failed       failed logins of all accounts
   quorid logins ana --output json | jq '.logins[] | select(.failure != \"\")'
 
-Servers keep logins for 7 days. The audit log is the complete record.";
+Servers keep login history for 7 days. The audit log is the complete record.";
 
 const COLUMNS: [&str; 6] = ["last time", "count", "result", "method", "at", "address"];
 
 #[derive(Args, Debug)]
 pub(crate) struct LoginsArgs {
-    /// Username, email address or UUID of the account; if omitted, counts the logins of all
-    /// accounts
+    /// Username, email address or UUID of the account; if omitted, the command shows login counts
+    /// for all accounts
     account: Option<String>,
     /// List the logins of all accounts
     #[arg(long, conflicts_with = "account")]

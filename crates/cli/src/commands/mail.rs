@@ -26,7 +26,7 @@ const TEST_EXAMPLES: &str = "\
 Examples:
   quorid email test you@example.org
 
-Each server sends one email. The exit code is 1 if one of them fails.";
+Each server sends one email. The exit code is 1 if any server fails to send it.";
 
 const SET_EXAMPLES: &str = "\
 Examples:
@@ -34,8 +34,8 @@ Examples:
   quorid email set --host localhost:25 --tls none --from id@example.org
   quorid email set --secret-file new.txt      changes only the password
 
-The settings apply to all servers, and are stored only if the mail server accepts the login and the sender. A [mail]
-table in a server's configuration file takes precedence. Requires single sign-on.";
+The settings apply to all servers. They are stored only if the mail server accepts the credentials and the sender
+address. A [mail] table in a server's configuration file takes precedence. Requires single sign-on.";
 
 const SHOW_EXAMPLES: &str = "\
 Examples:
@@ -76,7 +76,8 @@ pub(crate) struct SetArgs {
     /// Sender email address
     #[arg(long, value_name = "ADDRESS")]
     from: Option<String>,
-    /// `starttls` for port 587, `implicit` for port 465, `none` for a relay on each server's host
+    /// `starttls` for port 587, `implicit` for port 465, `none` for a relay on the same host as
+    /// each server
     #[arg(long, value_enum)]
     tls: Option<MailTlsMode>,
     /// Username for the mail server; '' for no authentication

@@ -36,19 +36,18 @@ Examples:
   quorid migrate ldap ldaps://ldap.example.org --replace-passwords --delete
 
 Users are copied with their password hashes, if the --bind user can read them. Groups are copied with their members.
-Attributes are mapped as `quorid import` maps them from LDIF.
+Attributes are mapped in the same way as in an LDIF import with `quorid import`.
 
-You can repeat the migration until you switch to Quorid. Each user is matched by its entry's immutable ID (objectGUID,
-nsUniqueId or entryUUID), even after a rename. Nothing is deleted without --delete, and no password is replaced
-without --replace-passwords.
-Exit code 7 if entries were rejected; the rest is imported.";
+You can repeat the migration until you switch to Quorid. Users are matched by the immutable ID of their LDAP entry
+(objectGUID, nsUniqueId or entryUUID), even after a rename. Nothing is deleted without --delete, and no password is
+replaced without --replace-passwords. If entries are rejected, the rest is still imported and the exit code is 7.";
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum MigrateCliCommand {
-    /// Copies the users and groups of an LDAP server to Quorid; may be repeated
+    /// Copies users and groups from an LDAP server; safe to rerun
     #[command(after_help = LDAP_EXAMPLES)]
     Ldap(Box<ClientArgs<LdapMigrationArgs>>),
-    /// Copies a realm from the files of `kc.sh export`; may be repeated
+    /// Copies a realm exported with `kc.sh export`; safe to rerun
     #[command(after_help = import::keycloak::EXAMPLES)]
     Keycloak(Box<ClientArgs<import::keycloak::KeycloakArgs>>),
 }
@@ -95,20 +94,20 @@ pub(crate) struct LdapMigrationArgs {
     /// Replace passwords in Quorid with those from the LDAP server
     #[arg(long)]
     replace_passwords: bool,
-    /// Delete all users from Quorid who were not read from the LDAP server, and remove group
-    /// members who are not in the LDAP server's group
+    /// Delete all Quorid users who were not found on the LDAP server, and remove group members who
+    /// are not in the corresponding LDAP group
     #[arg(long)]
     delete: bool,
     /// Allow --delete even if the LDAP server returns referrals to other servers, whose users are
     /// not read
     #[arg(long)]
     ignore_referrals: bool,
-    /// Name under which users store their entry IDs; use a new name for a different or rebuilt LDAP
-    /// server
+    /// Source name under which the users' LDAP entry IDs are stored; use a new name for a different
+    /// or rebuilt LDAP server
     #[arg(long, value_name = "NAME", default_value = "ldap", value_parser = source_name)]
     source: String,
-    /// Let entries take over accounts that have credentials after the first run, and rename and
-    /// enable an account in the same run
+    /// After the first run, allow LDAP entries to take over existing accounts that have
+    /// credentials. Also allows an account to be both renamed and enabled in one run
     #[arg(long)]
     adopt: bool,
 }

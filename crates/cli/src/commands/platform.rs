@@ -30,16 +30,16 @@ const POLL_INTERVAL: Duration = Duration::from_secs(2);
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum PlatformCommand {
-    /// Runs the Kubernetes operator, which manages certificates and members
+    /// Runs the Kubernetes operator for certificates and members
     #[command(after_help = kubernetes::EXAMPLES)]
     Kubernetes(Box<OfflineCommandArgs<kubernetes::OperatorArgs>>),
-    /// Gets this server's certificate from a bucket; the first server creates all of them
+    /// Gets this server's certificate from a bucket
     #[command(after_help = bucket::CERTIFICATES_EXAMPLES)]
     Certificates(Box<OfflineCommandArgs<bucket::CertificatesArgs>>),
-    /// Sets up single sign-on and backups, and uploads the first admin's link
+    /// Sets up SSO and backups, and uploads the first login link
     #[command(after_help = bucket::CONFIGURE_EXAMPLES)]
     Configure(Box<ClientArgs<bucket::ConfigureArgs>>),
-    /// Restores a backup on the first server, unless the cluster already exists
+    /// Restores a backup on the first server if no cluster exists yet
     #[command(after_help = restore::EXAMPLES)]
     Restore(Box<OfflineCommandArgs<restore::RestoreArgs>>),
     /// Waits until the cluster is set up

@@ -34,7 +34,7 @@ const MODIFY_EXAMPLES: &str = "\
 Examples:
   quorid provider modify google --secret-file new-secret
 
-Only the given options change. `quorid disable NAME` disables an identity provider.";
+Only the settings you specify are changed. `quorid disable NAME` disables an identity provider.";
 
 const ADD_EXAMPLES: &str = "\
 Examples:
@@ -53,7 +53,7 @@ Examples:
 
 const TEST_EXAMPLES: &str = "\
 Examples:
-  quorid provider test google                only a login tests the client secret";
+  quorid provider test google                the client secret is tested only by an actual login";
 
 const DELETE_EXAMPLES: &str = "\
 Examples:
@@ -81,10 +81,10 @@ pub(crate) enum ProviderCommand {
     /// Lists the identity providers with their state
     #[command(after_help = LIST_EXAMPLES)]
     List(ClientArgs<show::ListArgs>),
-    /// Shows an identity provider's settings, and which of its users can log in without it
+    /// Shows a provider's settings and who can log in without it
     #[command(after_help = SHOW_EXAMPLES)]
     Show(ClientArgs<NameArgs>),
-    /// Tests that the leader can fetch an identity provider's endpoints and keys
+    /// Tests that the leader can get a provider's endpoints and keys
     #[command(after_help = TEST_EXAMPLES)]
     Test(ClientArgs<NameArgs>),
     /// Deletes an identity provider

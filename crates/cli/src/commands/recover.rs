@@ -32,12 +32,12 @@ Examples:
   quorid recover /var/lib/quorid --addresses s1=10.0.1.1:7401,10.0.1.1:7400 \\
       s2=10.0.1.2:7401,10.0.1.2:7400 s3=10.0.1.3:7401,10.0.1.3:7400
 
-Use this only if a majority of the servers is permanently lost, or if the only server has a damaged log or identity. If
-the others may come back, wait for them: then no change is lost. The server must be stopped. If several servers survive,
-choose the one whose log ends with the highest entry, as shown by `quorid check`.
+Use this only if a majority of the servers is permanently lost, or if a single-server cluster has a damaged log or
+identity. If the other servers might come back, wait for them instead, so that no changes are lost. The server must be
+stopped. If several servers survive, choose the one whose log ends with the highest entry, as shown by `quorid check`.
 
-With --addresses, the command only records new addresses: it creates no new cluster, and nothing is lost. Run it on
-every server while all are stopped. If only some members move, use `quorid cluster move` instead.";
+With --addresses, the command only records new addresses: it creates no new cluster, and nothing is lost. Stop all
+servers, then run it on each one. If only some members move, use `quorid cluster move` instead.";
 
 /// Words that the user has to type to confirm `quorid recover`.
 const CONFIRMATION: &str = "the others are lost";
@@ -63,7 +63,8 @@ pub(crate) struct RecoverClusterArgs {
         conflicts_with = "addresses"
     )]
     end_sessions: bool,
-    /// Only record new addresses of all members of the cluster, each as NAME=PEER_ADDRESS,CLIENT_ADDRESS
+    /// Instead of recovering, record new addresses for all cluster members, each as
+    /// NAME=PEER_ADDRESS,CLIENT_ADDRESS
     #[arg(long, num_args = 1.., value_name = "SERVER", conflicts_with = "yes")]
     addresses: Vec<NamedServer>,
 }

@@ -37,10 +37,10 @@ pub(crate) const LOGINS: &str =
 #[derive(Args, Debug, Default)]
 #[command(next_help_heading = "Options for a backup")]
 pub(crate) struct TargetOptions {
-    /// Use the data directory, name and addresses in this configuration file of a server
+    /// Server configuration file from which to read the data directory, name and addresses
     #[arg(long, value_name = "FILE")]
     server_config: Option<PathBuf>,
-    /// Data directory to create; its server must not be running
+    /// Data directory to create; the server must not be running
     #[arg(long, value_name = "DIR")]
     data_dir: Option<PathBuf>,
     /// Name of the restored server, as in its certificate

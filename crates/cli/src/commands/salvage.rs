@@ -32,9 +32,9 @@ Examples:
   quorid salvage /var/lib/quorid --apply          reapplies them to the cluster
   quorid salvage /var/lib/quorid/differing.redb   reads a state file that a server has set aside
 
-Use this for a server that has stopped because it may have the only copy of acknowledged changes, or for one that
-`quorid recover` left out. Its files are only read. Values that have since been changed in the cluster are kept.
-Accounts and groups that are recreated get new IDs.";
+Use this command if a server has shut itself down because it might have the only remaining copy of acknowledged
+changes, or if `quorid recover` left a server out. The server's files are not modified. Values that have since been
+changed in the cluster are kept. Accounts and groups that are recreated get new IDs.";
 
 const READING: &str = "cannot read the changes";
 

@@ -35,7 +35,7 @@ pub(crate) enum SchemaCliCommand {
     /// Adds an attribute that accounts or groups may have
     #[command(alias = "add", after_help = CREATE_EXAMPLES)]
     Create(ClientArgs<AttributeSpec>),
-    /// Lists all attributes of accounts and groups with their properties
+    /// Lists all account and group attributes with their properties
     #[command(after_help = LIST_EXAMPLES)]
     List(ClientArgs<ConsistencyOptions>),
 }

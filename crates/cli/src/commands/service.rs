@@ -68,13 +68,13 @@ pub(crate) enum ServiceAccountCliCommand {
     /// Shows a service account
     #[command(after_help = SHOW_EXAMPLES)]
     Show(ClientArgs<ShowServiceAccountArgs>),
-    /// Changes a service account: name, attributes or password
+    /// Changes a service account's name, attributes or password
     #[command(after_help = MODIFY_EXAMPLES)]
     Modify(Box<ClientArgs<modify::ModifyAccountArgs>>),
     /// Disables a service account, so that it cannot log in
     #[command(after_help = DISABLE_EXAMPLES)]
     Disable(ClientArgs<ServiceAccountNameArgs>),
-    /// Enables a disabled service account, so that it can log in again
+    /// Enables a disabled service account
     #[command(after_help = DISABLE_EXAMPLES)]
     Enable(ClientArgs<ServiceAccountNameArgs>),
     /// Deletes a service account

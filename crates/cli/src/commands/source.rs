@@ -32,18 +32,18 @@ const TEST_EXAMPLES: &str = "\
 Examples:
   quorid source test corp
 
-The leader binds and reads users at each URL. The exit code is 1 if one of them fails.";
+The leader binds and reads users at each URL. The exit code is 1 if this fails for any URL.";
 
 const REMOVE_EXAMPLES: &str = "\
 Examples:
   quorid source remove corp
 
-Users, groups and holds are kept. Users of an LDAP source can then log in with a password only if one was stored
-(--store-passwords), or after a password reset.";
+Users, groups and holds are kept. Users from an LDAP source must reset their password before they can log in with one,
+unless it was stored with --store-passwords.";
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum SourceCommand {
-    /// Adds an LDAP directory that syncs users and groups, and checks their passwords
+    /// Adds an LDAP source for users, groups and password checks
     #[command(after_help = save::ADD_EXAMPLES)]
     Add(Box<ClientArgs<save::AddArgs>>),
     /// Changes, pauses or resumes a source
@@ -61,7 +61,7 @@ pub(crate) enum SourceCommand {
     /// Syncs an LDAP source now, and waits for the result
     #[command(after_help = sync::EXAMPLES)]
     Sync(ClientArgs<sync::SyncArgs>),
-    /// Removes a source, and keeps its users and groups
+    /// Removes a source, but keeps its users and groups
     #[command(after_help = REMOVE_EXAMPLES)]
     Remove(ClientArgs<NameArgs>),
 }

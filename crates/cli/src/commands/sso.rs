@@ -31,7 +31,7 @@ Examples:
   quorid sso init                            uses the servers' `url` setting
   quorid sso init https://id.example.org
   quorid sso init https://id.example.org --name \"Example Ltd\" --accent '#1f5fa8' --logo logo.svg
-  quorid app create gitea --url https://git.example.org    then add an app
+  quorid app create gitea --url https://git.example.org    next step: add an app
   quorid sso init https://login.example.org --replace --dry-run    shows who would be locked out
 
 Browsers and apps must be able to reach all servers at this URL.";
@@ -65,16 +65,16 @@ pub(crate) enum SsoCliCommand {
     /// Sets up single sign-on at a public URL (the issuer)
     #[command(after_help = INIT_EXAMPLES)]
     Init(ClientArgs<InitSsoArgs>),
-    /// Shows the public URL, the signing keys and the login page's appearance
+    /// Shows the public URL, signing keys and login page branding
     #[command(after_help = SHOW_EXAMPLES)]
     Show(ClientArgs<NoArgs>),
     /// Changes the name, color, logos and text on the login page
     #[command(alias = "set", after_help = MODIFY_EXAMPLES)]
     Modify(ClientArgs<AppearanceOptions>),
-    /// Reinvites locked-out users and resends pending invitations after a change of domain
+    /// Reinvites locked-out and pending users after a domain change
     #[command(after_help = public_name::EXAMPLES)]
     Reinvite(ClientArgs<public_name::ReinviteArgs>),
-    /// Replaces all keys immediately, so that users must log in to their apps again
+    /// Replaces all keys now; users must log in to their apps again
     #[command(after_help = REKEY_EXAMPLES)]
     Rekey(ClientArgs<ConfirmationOption>),
     /// Rotates the SAML key, one app at a time

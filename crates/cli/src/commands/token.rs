@@ -25,7 +25,7 @@ Examples:
   quorid token create gitea --scope write --expires 90d --label \"host web1\"
   quorid token create gitea --output json | jq -r .token
 
-A client sends the token as its password, including in an LDAP bind, or as `Authorization: Bearer`.";
+A client sends the token either as its password (also in an LDAP bind) or in an `Authorization: Bearer` header.";
 
 const LIST_EXAMPLES: &str = "\
 Examples:
@@ -57,13 +57,13 @@ pub(crate) enum AccessTokenSubcommand {
 pub(crate) struct CreateTokenArgs {
     /// Username of the account that the token is for, such as a service account
     account: String,
-    /// Requests that the token allows
+    /// Type of access that the token grants
     #[arg(long, value_enum, default_value = "read")]
     scope: TokenScopeCliValue,
     /// Lifetime of the token, such as 90d or 12h [default: until it is revoked]
     #[arg(long, value_name = "TIME", value_parser = lifetime)]
     expires: Option<Duration>,
-    /// Note about the token's use, such as the host that has it
+    /// Label for the token, such as the name of the host that uses it
     #[arg(
         long,
         value_name = "TEXT",
@@ -75,7 +75,7 @@ pub(crate) struct CreateTokenArgs {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 enum TokenScopeCliValue {
-    /// Allow only reading the directory, for apps that log users in
+    /// Allow read-only access to the directory, for apps that log users in
     Read,
     /// Allow everything that the account can do, for apps that change accounts
     Write,

@@ -22,8 +22,8 @@ pub struct ServeArgs {
     /// Check the configuration and the certificates, print the effective settings, and exit
     #[arg(long)]
     pub check_config: bool,
-    /// Exit, as on SIGTERM, when standard input is closed. Lets a parent process ensure that its
-    /// servers stop if it is killed
+    /// Shut down as on SIGTERM when standard input is closed, so that the server stops if its
+    /// parent process is killed
     #[arg(long, hide = true)]
     pub exit_on_stdin_close: bool,
     /// All settings that can also be set in the configuration file.
@@ -172,16 +172,16 @@ settings! {
         /// Serve the web console on the client port [default: true]
         #[arg(long, with_env(), optional_bool())]
         pub console: Option<bool>,
-        /// URL of the web console in links, if it differs from --url, including any reverse proxy
-        /// path [default: --url, or else the client address]
+        /// URL of the web console to use in links, including any reverse proxy path; needed only if
+        /// it differs from --url [default: --url, or else the client address]
         #[arg(long, with_env(), value_name = "HOST:PORT")]
         pub console_address: Option<String>,
-        /// Language of pages and emails for users who request no supported language: en, de, es, fr
-        /// or pt [default: en]
+        /// Language of pages and emails if none of the user's languages is supported: en, de, es,
+        /// fr or pt [default: en]
         #[arg(long, with_env(), value_name = "TAG")]
         pub language: Option<String>,
-        /// Timeout preset: `lan` for round trips between servers of up to 30 ms, `busy` for up to
-        /// 150 ms or overloaded hosts, `wan` for up to 375 ms [default: lan]
+        /// Raft timeout preset, by round-trip time between servers: `lan` up to 30 ms, `busy` up to
+        /// 150 ms or for overloaded hosts, `wan` up to 375 ms [default: lan]
         #[arg(long, with_env(), value_enum)]
         pub timing: Option<RaftTimingPreset>,
         /// Interval between the leader's heartbeats, in ms [default: set by --timing]
@@ -196,7 +196,7 @@ settings! {
         /// How long to keep serving clients after SIGTERM while /readyz fails, in ms [default: 0]
         #[arg(long, with_env(), value_name = "MS")]
         pub shutdown_delay_ms: Option<u64>,
-        /// Maximum time between checkpoints while there are changes, in ms [default: 1000]
+        /// Maximum time between checkpoints while data is changing, in ms [default: 1000]
         #[arg(long, with_env(), value_name = "MS")]
         pub checkpoint_interval_ms: Option<u64>,
         /// Volume of changes that triggers an early checkpoint, in bytes [default: 16777216]
@@ -222,7 +222,7 @@ settings! {
         /// protocol v2; repeat the flag, or separate with commas [default: none]
         #[arg(long, with_env(), value_name = "NETWORK", value_delimiter = ',')]
         pub proxy_protocol_from: Option<Vec<String>>,
-        /// Address to listen on for reverse proxies over plain HTTP, such as 127.0.0.1:7480
+        /// Address to listen on for plain HTTP from reverse proxies, such as 127.0.0.1:7480
         /// [default: none]
         #[arg(long, with_env(), value_name = "HOST:PORT")]
         pub http_listen: Option<String>,
@@ -281,16 +281,16 @@ settings! {
         /// Also use the outgoing proxy for plain HTTP and loopback addresses [default: false]
         #[arg(long, with_env(), optional_bool())]
         pub outgoing_proxy_all: Option<bool>,
-        /// URL of an OpenTelemetry collector to send request traces to over plain HTTP, such as
-        /// http://127.0.0.1:4318 [default: none]
+        /// URL of an OpenTelemetry collector, such as http://127.0.0.1:4318; request traces are
+        /// sent to it over plain HTTP [default: none]
         #[arg(long, with_env(), value_name = "URL")]
         pub trace_collector: Option<String>,
         /// Trace one in this many requests, unless the client makes the sampling decision [default:
         /// 1]
         #[arg(long, with_env(), value_name = "N")]
         pub trace_one_in: Option<u64>,
-        /// File for the audit log, which records all changes, logins and denied requests; or
-        /// `syslog` [default: no audit log]
+        /// Where to write the audit log: a file, or `syslog`. It records all changes, logins and
+        /// denied requests [default: no audit log]
         #[arg(long, with_env(), value_name = "FILE|syslog", value_hint = clap::ValueHint::FilePath)]
         pub audit_log: Option<AuditLogDestination>,
         /// Maximum combined size of the audit log file and its rotated copy FILE.1, in bytes
@@ -352,13 +352,13 @@ settings! {
         /// Minimum length of a new password, in characters [default: 8, or 15 with --password-nist]
         #[arg(long, in_table("password"), value_name = "N")]
         pub length_min: Option<usize>,
-        /// Follow NIST SP 800-63B-4: new passwords have at least 15 characters, and must
-        /// not be a repetition, a sequence or a common word with digits [default: false]
+        /// Follow NIST SP 800-63B-4: new passwords must have at least 15 characters, and must not
+        /// be a repetition, a sequence or a common word with digits [default: false]
         #[arg(long, in_table("password"), optional_bool())]
         pub nist: Option<bool>,
         /// Networks where many users log in from the same IP address, such as proxies and web apps.
-        /// Failed logins are not counted by IP address alone for these; repeat the flag, or
-        /// separate with commas [default: none]
+        /// Failed logins from these networks are not counted by IP address alone; repeat the flag,
+        /// or separate with commas [default: none]
         #[arg(
             long,
             in_table("password"),
@@ -394,8 +394,8 @@ settings! {
 settings! {
     /// Settings in table `sso` of the configuration file.
     pub struct SsoConfigSection {
-        /// While this server has no known leader, serve userinfo and introspection requests from
-        /// its local state, which may be missing the latest changes [default: false]
+        /// While this server does not know of a leader, serve userinfo and introspection requests
+        /// from its local state, which may be missing the latest changes [default: false]
         // The default id is the field's name, which the table `ldap` has too.
         // The id comes last, because `long` would take its name from it.
         #[arg(long, in_table("sso"), id = "sso.stale_reads", optional_bool())]
@@ -466,11 +466,11 @@ settings! {
         /// made]
         #[arg(long, in_table("backup"), value_name = "DIR")]
         pub directory: Option<PathBuf>,
-        /// Interval between backups, in minutes [default: the site's setting, or 1440]
+        /// Interval between backups, in minutes [default: the cluster-wide setting, or 1440]
         #[arg(long, in_table("backup"), value_name = "N")]
         pub every_minutes: Option<u32>,
         /// Number of backups to keep. Older backups made by this server are deleted [default: the
-        /// site's setting, or 7]
+        /// cluster-wide setting, or 7]
         #[arg(long, in_table("backup"), value_name = "N")]
         pub keep: Option<u32>,
         /// Public keys (age recipients) to encrypt backups with; repeat the flag, or separate with
@@ -495,8 +495,8 @@ settings! {
         /// Directory for scheduled backups, unless --backup-directory is given
         #[arg(long, in_table("fallback"), value_name = "DIR")]
         pub backup_directory: Option<PathBuf>,
-        /// Public keys for the backups in that directory, unless the site or --backup-recipients
-        /// sets any
+        /// Public keys for encrypting the backups in --fallback-backup-directory; used only if none
+        /// are set cluster-wide or with --backup-recipients
         #[arg(long, in_table("fallback"), value_name = "AGE1...", value_delimiter = ',')]
         pub backup_recipients: Option<Vec<String>>,
         /// File for the audit log, unless --audit-log is given

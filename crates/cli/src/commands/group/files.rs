@@ -23,7 +23,8 @@ Examples:
   quorid group export > groups.jsonl
   quorid group export --out groups.csv       the file appears when it is complete
 
-Use `quorid export` to export accounts. Import them first, because members are identified by username.";
+Use `quorid export` to export accounts. Import the accounts before the groups, because members are identified by
+username.";
 
 pub(super) const IMPORT_EXAMPLES: &str = "\
 Examples:
@@ -39,7 +40,7 @@ A CSV file begins with a header: group_name and, optionally, members, member_gro
 Put multiple values on separate lines within one quoted field. A JSON file has one object per line, with group_name,
 members, member_groups and attributes, or an array of such objects.
 
-Exit code 7 if something was rejected; the rest is imported.";
+If anything is rejected, the rest is still imported and the exit code is 7.";
 
 pub(super) async fn export(
     args: ExportFileCliOptions,

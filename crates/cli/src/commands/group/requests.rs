@@ -23,7 +23,7 @@ Examples:
 pub(crate) struct RequestArgs {
     /// The group's name or UUID
     group_name: String,
-    /// One-line reason for the group's owners
+    /// One-line reason, shown to the group's owners
     #[arg(long, value_name = "TEXT")]
     reason: String,
 }

@@ -19,14 +19,15 @@ Once the rule is set, memberships are updated whenever a user changes. `quorid g
 pub(crate) struct RuleArgs {
     /// The group's name or UUID
     group_name: String,
-    /// Condition on attributes that only managers can set
+    /// Condition that users must match; it may use only attributes that users cannot edit
+    /// themselves
     #[arg(required_unless_present = "clear")]
     rule: Option<String>,
     /// Remove the rule, and keep the members
     #[arg(long, conflicts_with = "rule")]
     clear: bool,
-    /// Allow up to this many users to be removed. Required for more than ten and more than a fifth
-    /// of the group
+    /// Allow up to this many users to be removed. Required if the rule would remove more than ten
+    /// users and more than 20% of the group
     #[arg(long, value_name = "NUMBER")]
     approve: Option<usize>,
     /// Change nothing, and print who would join and leave

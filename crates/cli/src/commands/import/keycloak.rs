@@ -59,17 +59,18 @@ type Report = Recorder<ImportProgressReporter>;
 
 pub(crate) const EXAMPLES: &str = "\
 Examples:
-  kc.sh export --realm office --dir export   on the Keycloak host; its console does not export users
+  kc.sh export --realm office --dir export   on the Keycloak host; Keycloak's console does not export users
   quorid migrate keycloak export --dry-run
   quorid migrate keycloak export --rejected report.csv
   quorid migrate keycloak export --keycloak-host id.example.org --trust-emails
   quorid migrate keycloak export --map costCenter=cost_center --delete
 
 Users keep their passwords, MFA methods, identity provider links and IDs; groups and roles become groups, and clients
-keep their IDs, secrets and claims. The report lists everything that is left out, and every user who loses something.
+keep their IDs, secrets and claims. The report lists everything that is left out, and every user who is not migrated
+in full.
 
-You can repeat the migration until you switch: each run picks up the changes in Keycloak. Exit code 7 if users were
-rejected or lost something; the rest is imported.";
+You can repeat the migration until you switch to Quorid: each run picks up the changes in Keycloak. If users are
+rejected or not migrated in full, the rest is still imported and the exit code is 7.";
 
 #[derive(Args, Debug)]
 pub(crate) struct KeycloakArgs {
@@ -78,16 +79,16 @@ pub(crate) struct KeycloakArgs {
     /// Name of the realm [default: the only one besides master]
     #[arg(long, value_name = "NAME")]
     realm: Option<String>,
-    /// Domain at which users logged in to Keycloak. Its passkeys work only if Quorid's issuer has
-    /// the same domain
+    /// Domain at which users logged in to Keycloak. Migrated passkeys work only if Quorid's issuer
+    /// has the same domain
     #[arg(long, value_name = "HOST")]
     keycloak_host: Option<String>,
     /// Import email addresses that Keycloak has not verified; use only if users could not choose
     /// their own. Users who were required to verify theirs stay disabled
     #[arg(long = "trust-emails", alias = "trust-addresses")]
     trust_addresses: bool,
-    /// Skip this identity provider and its links, such as one that no longer responds; may be given
-    /// more than once
+    /// Skip this identity provider and its links, for example if it no longer responds; may be
+    /// given more than once
     #[arg(long = "without-provider", value_name = "ALIAS")]
     without_providers: Vec<String>,
     /// Keep client secrets shorter than 32 characters, even though they can be guessed

@@ -5,7 +5,7 @@ use quorid_formats::{DateFormat, Preset, ReadOptions};
 
 #[derive(Args, Debug, Default, PartialEq, Eq)]
 pub(super) struct LayoutArgs {
-    /// Use the column names of this system's export; implies --ignore-others
+    /// Expect the column names that this system uses in its exports; implies --ignore-others
     #[arg(long, value_enum, value_name = "SYSTEM")]
     preset: Option<Preset>,
     /// Order of day, month and year, for ambiguous dates such as 01/02/2026

@@ -19,7 +19,7 @@ pub(super) const GUESSED_ENCODING: &str = "the file is not UTF-8, and is read as
 /// The file of an import.
 #[derive(Args, Debug)]
 pub(super) struct SourceArgs {
-    /// Import file; `-` for standard input
+    /// File to import; `-` for standard input
     pub(super) file: PathBuf,
     /// File format [default: detected from the extension, or else from the content]
     #[arg(long, value_enum)]

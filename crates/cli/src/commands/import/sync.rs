@@ -28,12 +28,12 @@ pub(crate) struct SyncOptions {
     /// missing from this one; SOURCE is a name such as hr
     #[arg(long, value_name = "SOURCE", value_parser = source_name)]
     pub(super) sync: Option<String>,
-    /// With --sync, allow up to this many users to be disabled or removed from a group. Required
-    /// for more than two and more than a tenth, and if anyone loses a role
+    /// With --sync, allow up to this many users to be disabled or removed from a group. Required if
+    /// more than two users and more than 10% are affected, or if anyone would lose a role
     #[arg(long, value_name = "NUMBER", requires = "sync")]
     approve: Option<usize>,
-    /// With --sync, let rows take over existing accounts that have credentials, and rename and
-    /// enable an account in the same run
+    /// With --sync, allow rows to take over existing accounts that have credentials. Also allows an
+    /// account to be both renamed and enabled in one run
     #[arg(long, requires = "sync")]
     adopt: bool,
     /// With --sync, do not create users who are inactive or whose end date has passed

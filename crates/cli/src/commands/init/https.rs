@@ -28,13 +28,14 @@ const FLOATING_IP_TIMEOUT: Duration = Duration::from_secs(20);
 #[derive(Args, Debug)]
 #[command(next_help_heading = PUBLIC_NAME_HEADING)]
 pub(super) struct HttpsOptions {
-    /// Get a certificate for --url from Let's Encrypt, serve port 443 and redirect port 80
+    /// Get a certificate for --url from Let's Encrypt, serve HTTPS on port 443, and redirect port
+    /// 80 to HTTPS
     #[arg(long, conflicts_with = "no_start")]
     pub(super) acme: bool,
     /// Accept the terms of service of the ACME CA
     #[arg(long, requires = "acme")]
     agree_tos: bool,
-    /// Contact email for the ACME CA, which also receives expiry warnings
+    /// Contact email address to give to the ACME CA; expiry warnings are also sent to this address
     #[arg(long, value_name = "ADDRESS", requires = "acme")]
     acme_email: Option<String>,
     /// Directory URL of another ACME CA
@@ -52,7 +53,8 @@ pub(super) struct HttpsOptions {
     /// Certificate profile, such as shortlived
     #[arg(long, value_name = "NAME", requires = "acme")]
     acme_profile: Option<String>,
-    /// Free IPv4 address in this host's subnet, which keepalived moves to a server that is ready
+    /// Floating IP: an unused IPv4 address in this host's subnet. keepalived assigns it to a host
+    /// whose server is ready
     #[arg(long, value_name = "ADDRESS", conflicts_with = "no_start")]
     floating_ip: Option<Ipv4Addr>,
 }

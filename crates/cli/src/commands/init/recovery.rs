@@ -42,7 +42,8 @@ use crate::{
 #[command(next_help_heading = "Backups")]
 pub(super) struct RecoveryOptions {
     /// Restore the users, apps, keys, mail server and public URL from this backup file, bucket or
-    /// directory; keeps the CA and --acme, and otherwise defaults to --behind-proxy
+    /// directory. The CA and the ACME settings are kept; if the backup does not use ACME,
+    /// --behind-proxy is the default
     #[arg(long, value_name = "FILE")]
     from_backup: Option<PathBuf>,
     #[command(flatten)]
@@ -59,7 +60,7 @@ pub(super) struct RecoveryOptions {
     /// Restore a copy for testing, which opens no outgoing connections and says so on every page
     #[arg(long, requires = "from_backup", conflicts_with_all = ["acme", "floating_ip"])]
     pub(super) drill: bool,
-    /// Create a new CA and backup key instead of keeping those in the backup, such as after either
+    /// Create a new CA and backup key instead of keeping those in the backup, for example if either
     /// was stolen
     #[arg(long, requires = "from_backup")]
     new_ca: bool,

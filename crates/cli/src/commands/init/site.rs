@@ -19,12 +19,12 @@ use crate::shared::{
 #[command(group(ArgGroup::new("way_in").args(["acme", "behind_proxy", "public_cert"]).requires("source_of_name")))]
 #[command(group(ArgGroup::new("source_of_name").args(["url", "from_backup"])))]
 pub(super) struct PublicNameOptions {
-    /// Public URL for browsers and apps, such as https://id.example.org; sets up single sign-on
-    /// there. Requires --acme, --behind-proxy or --public-cert
+    /// Public URL for browsers and apps, such as https://id.example.org; sets up single sign-on at
+    /// this URL. Requires --acme, --behind-proxy or --public-cert
     #[arg(long, value_parser = url, requires = "way_in", help_heading = PUBLIC_NAME_HEADING)]
     url: Option<GivenUrl>,
-    /// A reverse proxy on this host has the certificate for --url; prints the configuration for
-    /// Caddy and nginx
+    /// Run behind a reverse proxy on this host that has the certificate for --url; prints the
+    /// configuration for Caddy and nginx
     #[arg(long, help_heading = PUBLIC_NAME_HEADING)]
     pub(super) behind_proxy: bool,
     /// Name of your organization, for the login page and emails

@@ -34,15 +34,16 @@ Examples:
   quorid platform certificates https://setup.s3.eu-west-1.amazonaws.com --region eu-west-1 --role instance \\
       --server-config /etc/quorid/quorid.toml
 
-Waits for ca.crt, server.crt and server.key in servers/NAME/, and writes them to the paths in the configuration. In a new
-cluster, the first of the initial servers creates and uploads them, and the admin's files in admin/. It leaves a copy of
-those in --client-dir, for `quorid platform configure`.";
+Waits for ca.crt, server.crt and server.key in servers/NAME/, and writes them to the paths in the configuration. In a
+new cluster, the first of the initial servers creates and uploads these files for all servers. It also uploads the
+admin's files to admin/, and leaves a copy of them in --client-dir for `quorid platform configure`.";
 pub(super) const CONFIGURE_EXAMPLES: &str = "\
 Examples:
   quorid platform configure https://setup.s3.eu-west-1.amazonaws.com --region eu-west-1 --role instance \\
       --url https://id.example.org
 
-Uploads backup-key.txt and first-login.txt to admin/. The login link is single-use, and valid for a day.";
+Uploads backup-key.txt and first-login.txt to admin/. The first admin's login link is single-use and valid for a
+day.";
 
 const SERVER_CERT: &str = "server.crt";
 const SERVER_KEY: &str = "server.key";

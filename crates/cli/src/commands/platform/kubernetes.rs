@@ -36,8 +36,9 @@ Examples:
   quorid platform kubernetes quorid --domain quorid.identity.svc --url https://id.example.org \\
       --admin-secret quorid-operator --server-secret quorid-certificates --backup-key-secret quorid-backup-key
 
-Runs in a pod of the Helm chart until it is stopped. It creates the Secrets that are missing, sets up single sign-on, follows
-the replicas of the StatefulSet, and replaces servers that have lost their volume. See docs/operations/kubernetes.md.";
+Runs until it is stopped, in a pod deployed by the Helm chart. It creates missing Secrets, sets up single sign-on,
+adds and removes servers to match the StatefulSet's replica count, and replaces servers that have lost their volume.
+See docs/operations/kubernetes.md.";
 
 /// Number of servers that form the cluster, and that the operator never removes.
 const SERVERS_MIN: usize = 3;
@@ -50,7 +51,7 @@ const SETUP_INTERVAL: Duration = Duration::from_secs(20);
 pub(crate) struct OperatorArgs {
     /// Name of the StatefulSet
     name: String,
-    /// DNS domain of its pods, such as quorid.identity.svc
+    /// DNS domain of the StatefulSet's pods, such as quorid.identity.svc
     #[arg(long)]
     domain: String,
     /// Additional host name for the certificates of all servers; may be given several times
@@ -65,8 +66,8 @@ pub(crate) struct OperatorArgs {
     /// Secret with the backup key
     #[arg(long, value_name = "NAME")]
     backup_key_secret: String,
-    /// One of these Secrets that is managed externally, and so is never written; may be given
-    /// several times
+    /// Treat this Secret (one of the three above) as externally managed, and never write to it; may
+    /// be given several times
     #[arg(long = "external-secret", value_name = "NAME")]
     external_secrets: Vec<String>,
     #[command(flatten)]

@@ -21,7 +21,8 @@ pub(super) const EXAMPLES: &str = "\
 Examples:
   quorid platform restore https://s3.example.org/backups/quorid --identity key.txt --server-config quorid.toml
 
-Restores only on the first of the initial servers, and only if all of them are empty. The others must be running.";
+The backup is restored only on the first of the initial servers, and only if none of those servers has any data. The
+other servers must be running.";
 
 #[derive(Args, Debug)]
 pub(crate) struct RestoreArgs {

@@ -24,13 +24,14 @@ use crate::{
 
 #[derive(Args, Debug)]
 pub(super) struct SiteOptions {
-    /// Public URL for single sign-on, unless the cluster already has one
+    /// Public URL for single sign-on; ignored if the cluster already has one
     #[arg(long, value_parser = OidcIssuerUrl::normalize)]
     pub(super) url: Option<OidcIssuerUrl>,
     /// Name of your organization on the login page
     #[arg(long, value_name = "TEXT", value_parser = site_name, requires = "url")]
     site_name: Option<String>,
-    /// Encrypt backups to this age public key instead of a new one; may be given several times
+    /// Encrypt backups to this age public key instead of generating a key; may be given several
+    /// times
     #[arg(long = "backup-recipient", value_name = "AGE1...")]
     pub(super) recipients: Vec<BackupPublicKey>,
 }

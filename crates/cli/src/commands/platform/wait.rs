@@ -20,11 +20,12 @@ pub(crate) struct WaitArgs {
     /// Also wait for single sign-on and the backup key
     #[arg(long)]
     sso: bool,
-    /// In a Kubernetes pod: also wait until every pod of this StatefulSet is a member, and has the current settings
+    /// In a Kubernetes pod: also wait until every pod of this StatefulSet is a cluster member and
+    /// has the current settings
     #[arg(long, value_name = "NAME")]
     statefulset: Option<String>,
-    /// Also wait until its `checksum/values` annotation has this value, so that the job of an
-    /// earlier release never runs
+    /// Also wait until the StatefulSet's `checksum/values` annotation has this value, so that a job
+    /// from an earlier Helm release never runs
     #[arg(long, value_name = "HASH", requires = "statefulset")]
     values_hash: Option<String>,
 }

@@ -28,7 +28,7 @@ const ACCOUNTS: &str = "Users";
 
 #[derive(Args, Debug)]
 pub(crate) struct AddArgs {
-    /// Name of the identity provider; it is the last part of the redirect URI
+    /// Name of the identity provider, used as the last part of the redirect URI
     name: String,
     /// Type of identity provider [default: detected from a well-known issuer or from the name, or
     /// else oidc]
@@ -40,7 +40,8 @@ pub(crate) struct AddArgs {
     /// Your Entra ID tenant ID, instead of --issuer
     #[arg(long, value_name = "UUID", conflicts_with = "issuer")]
     tenant: Option<String>,
-    /// Client ID issued by the identity provider; without one, only workloads can use it
+    /// Client ID issued by the identity provider; without a client ID, only workloads can use the
+    /// provider
     #[arg(long, value_name = "ID")]
     client_id: Option<String>,
     /// File with the client secret
@@ -62,8 +63,8 @@ pub(crate) struct AddArgs {
     /// Allow only users from this domain; may be given more than once
     #[arg(long = "domain", value_name = "DOMAIN", help_heading = ACCOUNTS)]
     domains: Vec<String>,
-    /// Allow only members of this GitHub organization, or of this group at other identity
-    /// providers; may be given more than once
+    /// Allow only members of this organization (GitHub) or group (other identity providers); may be
+    /// given more than once
     #[arg(long = "organization", alias = "organisation", value_name = "NAME", help_heading = ACCOUNTS)]
     organisations: Vec<String>,
     /// Allow only users with this claim; may be given more than once
@@ -72,17 +73,19 @@ pub(crate) struct AddArgs {
     /// Create an account when an allowed user first logs in
     #[arg(long, help_heading = ACCOUNTS)]
     create_accounts: bool,
-    /// Let the users it creates also log in without it, with their own password, passkey or token
+    /// Let users created by this identity provider also log in with their own password, passkey or
+    /// token
     #[arg(long, help_heading = ACCOUNTS)]
     allow_local_logins: bool,
     /// Also allow guest users of the Entra ID tenant
     #[arg(long, help_heading = ACCOUNTS)]
     allow_guests: bool,
-    /// Confirm the usernames of new users, so that they get SSH keys; use only if users cannot
-    /// choose their name at the identity provider
+    /// Mark the usernames of new users as confirmed, so that they can have SSH keys; use only if
+    /// users cannot choose their own username at the identity provider
     #[arg(long, help_heading = ACCOUNTS)]
     confirm_names: bool,
-    /// Link the user whose external ID from this SCIM client matches the claim
+    /// Link a login to an existing user by matching this claim to the external ID set by this SCIM
+    /// client
     #[arg(long, value_name = "CLAIM=CLIENT", help_heading = ACCOUNTS)]
     link_by: Option<String>,
     /// Value of the amr claim that satisfies MFA in Quorid, such as mfa; may be given more than

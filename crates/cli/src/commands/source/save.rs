@@ -24,29 +24,29 @@ Examples:
     --bind cn=quorid,cn=users,dc=example,dc=org --bind-password-file password.txt --paused
   quorid source add corp ldap://ldap.example.org --map departmentNumber=department --every 1h
 
-The source is stored only if the leader can read users at each URL. The first sync starts at once;
-use --paused to preview it first. A bind password needs single sign-on.";
+The source is stored only if the leader can read users at each URL. The first sync starts immediately; use --paused if
+you want to preview it. To store a bind password, you must first set up single sign-on.";
 
 pub(super) const MODIFY_EXAMPLES: &str = "\
 Examples:
   quorid source modify corp --resume
   quorid source modify corp --bind-password-file new.txt
   quorid source modify corp --url ldaps://dc3.example.org --bind-password-file password.txt
-  quorid source modify hr --every 7d         expect this file once a week
+  quorid source modify hr --every 7d         expects the HR file once a week
 
-Only the given options change. A new URL, CA or bind DN needs the bind password again. A file source
-accepts only --every, --pause and --resume.";
+Only the settings you specify are changed. If you change the URL, CA or bind DN, you must provide the bind password
+again. A file source accepts only --every, --pause and --resume.";
 
 #[derive(Args, Debug)]
 pub(crate) struct AddArgs {
     /// Name of the source, such as corp
     name: String,
-    /// Replicas of one directory, tried in order: ldaps://HOST, or ldap://HOST with StartTLS
+    /// URLs of the directory's replicas, tried in order: ldaps://HOST, or ldap://HOST with StartTLS
     #[arg(required = true, value_name = "URL")]
     urls: Vec<String>,
     #[command(flatten)]
     settings: SourceOptions,
-    /// Do not sync on a schedule until `quorid source modify NAME --resume`
+    /// Do not start scheduled syncs until you run `quorid source modify NAME --resume`
     #[arg(long)]
     paused: bool,
 }
@@ -63,14 +63,14 @@ pub(crate) struct ModifyArgs {
     /// Stop scheduled syncs and overdue alerts; passwords are still checked
     #[arg(long, conflicts_with = "resume")]
     pause: bool,
-    /// Restart scheduled syncs and overdue alerts
+    /// Resume scheduled syncs and overdue alerts
     #[arg(long)]
     resume: bool,
 }
 
 #[derive(Args, Debug)]
 struct SourceOptions {
-    /// Service account that reads the directory; '' for an anonymous bind
+    /// DN of the service account used to read the directory; '' for an anonymous bind
     #[arg(long, value_name = "DN")]
     bind: Option<String>,
     /// File with the password of the service account [default: ask for it]
@@ -79,7 +79,7 @@ struct SourceOptions {
     /// Read the password of the service account from standard input
     #[arg(long, conflicts_with = "bind_password_file")]
     bind_password_stdin: bool,
-    /// PEM file with the CA of the LDAP servers; '' for the system CAs of the Quorid servers
+    /// PEM file with the CA of the LDAP servers; '' to use the system CAs on the Quorid servers
     #[arg(long, value_name = "FILE")]
     ldap_ca: Option<String>,
     /// Use ldap:// without StartTLS; allowed only for loopback addresses

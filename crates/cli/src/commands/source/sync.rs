@@ -26,10 +26,10 @@ pub(crate) struct SyncArgs {
     /// Change nothing, and print what would be done
     #[arg(long)]
     dry_run: bool,
-    /// Let up to this many users lose access, even above the deletion threshold
+    /// Allow up to this many users to lose access, even if that exceeds the deletion threshold
     #[arg(long, value_name = "N")]
     approve: Option<u32>,
-    /// Adopt existing accounts that can log in
+    /// Let the source take over existing accounts that can already log in
     #[arg(long)]
     adopt: bool,
 }

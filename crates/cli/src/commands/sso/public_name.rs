@@ -23,8 +23,9 @@ Examples:
   quorid sso reinvite
 
 Users whose only passkeys are for a previous domain lose those passkeys and their password, and get an email with a
-link to set up their login again. Until then, switching back to the previous domain restores their access. Pending
-invitations are resent with the new domain. The exit code is 7 if a user could not be invited.";
+link to set up their login again. Until you run this command, you can restore their access by switching back to the
+previous domain. Pending invitations are resent with the new domain. The exit code is 7 if a user could not be
+invited.";
 
 const LOOKUP_TIMEOUT: Duration = Duration::from_secs(3);
 

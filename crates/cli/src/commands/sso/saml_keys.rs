@@ -24,7 +24,7 @@ Examples:
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
-    /// Creates a SAML key. Apps keep the old one until you switch them
+    /// Creates a SAML key; apps use the old key until you switch them
     #[command(after_help = EXAMPLES)]
     Add(ClientArgs<NoArgs>),
     /// Removes a SAML key that no app uses anymore
