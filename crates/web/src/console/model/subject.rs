@@ -3,7 +3,7 @@
 use http::StatusCode;
 use quorid_directory::{
     DISABLED, DirectoryObject, GROUP_NAME, GroupName, HOLDS, Hold, LOGIN_NAME, ObjectId,
-    ObjectKind, ObjectSelector, PROVIDER_LINK, REAL_NAME, Rejection, Role, SECOND_FACTORS,
+    ObjectKind, ObjectSelector, PROVIDER_LINK, REAL_NAME, ROLE, Rejection, Role, SECOND_FACTORS,
 };
 use quorid_languages::Language;
 use quorid_service::{AllowedObjectActions, Reader, ServiceError};
@@ -160,7 +160,11 @@ pub(crate) fn facts(
         section = section.fact(label, holds.collect::<Vec<_>>().join("\n"));
     }
     for row in reading.schema().rows() {
-        let value = fields::readable_values(reading, &visit.zone, row, object)?;
+        let value = if row.number == ROLE {
+            fields::role_labels(visit.language, object).join("\n")
+        } else {
+            fields::readable_values(reading, &visit.zone, row, object)?
+        };
         if !value.is_empty() && !is_shown_elsewhere(row.number) {
             section = section.fact(&labels::for_staff(visit.language, row), value);
         }
