@@ -153,7 +153,7 @@ def test_foreign_host(agents: Agents) -> None:
     # The same server by another name, so that a request would be noticed.
     jwks_uri = agents.origin.replace("localhost", "127.0.0.1") + keys_path("foreign")
     add = partial(agents.add_signing, "foreign", {"jwks_uri": jwks_uri})
-    expect_cause("a jwks_uri at another host is refused", add, "jwks_uri", "its own host")
+    expect_cause("a jwks_uri at another host is refused", add, "jwks_uri", "the same host")
     expect("nobody has fetched it", keys_path("foreign") in agents.documents.fetched, False)
 
 
@@ -165,7 +165,7 @@ def test_listed_keys(agents: Agents) -> None:
 
     cluster = agents.cluster
     add = ["app", "add", "listing", "--document", agent.name]
-    clear = "account modify listing --clear client_key --clear client_keys_address"
+    clear = "modify listing --clear client_key --clear client_keys_address"
     for change, keys in ("emptied", key_set()), ("changed", key_set(agents.next_key)):
         agents.documents.by_path[urlsplit(agent.name).path]["jwks"] = keys
         # `Cluster.run` does not return warnings.

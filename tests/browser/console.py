@@ -864,7 +864,7 @@ def check_failover(chromium, cluster):
 def check_server_removal(chromium, cluster):
     lost = cluster.names[-1]
     ana = Browser(chromium, cluster.followers[0]).log_in(path=f"/servers/{lost}")
-    ana.shows("It does not answer")
+    ana.shows("Not responding")
     ana.follow("Remove server")
     ana.shows("may fail drops from 1 to none")
     elsewhere = ana.page.get_by_role("link", name="Continue at")

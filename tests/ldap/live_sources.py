@@ -206,7 +206,7 @@ def lifecycle(site: Site) -> None:
     site.hire("jsmith", SECOND)
     opens = [site.accepts("jsmith", password) for password in (FIRST, SECOND)]
     expect("no password opens the account of a deleted entry", opens, [False, False])
-    site.sync(code=7, says="has another id")
+    site.sync(code=7, says="has a different id")
     expect("the leaver is disabled", site.values("jsmith", "holds"), ["ldap:corp"])
     site.cluster.run("modify", "jsmith", "jsmith.old")
     site.cluster.run("free-name", "jsmith")

@@ -80,7 +80,7 @@ class App(ABC):
 
     def add(self, metadata: Path) -> str:
         """Runs the page's command, and returns its output."""
-        values = {"add crm": f"add {self.name}", "crm.xml": str(metadata)}
+        values = {"create crm": f"create {self.name}", "crm.xml": str(metadata)}
         return self.site.follow("quorid app create crm --metadata", values)
 
     @abstractmethod

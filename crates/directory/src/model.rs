@@ -159,7 +159,7 @@ impl fmt::Display for ClientAddress {
 pub enum InvalidClientAddress {
     /// The client address is empty or too long.
     #[error(
-        "client address of {bytes} bytes; it must have 1 to {}",
+        "the client address has {bytes} bytes; it must have 1 to {}",
         ClientAddress::BYTES_MAX
     )]
     Length {
@@ -168,8 +168,8 @@ pub enum InvalidClientAddress {
     },
     /// The client address contains a character that is not printable ASCII.
     #[error(
-        "client address with a character at position {position} that is not printable ASCII; \
-         it must be an IP address, with or without a port"
+        "the client address has a character at position {position} that is not printable ASCII; it must be an IP \
+         address, with or without a port"
     )]
     Character {
         /// Position of the invalid character in the client address, counted from 1.
@@ -218,7 +218,7 @@ impl fmt::Debug for StoredHash {
 pub enum InvalidStoredPasswordHash {
     /// The password hash is empty or too long.
     #[error(
-        "password verifier of {bytes} bytes; it must have 1 to {}",
+        "the password verifier has {bytes} bytes; it must have 1 to {}",
         StoredHash::BYTES_MAX
     )]
     Length {
@@ -233,8 +233,8 @@ pub enum InvalidStoredPasswordHash {
     Shape,
     /// The password hash contains a character that is not printable ASCII.
     #[error(
-        "password verifier with a character at position {position} that is not printable ASCII; \
-         it must look like `$argon2id$v=19$m=...`"
+        "the password verifier has a character at position {position} that is not printable ASCII; it must look like \
+         `$argon2id$v=19$m=...`"
     )]
     Character {
         /// Position of the invalid character in the password hash, counted from 1.

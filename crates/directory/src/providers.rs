@@ -149,14 +149,15 @@ pub enum Refusal {
     #[error("the identity provider is disabled, or was changed during the login")]
     ProviderOff,
     /// No account has the link.
-    #[error("no account is linked to this account at the identity provider")]
+    #[error("no account is linked to this external account")]
     NotLinked,
     /// The account is disabled, expired or not valid yet.
     #[error("the linked account is disabled, has expired or is not valid yet")]
     AccountOff,
     /// The account has a link to another account at the same provider.
     #[error(
-        "the account is linked to another account at this identity provider; remove that link first"
+        "the account is already linked to a different external account at this identity provider; remove that link \
+         first"
     )]
     LinkedOtherwise,
     /// The settings of the provider or the group do not allow the step.

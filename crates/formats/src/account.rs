@@ -314,7 +314,7 @@ impl ParsedAccount {
         let name = &self.login_name;
         if name.len() > 1 && name.starts_with('\'') && name.ends_with('\'') {
             return Some(
-                "the single quotes are part of the username; only double quotes enclose values",
+                "the single quotes are part of the username; use double quotes to enclose a value",
             );
         }
         // Generated passwords have this form too, so the line is not refused.
@@ -338,7 +338,9 @@ impl ParsedAccount {
             );
         }
         let is_padded = self.password.as_ref().is_some_and(|it| it.trim() != it);
-        is_padded.then_some("the password begins or ends with a space, which is kept as part of it")
+        is_padded.then_some(
+            "the password begins or ends with a space, which is kept as part of the password",
+        )
     }
 
     /// Whether the import creates a service account for this line if the account does not exist.

@@ -189,7 +189,7 @@ impl ImportColumnMapping {
         ) && !loose.contains("stat")
         {
             return Err(format!(
-                "the column `{column}` has the opposite meaning of {name}, and is read correctly without --map"
+                "the column `{column}` has the opposite meaning of {name}; it is read correctly without --map"
             ));
         }
         Ok(MappedColumn { column, field })

@@ -292,7 +292,7 @@ impl<R: BufRead, C: ImportLineParser> ImportFileReader<R, C> {
         }
         if foreign::is_realm(ahead) {
             return Err(format!(
-                "{}too much data precedes its users for an import",
+                "{}it cannot be imported here, because too much data precedes its users",
                 foreign::KEYCLOAK
             ));
         }
@@ -300,8 +300,8 @@ impl<R: BufRead, C: ImportLineParser> ImportFileReader<R, C> {
             Some([]) | None => return Err(EMPTY.to_owned()),
             Some(line) if line.trim_ascii() == b"{" => {
                 return Err(
-                    "its first object spans several lines; write each object on one line, as `jq -c .` does, or \
-                     `jq -c '.users[]'` for an array in it"
+                    "its first object spans several lines; write each object on one line with `jq -c .`, or with `jq \
+                     -c '.users[]'` if the users are in a nested array"
                         .to_owned(),
                 );
             }
@@ -557,7 +557,8 @@ fn csv_line<C: ImportLineParser>(
     }
     if fields.len() < header.count && header.fields.iter().any(|(it, _)| C::limits_logins(*it)) {
         return Err(bad(format!(
-            "{} fields instead of {}; add separators for the empty fields, because one column controls who can log in",
+            "{} fields instead of {}; add separators for the empty fields, because one of the columns controls who \
+             can log in",
             fields.len(),
             header.count
         )));

@@ -139,7 +139,9 @@ fn gap(places: &[BackupPlace], now: Time) -> Option<&'static str> {
             "the backups are not encrypted, so they do not include the keys for single sign-on and authenticator apps",
         )
     } else if servers.len() == 1 && !complete.iter().any(|place| place.is_remote) {
-        Some("the complete backups are stored on one server's host, and would be lost with it")
+        Some(
+            "the complete backups are stored on one server's host, and would be lost if that host fails",
+        )
     } else {
         None
     }

@@ -292,7 +292,7 @@ impl Frontend {
         if signed <= revoked.max(earlier.unwrap_or_default()) {
             return Err(invalid(
                 "renewals",
-                "later renewals of this server exist; check the clocks",
+                "this server already has more recent renewals; check the clocks",
             ));
         }
         to.renewals.retain(|stored| stored.server != server);

@@ -137,7 +137,8 @@ impl Frontend {
         {
             return Err(invalid(
                 "backups.recipients",
-                "the only copy of the CA key is encrypted to the current backup key; change the key with `quorid backup set`, which encrypts it again",
+                "the only copy of the CA key is encrypted to the current backup key; change the key with `quorid \
+                 backup set`, which re-encrypts the CA key",
             ));
         }
         if wanted.bucket.is_empty() {

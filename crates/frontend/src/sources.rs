@@ -119,7 +119,7 @@ impl Frontend {
         let why = match stored.map(|source| source.settings.ldap) {
             None => Some(format!("there is no source `{name}`")),
             Some(None) => Some(format!(
-                "`{name}` is a file, which only `quorid import --sync` reads"
+                "`{name}` is a file source, which can be synced only with `quorid import --sync`"
             )),
             Some(Some(_)) => None,
         };

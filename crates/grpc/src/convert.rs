@@ -224,8 +224,8 @@ fn edit(schema: &Schema, asked: &proto::AttributeEdit) -> Result<AttributeEdit, 
         Action::Assign if values.is_empty() => EditAction::Assign,
         Action::Clear | Action::Assign => {
             return Err(RequestError::Edit(format!(
-                "the edit of {name} clears or assigns it, but also has values; omit the values, or use the remove \
-                 action"
+                "the edit of {name} clears or assigns the attribute, but also has values; omit the values, or use \
+                 the remove action"
             )));
         }
         Action::Add | Action::Remove | Action::Replace if values.is_empty() => {

@@ -238,7 +238,7 @@ fn refusal_text(refusal: Refusal) -> String {
     if let Refusal::Barred(bar) = refusal {
         LoginFailure::from(bar).label().to_owned()
     } else if refusal == Refusal::NotCalled {
-        "no client that the account may use calls the API".to_owned()
+        "the account has no access to any client that calls the API".to_owned()
     } else {
         refusal.to_string()
     }

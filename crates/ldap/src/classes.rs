@@ -93,7 +93,7 @@ pub(super) fn check_changes(
     {
         let possible = possible.join(", ");
         return violation(format!(
-            "this entry cannot have the class {class}, only {possible}"
+            "this entry cannot have the class {class}; allowed classes: {possible}"
         ));
     }
     let stays = |class: &&&str| has(&will_have, class) && !has(&wanted, class);
@@ -104,7 +104,7 @@ pub(super) fn check_changes(
     {
         Some(class) => violation(format!(
             "the class {class} is derived from the entry's kind and attributes; to remove a POSIX class or \
-             {SSH_KEYS}, also delete the number or sshPublicKey"
+             {SSH_KEYS}, also delete the uidNumber, gidNumber or sshPublicKey that it is derived from"
         )),
         None => Ok(()),
     }

@@ -268,8 +268,8 @@ fn selector(kind: ObjectKind, name: String) -> Option<ObjectSelector> {
 /// Error for removing a value of `memberUid` that a nested group provides.
 fn nested_member_error(member: &ObjectSelector, group: &str) -> LdapError {
     let why = format!(
-        "{member} would stay in memberUid as a member of the nested group `{group}`; change that group, or the \
-         member attribute"
+        "{member} would stay in memberUid as a member of the nested group `{group}`; change that group, or edit the \
+         member attribute instead"
     );
     LdapError::new(LdapResultCode::UnwillingToPerform, why)
 }

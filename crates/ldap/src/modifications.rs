@@ -44,7 +44,7 @@ impl TryFrom<LdapModifyType> for LdapModificationKind {
             LdapModifyType::Delete => Ok(Self::Delete),
             LdapModifyType::Replace => Ok(Self::Replace),
             LdapModifyType::Increment => {
-                let why = "increment is not supported: replace the number";
+                let why = "increment is not supported: replace the value instead";
                 Err(LdapError::new(LdapResultCode::UnwillingToPerform, why))
             }
         }

@@ -64,7 +64,7 @@ impl LdapServerSession {
             let shown = self.entry_control(&reading, &object, wanted, is_after)?;
             let shown = shown.ok_or_else(|| {
                 let why =
-                    "the group has too many members for a pre-read or post-read control: search for them";
+                    "the group has too many members for a pre-read or post-read control: use a search instead";
                 LdapError::new(LdapResultCode::AdminLimitExceeded, why)
             })?;
             controls.extend((!is_after).then_some(shown));

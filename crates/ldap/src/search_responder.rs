@@ -226,7 +226,7 @@ impl LdapSearchResponder<'_> {
 
 fn head(tag: u8, length: usize) -> Result<[u8; HEAD], LdapError> {
     let length = u32::try_from(length).map_err(|_| {
-        let why = "the entry is too long: request fewer attributes";
+        let why = "the entry is too large: request fewer attributes";
         LdapError::new(LdapResultCode::AdminLimitExceeded, why)
     })?;
     Ok(ber::encode_header(tag, length))

@@ -181,7 +181,8 @@ impl LdapTreeLayout {
     /// Error for a DN that no account or group can have.
     pub(super) fn misplaced_error(&self) -> LdapError {
         let why = format!(
-            "entries are uid=NAME,ou=people,{self} or uid=NAME,ou=services,{self} or cn=NAME,ou=groups,{self}"
+            "entries must be named uid=NAME,ou=people,{self} or uid=NAME,ou=services,{self} or \
+             cn=NAME,ou=groups,{self}"
         );
         LdapError::new(LdapResultCode::NamingViolation, why)
     }

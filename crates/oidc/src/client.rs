@@ -78,7 +78,7 @@ impl OauthClientCredentials {
         };
         let client = Self::from_header(header)?;
         if form_secret.is_some() {
-            let text = "The client secret is in the header and in the form. Send it once.";
+            let text = "The client secret is in both the header and the form. Send it only once.";
             return Err(OauthError::new(OauthErrorCode::InvalidRequest, text));
         }
         if form_id.is_some_and(|id| id != client.client_id) {

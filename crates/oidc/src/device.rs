@@ -15,7 +15,7 @@ pub struct DeviceLoginUserCode(String);
 
 /// Error for a text that is not a user code.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error("a code has eight letters, such as BCDF-GHJK, and no vowels")]
+#[error("a code has eight letters and no vowels, such as BCDF-GHJK")]
 pub struct InvalidDeviceLoginUserCode;
 
 impl DeviceLoginUserCode {

@@ -232,7 +232,7 @@ pub fn bearer_token<'a>(
     });
     match (header, form.secret("access_token")?) {
         (Some(_), Some(_)) => {
-            let text = "The access token is in the header and in the form. Send it once.";
+            let text = "The access token is in both the header and the form. Send it only once.";
             Err(OauthError::new(OauthErrorCode::InvalidRequest, text))
         }
         (Some(token), None) if token.len() <= TOKEN_BYTES_MAX => {

@@ -126,7 +126,7 @@ impl Stranded {
         }
         if !self.without_password.is_empty() {
             warnings.push(format!(
-                "some of these have no password, and need `quorid password-link`: {}",
+                "some of these users have no password, and need a link from `quorid password-link`: {}",
                 first_of(self.without_password.iter().map(String::as_str))
             ));
         }
@@ -245,7 +245,7 @@ impl Person {
         };
         Ok(why.map_or(Ok(()), |why| {
             Err(format!(
-                "{why}; the passkeys are removed, so run `quorid invitation send {}`",
+                "{why}; the passkeys have already been removed, so run `quorid invitation send {}`",
                 self.login_name
             ))
         }))

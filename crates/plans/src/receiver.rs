@@ -48,8 +48,8 @@ impl ReceiverSpec {
         let header = normal_header(header).map_err(|why| Error::invalid(why.to_string()))?;
         let options = self.scim.attributes()?;
         if client.sso().await?.issuer.is_empty() {
-            let why = "SCIM target and webhook secrets are encrypted with the keys of single sign-on, which is not \
-                set up";
+            let why = "SCIM target and webhook secrets are encrypted with the single sign-on keys, but single \
+                sign-on is not set up";
             return Err(Error::invalid(why).hint("quorid sso init --help"));
         }
         self.prepare_app(client).await?;
@@ -105,9 +105,7 @@ impl ReceiverSpec {
                 "{app} already has a {protocol} endpoint"
             ))
             .hint(format!("quorid provisioning secret {app}"))
-            .hint(format!(
-                "quorid user modify {app} --set {protocol}_address=URL"
-            ))),
+            .hint(format!("quorid modify {app} --set {protocol}_address=URL"))),
             Ok(_) => Ok(()),
             // A misspelled app for SCIM would be open to everybody, and so get all persons.
             Err(ApiError::Rejected(why))
@@ -175,8 +173,8 @@ fn existing_users(findings: &TestReceiverResponse) -> Option<String> {
     let named = names[..names.len().min(NAMED_MAX)].join(", ");
     let rest = if names.len() > NAMED_MAX { ", ..." } else { "" };
     (!names.is_empty()).then(|| {
-        format!("users with an account there that Quorid did not create: {count} ({named}{rest}); only scim_adopts \
-            takes these accounts over")
+        format!("users with an account in the app that Quorid did not create: {count} ({named}{rest}); Quorid takes \
+            over these accounts only if scim_adopts is set")
     })
 }
 

@@ -117,7 +117,7 @@ impl<'t> ScimFilterParser<'t> {
     fn single(&mut self, depth: usize) -> Result<Condition, ScimError> {
         if depth > SearchFilter::DEPTH_MAX {
             let why = format!(
-                "the filter is nested more than {} deep",
+                "the filter is nested more than {} levels deep",
                 SearchFilter::DEPTH_MAX
             );
             return Err((self.refuse)(why));

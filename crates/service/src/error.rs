@@ -47,7 +47,7 @@ pub enum ServiceError {
     /// The requested changes have been deleted from the change history.
     #[error(
         "changes after revision {since} were requested, but those up to revision {floor} are no longer kept; read \
-         the current directory, then its changes from that revision on"
+         the current directory, then request the changes after its revision"
     )]
     ChangesGone {
         /// Revision after which the client wants to read changes.

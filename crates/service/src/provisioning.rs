@@ -90,7 +90,7 @@ pub fn check_secret(protocol: Protocol, secret: &str) -> Result<(), Error> {
             "the token must be one word of up to 4,096 ASCII characters, without `Bearer`"
         }
         Protocol::Webhook if webhook_key(secret).is_none() => {
-            "the secret must be `whsec_` and 24 to 64 bytes in Base64"
+            "the secret must be `whsec_` followed by 24 to 64 bytes in Base64"
         }
         Protocol::Scim | Protocol::Webhook => return Ok(()),
     };

@@ -38,8 +38,8 @@ are added with `quorid import` or via SCIM. If the first line is managed_by = \"
 it, and --prune deletes any that you later remove from the file. If the file sets whole = \"entries\" or
 \"directory\", removing a line revokes whatever that line granted.";
 
-const FOREIGN: &str = "was exported from another cluster, so applying it keeps whatever it omits; \
-    to remove that too, delete its exported_from line";
+const FOREIGN: &str = "was exported from another cluster, so applying it keeps whatever it omits; to remove what it \
+    omits, delete its exported_from line";
 const EQUAL: &str = "the directory matches the file";
 const NEVER_COMPARED: &str =
     "not compared: the users of groups without `members`, passwords and tokens";
@@ -89,9 +89,9 @@ pub(crate) async fn run(args: ApplyArgs, context: &Context) -> CommandResult {
     }
     if args.prune && document.managed_by.is_none() {
         return Err(CommandFailure::usage(
-            "--prune deletes only what the file owns, and it owns nothing",
+            "--prune deletes only what the file owns, but this file owns nothing",
         )
-        .hint("managed_by = \"git\" as its first line"));
+        .hint("managed_by = \"git\" as the file's first line"));
     }
     document::load(&mut document)?;
     let options = Options {
@@ -217,7 +217,7 @@ fn show_found(
             time(change.time),
             change.revision
         ),
-        None => "no such change is in the history, so the file has changed".to_owned(),
+        None => "no such change is in the history, so it is the file that has changed".to_owned(),
     };
     let text = document::to_text(difference, state) + &change_lines(&difference.changes);
     context.out.result(&json, format!("{text}\n  {author}"))

@@ -191,7 +191,8 @@ async fn compare(
 ) -> CommandResult {
     if args.seconds.is_some() {
         return Err(CommandFailure::usage(format!(
-            "--seconds is not for `{}`, which sends the same number of requests of each kind; use --count and --rounds",
+            "--seconds does not apply to `{}`, which sends the same number of requests of each kind; use --count and \
+             --rounds",
             value_name(&args.kind)
         )));
     }

@@ -188,7 +188,7 @@ fn has_authority(dir: &Path) -> bool {
 fn authority_hint(tried: &Path, own: Option<&Path>) -> String {
     if has_authority(tried) {
         return "run this on the host that has ca.key, or pass its directory with --ca; on a server, `quorid admin \
-            recover --save-ca-key` writes it"
+            recover --save-ca-key` writes ca.key"
             .to_owned();
     }
     let Some(own) = own else {

@@ -56,7 +56,7 @@ fn to_text(report: &DataDirectoryCheckReport) -> String {
         let torn = match log.torn {
             0 => String::new(),
             bytes => format!(
-                "; {bytes} bytes at its end were torn by a power cut, and the next start sets them aside"
+                "; {bytes} bytes at its end were torn by a power failure, and will be set aside at the next start"
             ),
         };
         lines.push(format!(

@@ -194,7 +194,7 @@ pub(crate) fn run(args: &InitClusterArgs, out: CliOutputWriter) -> CommandResult
         return Err(CommandFailure::usage(
             "--acme needs feature level 15, but the backup is at a lower level",
         )
-        .hint("restore without it, raise the feature level, then: quorid acme set"));
+        .hint("restore without --acme, raise the feature level, then: quorid acme set"));
     }
     let floating_ip = args.https.floating_ip()?;
     let place = args.place(url, uses_acme);
@@ -221,7 +221,7 @@ pub(crate) fn run(args: &InitClusterArgs, out: CliOutputWriter) -> CommandResult
         failure.hints(
             source
                 .as_ref()
-                .map(|_| "--force, if that is the lost cluster"),
+                .map(|_| "--force, if that configuration belongs to the lost cluster"),
         )
     })?;
     let can_seal = !keys.recipients.is_empty() && !place.no_start;

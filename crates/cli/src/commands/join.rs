@@ -405,7 +405,7 @@ pub(crate) fn refusal(answer: &InvitedAnswer) -> Option<CommandFailure> {
             "the same command with --host HOST, where HOST is this host's name or IP address"
         }
         Refusal::NotReady => {
-            "correct that, and run the same command again: the invitation is still valid"
+            "correct the problem, and run the same command again: the invitation is still valid"
         }
     };
     let why = format!("the invitation was rejected: {}", answer.why);
@@ -433,8 +433,8 @@ fn connection_failure(error: Error) -> CommandFailure {
 }
 
 fn unanswered() -> CommandFailure {
-    let why = "this invitation is not active: it was already used, has expired, or the command that printed it has \
-        exited";
+    let why = "this invitation is not active: it was already used, it has expired, or the command that printed it \
+        has exited";
     CommandFailure::check_failed(Cause::Invitation, why).hint(
         "quorid cluster invite NAME or quorid admin invite NAME, as an admin; keep it running until this command has \
          finished",

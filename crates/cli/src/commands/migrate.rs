@@ -146,9 +146,9 @@ pub(crate) async fn ldap(args: LdapMigrationArgs, context: &Context) -> Result<(
     for why in referrals {
         if args.delete && !args.ignore_referrals {
             return Err(CommandFailure::usage(format!(
-                "{why}, so it is unknown which users to delete"
+                "{why}, so the users to delete cannot be determined"
             ))
-            .hint("--ignore-referrals, if none of your users are there"));
+            .hint("--ignore-referrals, if none of your users are behind the referral"));
         }
         context.out.warn(&why);
     }
@@ -159,9 +159,10 @@ pub(crate) async fn ldap(args: LdapMigrationArgs, context: &Context) -> Result<(
         found.delete_others().map_err(|error| match error {
             LdifLoginNamesError::Nameless(entry) => {
                 let why = format!(
-                    "entry {entry} of {name} has no username, so it is unknown which users to delete"
+                    "entry {entry} of {name} has no username, so the users to delete cannot be determined"
                 );
-                CommandFailure::usage(why).hint("run the same command without --delete, which reports what is wrong with the entry")
+                CommandFailure::usage(why).hint("run the same command without --delete to see what is wrong with the \
+                    entry")
             }
             LdifLoginNamesError::Empty => {
                 let why = format!("{name} returned no users under `{base}`, so --delete would delete all users");

@@ -153,7 +153,7 @@ async fn test(NameArgs { name }: NameArgs, context: &Context) -> CommandResult {
         &settings.keys,
     );
     let result = match skipped {
-        Some(why) => format!("its settings are valid, and nothing was fetched: {why}"),
+        Some(why) => format!("its settings are valid, but nothing was fetched: {why}"),
         None => "the leader fetched its endpoints and keys".to_owned(),
     };
     context.show(
@@ -171,7 +171,8 @@ async fn remove(NameArgs { name }: NameArgs, context: &Context) -> CommandResult
     let name = escape(&name);
     if provider.links > 0 {
         context.out.warn(&format!(
-            "{} users were linked to it, and need another login method; to undo this: quorid restore {name}",
+            "{} users were linked to this identity provider, and need another login method; to undo this: quorid \
+             restore {name}",
             provider.links
         ));
     }

@@ -114,8 +114,8 @@ fn warning(survivor: &SurvivingServerSummary, ends_sessions: bool) -> String {
     let mut lines = vec![format!(
         "This creates a new cluster from the data of {}, server {} of {cluster}. Other servers of the old cluster: \
          {others}.\n- Kept: everything up to entry {} of term {}. Entries up to {committed} are known to have \
-         reached a majority. Some later entries may never have been acknowledged; they are kept too, because others \
-         were.",
+         reached a majority. Some later entries may never have been acknowledged; all are kept, because others \
+         among them were.",
         survivor.server.name, survivor.server_id, last.index, last.term,
     )];
     if let Some(loss) = &survivor.loss {
@@ -135,7 +135,7 @@ fn warning(survivor: &SurvivingServerSummary, ends_sessions: bool) -> String {
         lines.push(
             "- Missing: changes that the lost servers acknowledged and this one never received. There is no way to \
              tell whether there are any.\n- The other servers of the old cluster can never come back with their \
-             data. Move their data directories aside before they join the new one."
+             data. Move their data directories aside before they join the new cluster."
                 .to_owned(),
         );
     }
@@ -174,7 +174,7 @@ fn confirm(is_alone: bool) -> CommandResult {
     };
     let prompt = format!("To continue, type `{words}`: ");
     let is_confirmed = io::stdin().is_terminal() && read_answer(&prompt).is_some_and(confirms);
-    let refusal = format!("nothing was changed: {why}, so it needs a confirmation");
+    let refusal = format!("nothing was changed: {why}, so confirmation is required");
     require_confirmation(is_confirmed, &refusal)
 }
 

@@ -58,7 +58,8 @@ immediately: all sessions and app tokens are revoked, apps get a back-channel lo
 pub(crate) const OPEN_ACCESS_WARNING: &str = "this directory has open access: anonymous clients can create accounts \
     and take over those without a password, and anyone can claim an unused username. Anonymously created accounts \
     have no access to apps until a manager sets their password. Prefer `access = \"closed\"` on all servers, but \
-    check the accounts first: closed servers trust accounts that were created anonymously below feature level 13";
+    check the accounts first: with closed access, servers trust accounts that were created anonymously while the \
+    feature level was below 13";
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum SsoCliCommand {
@@ -215,8 +216,8 @@ async fn rekey(confirmation: ConfirmationOption, context: &Context) -> CommandRe
     let needed = FeatureLevel::GRANT_STATES;
     if matches!(level::of_leader(&context.client).await, Ok(Some((level, _))) if level < needed.0) {
         context.out.warn(&format!(
-            "sessions and refresh tokens remain valid below feature level {needed}; to revoke them, run `quorid \
-             cluster raise-level` and then this command again"
+            "sessions and refresh tokens remain valid because the feature level is below {needed}; to revoke them, \
+             run `quorid cluster raise-level` and then this command again"
         ));
     }
     show(&sso, context)

@@ -44,7 +44,7 @@ impl ConfirmationOption {
             return require_confirmation(false, &refusal);
         }
         context.out.warn(&format!(
-            "{consequence}; with the setting {name}=1, this command requires --yes"
+            "{consequence}; if you set {name}=1, this command requires --yes"
         ));
         Ok(())
     }

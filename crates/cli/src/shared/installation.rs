@@ -317,7 +317,8 @@ impl ServerInstallOptions {
                 "the data directory {} is not empty",
                 self.data_dir.display()
             );
-            let hint = "move its contents elsewhere if its server is gone for good, or use another --data-dir";
+            let hint = "if the server that used it is gone for good, move its contents elsewhere; otherwise use \
+                another --data-dir";
             return Err(CommandFailure::usage(why).hint(hint));
         }
         Ok(())

@@ -117,8 +117,8 @@ pub(crate) fn read(
         PasswordInputSource::Value(value) => {
             let option = prompt.option;
             out.warn(&format!(
-                "a password on the command line is visible to every user on this host; {option} without a value \
-                 prompts for it, {option}-stdin and {option}-file read it"
+                "a password on the command line is visible to every user on this host; use {option} without a value \
+                 to be prompted, or use {option}-stdin or {option}-file"
             ));
             not_empty(value, option)
         }

@@ -362,7 +362,7 @@ async fn a_server_that_is_started_later_is_added_by_the_command_that_is_printed(
     let said = inviting.end();
     let (_, command) = said
         .trim_end()
-        .split_once("once it runs: quorid ")
+        .split_once("after you start the server, run: quorid ")
         .expect("a command");
     let command: Vec<_> = command.split(' ').collect();
     let _server = serve(&machine.config());

@@ -205,7 +205,7 @@ impl fmt::Display for InvitationObstacle {
             Self::Inactive => "disabled, expired or not valid yet",
             Self::NoAddress => "no email address",
             Self::NotPermitted => {
-                "has a role or is bound to an identity provider, so this requires an admin"
+                "has a role or is bound to an identity provider, so only an admin can invite them"
             }
             Self::AlreadyInvited => "already invited",
             Self::NotInvited => "no pending invitation",

@@ -101,7 +101,7 @@ pub enum Refusal {
     #[error(transparent)]
     Flow(#[from] FlowRefusal),
     /// The API is not among those of the client.
-    #[error("the client does not have the API in its calls_api")]
+    #[error("the API is not listed in the client's calls_api")]
     NotCalled,
     /// The API is disabled or has expired.
     #[error("the API is disabled")]

@@ -44,7 +44,7 @@ pub enum Flow {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum FlowRefusal {
     /// The flow needs a client that people log in to.
-    #[error("the client has no redirect URI, so users cannot log in to it")]
+    #[error("users cannot log in to the client, because it has no redirect URI")]
     NoApp,
     /// Only its redirect URIs identify an agent, and the login of a device has none.
     #[error(

@@ -141,7 +141,7 @@ pub const OPTIONS: &[AppOption] = &[
     },
     AppOption {
         hint: "For deep links in single-page apps. Applies to HTTPS URIs that end with a slash, and requires PKCE. \
-            Any page below them can then receive a login.",
+            Any page under these URIs can then receive a login.",
         protocols: Protocols::Oauth,
         choices: Some(["exact", "also the paths below them"]),
         flag: Some(Flag {
@@ -160,14 +160,14 @@ pub const OPTIONS: &[AppOption] = &[
         )
     },
     AppOption {
-        hint: "Origins whose scripts may send token requests with credentials, besides those of \
-            the redirect URIs. One per line.",
+        hint: "Origins whose scripts may send token requests with credentials, in addition to the origins of the \
+            redirect URIs. One per line.",
         protocols: Protocols::Oauth,
         ..option(WEB_ORIGIN, APPS, Section::Login, "Web origins")
     },
     AppOption {
-        hint: "Names that the app can request for step-up, such as gold=mfa or gold=phr:300. One \
-            per line.",
+        hint: "Level names that the app can request for step-up authentication, such as gold=mfa or gold=phr:300. \
+            One per line.",
         ..option(ACR_LEVEL, APPS, Section::Login, "Authentication levels")
     },
     AppOption {
@@ -201,12 +201,12 @@ pub const OPTIONS: &[AppOption] = &[
         hint: "For a public client, such as an MCP client. It must use this app's redirect \
             URIs, and every user is asked for consent.",
         protocols: Protocols::IgnoredBySaml,
-        choices: Some(["do not get this app", "get this app's client ID"]),
+        choices: Some(["cannot use this app", "get this app's client ID"]),
         flag: Some(Flag {
             key: "registration",
             title: "registration",
-            help: "Give this app's client ID to clients that register dynamically with its redirect URIs; the app is \
-                public and requires consent",
+            help: "Give this app's client ID to clients that register dynamically with its redirect URIs; this makes \
+                the app public and requires user consent",
             heading: Some(heading::CLIENT_IDS),
             takes_value: false,
         }),
@@ -298,7 +298,7 @@ pub const OPTIONS: &[AppOption] = &[
     },
     AppOption {
         protocols: Protocols::Saml,
-        hint: "Its SingleLogoutService. A second line is the URL for responses, if that differs.",
+        hint: "The app's SingleLogoutService URL. If responses go to a different URL, enter that URL on a second line.",
         ..option(SAML_LOGOUT_URL, APPS, Section::Saml, "Logout URL")
     },
     AppOption {
@@ -317,17 +317,17 @@ pub const OPTIONS: &[AppOption] = &[
         ..option(API_ADDRESS, APIS, Section::Api, "URL")
     },
     AppOption {
-        hint: "As clients request them, such as billing:read. One per line.",
+        hint: "The scope names that clients request, such as billing:read. One per line.",
         ..option(API_SCOPE, APIS, Section::Api, "Scopes")
     },
     AppOption {
-        hint: "Client IDs of the APIs it can get tokens for, one per line.",
+        hint: "Client IDs of the APIs that this app can get tokens for, one per line.",
         protocols: Protocols::Oauth,
         ..option(CALLS_API, ALL, Section::Tokens, "Allowed APIs")
     },
     AppOption {
-        hint: "Only the ID never changes. Apps identify users by this claim, so after a change \
-            they treat everyone as a new user.",
+        hint: "Apps identify users by this claim, so they treat a user whose subject changes as a new user. Only the \
+            ID never changes.",
         ..option(SUBJECT, AUDIENCES, Section::Tokens, "Subject (sub claim)")
     },
     AppOption {
@@ -455,13 +455,13 @@ pub const OPTIONS: &[AppOption] = &[
         protocols: Protocols::Oauth,
         choices: Some([
             "the issuer",
-            "also the token endpoint: another server that the client uses could impersonate it",
+            "also the token endpoint: another server that the client uses could impersonate the client",
         ]),
         flag: Some(Flag {
             key: "endpoint_audience",
             title: "endpoint audience",
             help: "Accept the token endpoint as aud in client assertions; another server that the client uses could \
-                then impersonate it here",
+                then impersonate the client here",
             heading: Some(heading::APIS),
             takes_value: true,
         }),
@@ -473,8 +473,8 @@ pub const OPTIONS: &[AppOption] = &[
         )
     },
     AppOption {
-        hint: "An identity provider and one exact subject whose tokens replace the client secret, such as \
-            k8s:system:serviceaccount:shop:billing.",
+        hint: "An identity provider and one exact subject, such as k8s:system:serviceaccount:shop:billing. That \
+            subject's tokens replace the client secret.",
         protocols: Protocols::Oauth,
         ..option(WORKLOAD, ALL, Section::Credentials, "Workloads")
     },

@@ -194,7 +194,7 @@ impl Violation {
             Self::ScopesWithoutApi => format!("`{name}` is not an API, and only APIs have scopes"),
             Self::SamlOption(attribute) => {
                 format!(
-                    "`{name}` does not use SAML, which {} requires",
+                    "`{name}` does not use SAML, so it cannot use {}",
                     option(attribute)
                 )
             }

@@ -202,23 +202,23 @@ pub enum WeakPasswordReason {
     /// The new password is one of the most common ones.
     #[error(
         "the new password is one of the most common passwords and is easy to guess; choose another, such as four \
-         words of your own"
+         random words"
     )]
     Common,
     /// The new password equals or contains the login name of its account.
     #[error(
-        "the new password contains the username and is easy to guess; choose another, such as four words of your own"
+        "the new password contains the username and is easy to guess; choose another, such as four random words"
     )]
     LoginName,
     /// The new password is the real name of its account.
     #[error(
-        "the new password is the user's name and is easy to guess; choose another, such as four words of your own"
+        "the new password is the user's name and is easy to guess; choose another, such as four random words"
     )]
     RealName,
     /// The new password is a repetition, a sequence, or an expected word with digits and signs.
     #[error(
         "the new password is a repetition, a sequence, or a common word with digits, and is easy to guess; choose \
-         another, such as four words of your own"
+         another, such as four random words"
     )]
     Predictable,
 }

@@ -32,7 +32,7 @@ pub enum Rejection {
         match held {
             OwnershipReason::Current => "",
             OwnershipReason::Deleted => ", which is deleted and can be restored",
-            OwnershipReason::Reserved(_) => ", which had it last",
+            OwnershipReason::Reserved(_) => ", which last used it",
         }
     )]
     ValueTaken {
@@ -93,7 +93,7 @@ pub enum Rejection {
     },
     /// No deleted object with the requested id or name can be restored.
     #[error(
-        "no deleted {object} can be restored; it may still exist, or the restore period has expired"
+        "no deleted {object} can be restored; either it was not deleted, or the restore period has expired"
     )]
     NotDeleted {
         /// The id or name by which the request selects the deleted object.
@@ -119,7 +119,9 @@ pub enum Rejection {
         actual: ObjectKind,
     },
     /// The group would become a member of itself, directly or through other groups.
-    #[error("group {member} cannot be a member of group {group}, which is a member of it")]
+    #[error(
+        "group {member} cannot be a member of group {group}, because that group would become a member of itself"
+    )]
     GroupCycle {
         /// The group to which the request adds a member.
         group: ObjectId,
@@ -238,8 +240,8 @@ pub enum Rejection {
         "{}",
         match needed {
             Some(scope) => format!("this requires a token with the scope `{scope}`; this token's scope is insufficient"),
-            None => "no token allows this; log in with the account's password instead or, if it has MFA, use the web \
-                console or an admin certificate".to_owned(),
+            None => "no token allows this; log in with the account's password instead; if the account has MFA, use \
+                the web console or an admin certificate".to_owned(),
         }
     )]
     OutOfScope {
@@ -295,7 +297,7 @@ pub enum Rejection {
     Delegation(delegation::Refusal),
     /// The command needs a higher feature level than the directory has.
     #[error(
-        "this needs feature level {needed}, and the directory is at level {is}; an admin can raise the level once \
+        "this needs feature level {needed}, but the directory is at level {is}; an admin can raise the level once \
          all servers support it"
     )]
     FeatureLevel {

@@ -99,18 +99,19 @@ pub enum Refusal {
     AlreadyMember,
     /// An earlier request for the group still counts.
     #[error(
-        "you have already requested to join this group; wait for a decision, or for one day after a denied or \
-         withdrawn request"
+        "you have already requested to join this group; wait for a decision, or try again one day after the request \
+         was denied or withdrawn"
     )]
     AlreadyAsked,
     /// The person or the group has reached the limit of requests.
     #[error(
-        "you or this group have too many requests; try again once some are decided, or tomorrow"
+        "you or this group have too many requests; try again once some have been approved or denied, or try again \
+         tomorrow"
     )]
     TooManyRequests,
     /// No request is open.
     #[error(
-        "there is no such pending request; it may have been decided or withdrawn, or it has expired"
+        "there is no such pending request; it may have been approved, denied or withdrawn, or it may have expired"
     )]
     NoRequest,
 }

@@ -104,11 +104,12 @@ impl fmt::Display for DirectoryLimit {
             ),
             Self::GroupsOfOne => write!(
                 f,
-                "the member would be in more than {most} groups, including nested groups; remove it from some first"
+                "the member would be in more than {most} groups, including nested groups; remove it from some groups \
+                 first"
             ),
             Self::Numbers => write!(
                 f,
-                "the directory has no numbers left to assign, up to {most}; specify an unused one"
+                "the directory has no numbers left to assign (the maximum is {most}); specify an unused number"
             ),
             Self::ObjectBytes => write!(
                 f,
@@ -129,7 +130,7 @@ impl fmt::Display for DirectoryLimit {
             ),
             Self::SubgroupsOfDeleted => write!(
                 f,
-                "the group has more than {most} groups as members; remove some of them from it first"
+                "the group has more than {most} groups as members; remove some of those groups first"
             ),
             Self::SubgroupsChangedAtOnce => write!(
                 f,

@@ -172,13 +172,14 @@ pub enum InvalidAttributeDefinition {
     /// Several values were requested for an attribute with the syntax `text`. It can have only one, because import
     /// files separate values by line breaks.
     #[error(
-        "an attribute with the syntax text can have only one value, because its values may have several lines; use line"
+        "an attribute with the syntax text can have only one value, because its values may have several lines; use \
+         the syntax line instead"
     )]
     ManyTexts,
     /// Values of this attribute syntax can be too long for an index.
     #[error(
-        "values of the syntax {syntax} may be too long to be unique or indexed; leave that out, or \
-         use a shorter syntax such as line"
+        "values of the syntax {syntax} may be too long to be unique or indexed; omit these options, or use a shorter \
+         syntax such as line"
     )]
     TooLong {
         /// Name of the attribute syntax.

@@ -119,9 +119,8 @@ pub enum InvalidNameReason {
     },
     /// The name mixes right-to-left and left-to-right letters (RFC 5893, section 2).
     #[error(
-        "the {kind} mixes writing directions: one with right-to-left letters must begin with such \
-         a letter, end with a letter or digit, and have neither left-to-right letters nor two \
-         kinds of digits; use one script"
+        "the {kind} mixes writing directions: a name with right-to-left letters must begin with one and end with a \
+         letter or digit, and cannot contain left-to-right letters or two kinds of digits; use one script"
     )]
     Direction {
         /// Whether the text was parsed as a login name or as a real name.

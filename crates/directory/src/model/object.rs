@@ -182,8 +182,8 @@ pub enum SchemaViolation {
     Value,
     /// The object has a POSIX number, but its name is not valid on POSIX systems.
     #[error(
-        "an object with a POSIX number needs a name of up to 32 of the characters a-z, 0-9, `_`, `-` and, \
-         from feature level 13, `.`, that begins with a letter or `_`"
+        "an object with a POSIX number needs a name of up to 32 characters that begins with a letter or `_` and \
+         contains only a-z, 0-9, `_` and `-` (also `.` from feature level 13)"
     )]
     PosixName,
     /// The group to delete is the only one with access to an app.
@@ -220,7 +220,7 @@ pub enum SchemaViolation {
     ProviderAndClient,
     /// The removal of a flow would leave no list, which allows all flows.
     #[error(
-        "without a value every flow is allowed; set the flows that the client needs, or disable it"
+        "an empty list would allow every flow; set the flows that the client needs, or disable the client"
     )]
     NoFlowLeft,
     /// A group would own itself.
@@ -231,7 +231,7 @@ pub enum SchemaViolation {
     OwnerCycle,
     /// The text is no rule. The cause is not stored, because it depends on the attributes that a server's version knows.
     #[error(
-        "a rule is a filter such as department=Sales, on user attributes that only managers can set"
+        "a rule must be a filter, such as department=Sales, that uses only user attributes that managers alone can set"
     )]
     InvalidRule,
     /// A group would have a rule and another source of members.

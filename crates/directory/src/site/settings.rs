@@ -65,7 +65,7 @@ settings! {
     RememberedDevices: "remembered_devices", "how long a remembered browser can skip MFA",
         unit: Milliseconds, default: 30 * DAY_MS, range: 0..=365 * DAY_MS, level: SECOND_FACTORS;
     /// Time for which a login counts as fresh, in ms.
-    FreshLogin: "fresh_login", "how long after a login no re-authentication is required",
+    FreshLogin: "fresh_login", "how long a login counts as recent, so that no re-authentication is required",
         unit: Milliseconds, default: 5 * MINUTE_MS, range: MINUTE_MS..=DAY_MS, level: SECOND_FACTORS;
     /// 1 if every person with a role needs a second factor, otherwise 0.
     RolesNeedSecondFactor: "roles_need_second_factor", "1: require MFA for users with a role",
@@ -86,16 +86,16 @@ settings! {
     AccessTokenLimit: "access_token_limit", "maximum lifetime of an access token",
         unit: Milliseconds, default: DAY_MS, range: 10 * MINUTE_MS..=DAY_MS, level: APP_OPTIONS;
     /// Longest time after a login for which its tokens can be refreshed, in ms; 0 sets no limit.
-    RefreshTokenLimit: "refresh_token_limit", "maximum time after a login during which an app can refresh its tokens",
+    RefreshTokenLimit: "refresh_token_limit", "how long after a login an app can keep refreshing its tokens",
         unit: Milliseconds, default: 0, range: 0..=3_650 * DAY_MS, level: APP_OPTIONS;
     /// Time without a login after which a person is warned, in ms; 0 warns and disables nobody.
-    DormantAfter: "dormant_after", "time without a login before a user is warned, then disabled 14 days later",
+    DormantAfter: "dormant_after", "time without a login before a user is warned; the user is disabled 14 days later",
         unit: Milliseconds, default: 0, range: 0..=3_650 * DAY_MS, level: LIFECYCLE;
     /// Number of dormant accounts above which none is warned or disabled.
     DormantLimit: "dormant_limit", "if more users than this are inactive, none are warned or disabled",
         unit: Count, default: 20, range: 0..=10_000_000, level: LIFECYCLE;
     /// Length of a read lease, in ms; 0 gives none. A change may wait that long.
-    ReadLease: "read_lease", "how long a server can answer without contacting the others",
+    ReadLease: "read_lease", "how long a server can answer reads without contacting the other servers",
         unit: Milliseconds, default: 0, range: 0..=3_000, level: LIFECYCLE;
     /// 1 if the log is archived beside encrypted scheduled backups, otherwise 0.
     LogArchive: "log_archive", "1: changes are archived continuously, alongside encrypted backups",

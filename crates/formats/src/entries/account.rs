@@ -85,7 +85,8 @@ impl<'s> LdifImportConverter<'s> {
         let first_group = reading.first_group.take();
         let mut line = reading.finish();
         if self.names.reads_windows_attribute("useraccountcontrol") && hides_status(said) {
-            let why = "its userAccountControl is not readable, so it may be disabled; give the --bind user read access, or add --ignore userAccountControl";
+            let why = "its userAccountControl is not readable, so the account may be disabled; give the --bind user \
+                read access, or add --ignore userAccountControl";
             return Err(InvalidImportLine::invalid(&line.login_name, why));
         }
         let claimed = self

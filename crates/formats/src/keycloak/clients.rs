@@ -195,7 +195,7 @@ impl Client {
         match user.filter(|user| !user.id.is_empty()) {
             Some(user) if self.is_machine => record.put(MACHINE_SUBJECT, &user.id),
             None if self.is_machine => record
-                .note("gets a different `sub` for itself: the export does not include its service account's ID"),
+                .note("gets a different `sub` in its own tokens: the export does not include its service account's ID"),
             Some(_) | None => {}
         }
         if let Some(user) = user.filter(|_| self.is_machine) {
@@ -211,7 +211,7 @@ impl Client {
         if is_public && has_codes && pkce.is_empty() {
             record.put_flag(PKCE_OPTIONAL, true);
             record.advise(
-                "is public and does not require PKCE, as in Keycloak; to require it",
+                "is public and does not require PKCE, as in Keycloak; to require PKCE",
                 "app modify",
                 "--pkce",
             );
@@ -323,7 +323,7 @@ fn put_algorithm(realm: &Realm, source: &realm::Client, record: &mut Record) {
     });
     if of_access != of_id {
         record.note(format!(
-            "gets access tokens that are signed like its ID tokens, not with {of_access}"
+            "gets access tokens that are signed with the same algorithm as its ID tokens, not with {of_access}"
         ));
     }
     if of_id != "RS256" {
@@ -402,7 +402,7 @@ fn credential(source: &realm::Client, record: &mut Record) -> Secret {
         }
         kind => {
             record.advise(
-                format!("authenticated with `{kind}`; give it a key or a secret"),
+                format!("uses `{kind}` authentication, which cannot be imported; give it a key or a secret"),
                 "app modify",
                 "--client-key FILE --endpoint-audience",
             );

@@ -98,7 +98,7 @@ impl Groups {
             record.note("loses its description, which is too long or contains control characters");
         }
         if record.name != name {
-            record.note(format!("corresponds to `{name}`"));
+            record.note(format!("corresponds to `{name}` in Keycloak"));
         }
         self.all.push(Group {
             record,

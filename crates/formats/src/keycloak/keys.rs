@@ -54,7 +54,7 @@ pub(super) const REALM_LOSSES: [(&str, &str); 11] = [
     ("localizationTexts", "page text cannot be customized"),
     (
         "userFederationProviders",
-        "`quorid migrate ldap` copies an LDAP server",
+        "`quorid migrate ldap` copies users from an LDAP server",
     ),
 ];
 

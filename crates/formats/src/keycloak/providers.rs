@@ -35,7 +35,7 @@ pub(super) fn translate(
                     ..Record::default()
                 };
                 record.advise(
-                    "does not create users yet, and needs an additional redirect URI registered with it",
+                    "does not create users yet, and needs an additional redirect URI registered on its side",
                     "provider show",
                     "",
                 );

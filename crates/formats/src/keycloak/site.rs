@@ -232,7 +232,7 @@ fn note_rest(realm: &Realm, notes: &mut Vec<String>) {
     name_all(
         "user federations",
         names.collect(),
-        "after this migration, copy an LDAP server with `quorid migrate ldap`",
+        "after this migration, copy users from the LDAP server with `quorid migrate ldap`",
     );
     let [major, minor, _] = realm.version();
     if [major, minor] > NEWEST_KNOWN {

@@ -24,7 +24,9 @@ pub struct LdifRecord {
 #[derive(Debug, thiserror::Error)]
 pub enum LdifReadError {
     /// The last line of the LDIF file has no line end, and is incomplete.
-    #[error("line {line}: the file ends in this line: is it cut off? If not, add a line break")]
+    #[error(
+        "line {line}: the file ends in the middle of this line: is it cut off? If not, add a line break"
+    )]
     CutOff { line: u64 },
     /// The lines of the LDIF file end with a carriage return alone.
     #[error("line {line}: {CARRIAGE_RETURNS}")]

@@ -135,7 +135,7 @@ pub(super) fn judge(facts: &Facts) -> Vec<Check> {
             Topic::Organization,
             step(
                 facts.has_name,
-                "login pages and emails show your name",
+                "login pages and emails show your organization's name",
                 "login pages and emails do not show your organization's name",
                 "quorid sso modify --name NAME",
             ),
@@ -179,7 +179,8 @@ pub(super) fn judge(facts: &Facts) -> Vec<Check> {
                     "admins without a working recovery method: {}",
                     list(facts.admins_without_recovery.iter())
                 ),
-                "have each of them set up two passkeys, or MFA, a password and recovery codes, in the console",
+                "have each of them set up either two passkeys, or a password with MFA and recovery codes, in the \
+                 console",
             ),
         ),
     ];
@@ -282,7 +283,7 @@ fn public_url(facts: &Facts) -> Finding {
         problem(
             Status::Unknown,
             format!("the domain {host} depends on a proxy on another host"),
-            "check that the proxy is redundant, and that it avoids a server that is not ready",
+            "check that the proxy is redundant, and that it skips servers that are not ready",
         )
     } else {
         problem(
@@ -373,7 +374,8 @@ fn failover(facts: &Facts) -> Finding {
         _ => problem(
             Status::Warning,
             format!(
-                "the domain {host} has DNS records for {named}; browsers keep using a server that is cut off"
+                "the domain {host} has DNS records for {named}; browsers keep using a server even if it is cut off \
+                 from the cluster"
             ),
             fix,
         ),
@@ -438,17 +440,17 @@ fn ca_recovery(facts: &Facts) -> Finding {
     if !facts.has_ca_key {
         problem(
             Status::Warning,
-            "the cluster does not keep the CA key, so it is lost with the host that has ca.key",
+            "the cluster does not keep the CA key, so losing the host that has ca.key means losing the key",
             facts.manage_command(),
         )
     } else if !facts.backup_key_opens_ca {
         problem(
             Status::Warning,
             "the CA key is encrypted to an earlier backup key",
-            "with ca.key or that key: quorid cert manage",
+            "with ca.key or the earlier backup key, run: quorid cert manage",
         )
     } else {
-        Ok("the backup key recovers admin access on any server".to_owned())
+        Ok("the backup key can recover admin access on any server".to_owned())
     }
 }
 
@@ -481,7 +483,7 @@ fn backups(facts: &Facts) -> Finding {
             "quorid backup show; quorid backup set --bucket URL",
         )
     } else {
-        Ok("a recent backup was verified, and survives the loss of a host".to_owned())
+        Ok("a recent backup was verified and would survive the loss of a host".to_owned())
     }
 }
 
@@ -499,7 +501,7 @@ fn email(facts: &Facts) -> Finding {
     } else if !facts.has_admin_email {
         problem(
             Status::Todo,
-            "no admin has an email address for expiry warnings",
+            "no admin has an email address, so no one receives expiry warnings",
             "quorid modify NAME --set mail=ADDRESS",
         )
     } else {

@@ -9,6 +9,6 @@ device-address = IP address of the device
 device-asked = Requested
 device-refuse = Deny
 device-allowed = The device is logged in
-device-allowed-lead = Continue on { $app }. You can close this page.
+device-allowed-lead = Continue in { $app }. You can close this page.
 device-refused = Denied
 device-refused-lead = The device was not logged in.

@@ -1,7 +1,7 @@
 home-title = My apps
 home-welcome = Welcome, { $name }
 home-welcome-lead = Your account is ready. Your username is { $name }.
-home-no-apps = There are no apps for you yet. They appear here as soon as your administrator gives you access. Meanwhile, you can check that your name and email address are right.
+home-no-apps = There are no apps for you yet. They appear here as soon as your administrator gives you access. Meanwhile, you can check that your name and email address are correct.
 home-no-apps-for-operator = There are no apps for you yet. An app appears here if it has a URL and you have access to it.
 home-check-account = Check my details
 home-all-apps = All apps
@@ -9,7 +9,7 @@ home-new-app = New app
 home-requestable = Apps you can request
 home-passkey = Log in faster with a passkey
 home-connected = Connected apps
-home-connected-lead = These apps can read data about you, because you have logged in to them. If you revoke an app's access, it asks you to log in again. This can take a few minutes.
+home-connected-lead = These apps can read data about you because you have logged in to them. If you revoke an app's access, the app asks you to log in again. Revoking can take a few minutes to take effect.
 home-none-connected = No app has access to your data.
 home-app = App
 home-access = Access

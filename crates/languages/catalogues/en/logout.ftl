@@ -1,11 +1,11 @@
 logout-question = Log out?
 logout-submit = Log out
-logout-by-app = { $app } asks to log you out everywhere.
+logout-by-app = { $app } wants to log you out everywhere.
 logout-apps-remain = You may still be logged in to apps.
 logout-done = You are logged out
 logout-no-session = This browser is not logged in
 logout-log-in-again = Log in again
 logout-invalid-hint = The application sent an ID token that cannot be verified.
-logout-unknown-app = The request names no known application, so it cannot redirect to { $address }
+logout-unknown-app = The request names no known application, so you cannot be redirected to { $address }
 logout-unregistered = { $app } has not registered this post-logout redirect URL: { $address }
 logout-advice = If this happens again, tell the administrator of the application what this page says.

@@ -1,14 +1,14 @@
 refusal-title = No access
 refusal-app = Your account { $name } has no access to { $app }. If you need it, ask your administrator.
-refusal-stranger = Your account { $name } has no access to { $app }, because it was created or got its password without a login. If you need it, ask your administrator.
-refusal-no-mail = Your account { $name } has no access to { $app }, because it has no email address. If you need it, ask your administrator.
+refusal-stranger = Your account { $name } has no access to { $app }, because the account was created, or its password was set, without authentication. If you need it, ask your administrator.
+refusal-no-mail = Your account { $name } has no access to { $app }, because the account has no email address. If you need it, ask your administrator.
 # $reason is English, and meant for the administrator.
 refusal-api = Your account { $name } has no access to the API that { $app } asks for: { $reason }. If you need it, ask your administrator.
 refusal-by-proxy = You have no access to this application.
 refusal-other-browser = This login was started in another browser, or cookies are blocked. Open the application again.
 refusal-factor = MFA required
-refusal-unconfirmed-factor = { $app } requires a confirmed MFA method, and your account has none.
-refusal-no-console = This login requires MFA, and your account has no MFA method. MFA methods are added in the web console, which is turned off on this server. Ask your administrator.
+refusal-unconfirmed-factor = { $app } requires a confirmed MFA method, but your account has none.
+refusal-no-console = This login requires MFA, but your account has no MFA method. MFA methods are added in the web console, which is turned off on this server. Ask your administrator.
 refusal-expired = The login has expired
 refusal-expired-text = This login can no longer be continued. Open the application again.
 refusal-show-apps = Show my applications
@@ -16,4 +16,4 @@ refusal-unknown-app = Unknown application
 refusal-unknown-app-text = The application was removed, disabled or changed.
 refusal-invalid-request = The application sent an invalid request
 refusal-invalid-request-advice = Go back to the application and try again. If that does not help, tell its administrator what this page says.
-refusal-invalid-address-advice = If you manage this application: an admin who is logged in here can see its registered URLs.
+refusal-invalid-address-advice = If you manage this application, log in here as an admin to see its registered URLs.

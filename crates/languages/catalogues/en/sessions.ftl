@@ -1,5 +1,5 @@
 sessions-title = Sessions
-sessions-lead = A session expires after { $idle } of inactivity, and after { $lifetime } at the latest.
+sessions-lead = A session expires after { $idle } of inactivity, and lasts at most { $lifetime }.
 sessions-browser = Browser
 # An IP address.
 sessions-address = IP address

@@ -22,13 +22,13 @@ pub(super) enum ProxyProtocolHeaderError {
     #[error("it was closed without any data")]
     Silent,
     #[error(
-        "its address is in proxy_protocol_from, but it did not start with a header of the PROXY protocol, version 2; \
+        "its address is in proxy_protocol_from, but it did not start with a PROXY protocol version 2 header; \
          configure the load balancer to send one (HAProxy: send-proxy-v2), or remove the address from the setting"
     )]
     NoHeader,
     #[error("this server cannot serve it: {0}")]
     Unserved(io::Error),
-    #[error("its header of the PROXY protocol is not valid: {0}")]
+    #[error("its PROXY protocol header is not valid: {0}")]
     Invalid(String),
 }
 
@@ -55,7 +55,7 @@ pub(super) async fn origin(
     }
     let follows = usize::from(u16::from_be_bytes([header[14], header[15]]));
     if follows > REST_BYTES_MAX {
-        let what = format!("it has {follows} bytes, and may have {REST_BYTES_MAX}");
+        let what = format!("it has {follows} bytes; the maximum is {REST_BYTES_MAX}");
         return Err(ProxyProtocolHeaderError::Invalid(what));
     }
     header.resize(BEGINNING_BYTES + follows, 0);

@@ -17,7 +17,7 @@ pub fn handshake_failure(error: &io::Error) -> String {
         Some(Error::InvalidCertificate(E::UnknownIssuer | E::BadSignature)) => {
             "its certificate wasn't issued by the CA of this cluster"
         }
-        Some(Error::NoCertificatesPresented) => "it showed no certificate",
+        Some(Error::NoCertificatesPresented) => "it presented no certificate",
         Some(Error::AlertReceived(Alert::CertificateRevoked)) => {
             "it says that this server's certificate was revoked"
         }
@@ -83,7 +83,7 @@ pub(super) fn explain(error: &rustls::Error, ca: &Path, end: TlsRole<'_>) -> Dia
         (E::UnknownIssuer | E::BadSignature, _) => Diagnosis {
             reason: format!("wasn't issued by the CA {ca}"),
             remedy: Some(format!(
-                "add a new CA's certificate to {ca} before that CA issues any certificates"
+                "if the CA is new, add its certificate to {ca} before using certificates that it issues"
             )),
         },
         (E::NotValidForName | E::NotValidForNameContext { .. }, Server(host)) => {

@@ -140,8 +140,8 @@ impl Login {
             ("", code) => Ok(Zeroizing::new(code.to_owned())),
             ("access_denied", _) => Err(Error::Denied(description(&response))),
             (error, _) => invalid(format!(
-                "the identity provider returned {}{}; compare its settings for this site with provider_client_id and \
-                 provider_scope",
+                "the identity provider returned {}{}; check that provider_client_id and provider_scope match this \
+                 site's registration there",
                 quoted(error),
                 description(&response)
             )),

@@ -125,7 +125,7 @@ impl Preset {
             }
             Self::Entra => {
                 "In the Entra admin center, register a single-tenant application with the Web platform and a client \
-                 secret. New users get an email address only with the optional claims email and xms_edov."
+                 secret. New users get an email address only if you add the optional claims email and xms_edov."
             }
             Self::Gitlab => {
                 "In GitLab, add a confidential application with the scopes openid, profile and email."
@@ -316,13 +316,13 @@ impl Settings {
                 || !self.admits.is_empty() && self.preset != Preset::Entra)
         {
             return invalid(
-                "users cannot log in without a client id; a workload is restricted by its subject",
+                "users cannot log in without a client id; to restrict a workload, use its subject instead",
             );
         }
         if !self.keys.is_empty() {
             if !self.client_id.is_empty() {
                 return invalid(
-                    "stored keys are for workloads; an identity provider with a client id publishes its own",
+                    "stored keys are only for workloads; an identity provider with a client id publishes its own keys",
                 );
             }
             KeySet::parse(self.keys.as_bytes())?;

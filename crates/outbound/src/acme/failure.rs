@@ -74,7 +74,7 @@ impl Failure {
                 )
             }
             Self::Transport(error) => {
-                format!("the CA at {directory} does not work: {}", one_line(error))
+                format!("the CA at {directory} is not working: {}", one_line(error))
             }
             Self::Rejected(problem) if kind(problem) == "rateLimited" => {
                 format!("the CA's rate limit was reached: {}", detail(problem))

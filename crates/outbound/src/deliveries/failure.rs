@@ -76,7 +76,7 @@ impl Failure {
         let detail = match status.as_u16() {
             300..=399 => {
                 let to = header(header::LOCATION).unwrap_or_default();
-                format!("redirects are not followed; check the URL against {to}")
+                format!("redirects are not followed; check whether the URL should be {to}")
             }
             401 => "it rejected the secret; set a new one".to_owned(),
             _ => detail(body, error.as_ref()),

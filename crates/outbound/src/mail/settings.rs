@@ -202,7 +202,7 @@ impl OauthSettings {
         if !address.to_ascii_lowercase().starts_with("https://") && !is_local(&address) {
             return Err(invalid(
                 ADDRESS,
-                "the client secret is sent to it, so it must begin with https://",
+                "the client secret is sent to this URL, so it must begin with https://",
             ));
         }
         if mail.user.is_empty() || mail.client_id.is_empty() {

@@ -103,7 +103,7 @@ impl Batch {
             let mut calls = plan.spec.calls.iter().flatten();
             let finished = match calls.find(|api| failed.contains(api)) {
                 Some(api) => Err(Error::input(format!(
-                    "it calls the API `{api}`, which has failed"
+                    "it calls the API `{api}`, which could not be applied"
                 ))),
                 None => plan.finish(account, client).await,
             };

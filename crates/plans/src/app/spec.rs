@@ -437,7 +437,8 @@ impl AppSpec {
                 Err(Error::invalid(why).hint("--document URL"))
             }
             (Some(_), _) if has_uris => Err(Error::invalid(
-                "an app with a metadata document gets its redirect URIs from there; do not specify others, or a preset",
+                "an app with a metadata document gets its redirect URIs from that document; do not specify other \
+                 URIs or a preset",
             )),
             (Some(url), file) => Source::new(url, file.clone()).map(Some),
         }

@@ -77,7 +77,7 @@ pub(crate) async fn of_request(
     ] {
         if is_behind_proxy && !spec.values(attribute).is_empty() {
             warnings.push(format!(
-                "{attribute} {effect} where a proxy checks access to `{name}`"
+                "{attribute} {effect} when a proxy checks access to `{name}`"
             ));
         }
     }
@@ -123,7 +123,7 @@ pub(crate) async fn of_request(
         };
         if client.settings().await?.iter().any(is_lower) {
             warnings.push(format!(
-                "the setting {limit} is below this {attribute}, and applies instead"
+                "the setting {limit} is lower than this {attribute}, so the setting applies instead"
             ));
         }
     }

@@ -350,7 +350,7 @@ impl Document {
                     .nth(error.line().saturating_sub(1))
                     .is_some_and(|rest| rest.trim_start().starts_with('/'));
                 Error::input(format!("{name}: invalid JSON: {error}"))
-                    .hints(is_comment.then_some("no comments, or TOML"))
+                    .hints(is_comment.then_some("remove any comments, or use TOML"))
             };
             document = serde_json::from_str(text).map_err(invalid)?;
             let positions = serde_json::from_str(text).map_err(invalid)?;

@@ -392,8 +392,8 @@ impl AccountImporter {
             return Ok(());
         };
         let why = format!(
-            "the account `{}` does not come from the record `{subject}`; give it that {attribute} only if they are \
-             the same user",
+            "the account `{}` does not come from the record `{subject}`; give the account that {attribute} only if \
+             both are the same user",
             account.login_name
         );
         Err(Error::new(ErrorKind::Refused(Reason::LoginNameTaken), why))

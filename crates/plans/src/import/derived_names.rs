@@ -29,8 +29,8 @@ pub(super) async fn identify(importer: &AccountImporter, row: &mut ParsedAccount
         return Ok(());
     }
     let why = format!(
-        "the derived username `{}` is taken; if this is the same user, give that account the \
-         row's employee number, and otherwise give the row a username",
+        "the derived username `{}` is taken; if this is the same user, give that account the row's employee number; \
+         otherwise give the row a username",
         row.login_name
     );
     Err(Error::new(ErrorKind::Refused(Reason::LoginNameTaken), why))

@@ -160,7 +160,7 @@ impl SourceClient for Client {
                 address.map_err(|why| ("urls", format!("`{url}` is not an LDAP URL; {why}")))?;
             if !address.needs_tls(source.without_tls) && !address.is_loopback() {
                 let why = format!(
-                    "{url} would receive passwords without TLS, which is allowed only for loopback"
+                    "{url} would receive passwords without TLS, which is allowed only for loopback addresses"
                 );
                 return Err(("without_tls", why));
             }

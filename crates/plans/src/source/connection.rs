@@ -411,18 +411,20 @@ impl LdapConnection {
             LdapResultCode::Success => return Ok(()),
             LdapResultCode::SizeLimitExceeded | LdapResultCode::AdminLimitExceeded => {
                 let why = format!("{server} does not return all of its entries to this bind user");
-                Error::invalid(why).hint("--bind, as its administrator")
+                Error::invalid(why).hint("--bind with the LDAP server's admin account")
             }
             LdapResultCode::TimeLimitExceeded => {
                 let why = format!("{server} stopped {what} at its time limit");
-                Error::invalid(why)
-                    .hint("--bind, as its administrator; or raise the server's time limit")
+                Error::invalid(why).hint(
+                    "--bind with the LDAP server's admin account; or raise the server's time limit",
+                )
             }
             LdapResultCode::Referral => {
                 let why = format!(
                     "{server} refers {what} to another server, and referrals are not followed"
                 );
-                Error::invalid(why).hint("check --base, or use the URL of the server that holds it")
+                Error::invalid(why)
+                    .hint("check --base, or use the URL of the server that holds that base DN")
             }
             LdapResultCode::StrongerAuthRequired | LdapResultCode::ConfidentialityRequired => {
                 let why = format!("{server} rejected {what}: {}", result.message);

@@ -91,7 +91,8 @@ impl Query {
         if count == 0 {
             let why = format!("{name} returned no users or groups under `{base}`");
             let why = [&referrals[..], &[why]].concat().join("; ");
-            return Err(Error::invalid(why).hint("--bind with a user who can read them; or --base"));
+            return Err(Error::invalid(why)
+                .hint("--bind with a user who can read them; or a different --base"));
         }
         let content = converter.finish();
         Ok(Entries {

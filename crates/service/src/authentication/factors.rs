@@ -55,7 +55,7 @@ pub enum SecondFactorError {
     Expired,
     /// The passkey belongs to no account, or to another one than the password.
     #[error(
-        "this passkey is not known here, or its account cannot log in; it may have been removed"
+        "this passkey is not known here, or its account cannot log in; the passkey may have been removed"
     )]
     UnknownPasskey,
     /// The response of the passkey is not valid.

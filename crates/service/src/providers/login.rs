@@ -162,7 +162,7 @@ impl Providers<'_> {
         let provider = self.active(caller, name).await?;
         if attempt.provider != *provider.account.id.as_bytes() {
             return invalid(
-                "the login began at a different identity provider than this redirect URI is for",
+                "the login began at a different identity provider than the one that this redirect URI belongs to",
             );
         }
         let identity = match self.identify(&provider, &attempt.login, query).await {

@@ -42,7 +42,7 @@ impl State {
     #[must_use]
     pub fn explanation(&self) -> &str {
         match self {
-            Self::Active => "the login page offers it",
+            Self::Active => "it is shown on the login page",
             Self::WorkloadsOnly => "it has no client id, so only workloads use it",
             Self::NoSecret => "users cannot log in until it has a client secret",
             Self::Disabled => "no user or workload can authenticate with it",

@@ -29,8 +29,8 @@ const PAUSE: Duration = Duration::from_millis(1);
 /// Maximum number of apps that are searched for those that are open to everybody.
 const APPS_MAX: usize = 1_000;
 const NO_ANSWER: &str = "it has not responded yet";
-const HIDDEN: &str = "it has reported an existing account for this user, but does not show it; \
-                      deactivate the account there, and mark the app as done";
+const HIDDEN: &str = "it has reported an existing account for this user, but does not return that account; \
+    deactivate the account there, and mark the app as done";
 
 /// The state of an account in all apps that it concerns.
 #[derive(Debug)]
@@ -447,7 +447,7 @@ impl ReceiverView {
         let copy = own.copy.as_ref().expect("a confirmed step has a copy");
         let status = is_out.then(|| copy.deprovisioning(plan.evidence_after));
         if copy.due.is_some() {
-            "an earlier request may still arrive there, so this is checked again within a minute"
+            "an earlier request may still reach the app, so the status is checked again within a minute"
                 .clone_into(&mut remark);
         } else if is_out && copy.id.is_empty() {
             "it has no active user with this name or email address".clone_into(&mut remark);

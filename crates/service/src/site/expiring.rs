@@ -29,7 +29,7 @@ impl ClusterCertificates<'_> {
                     begins: admin.issued,
                     expires: admin.expires,
                     fix: format!(
-                        "quorid admin recover {name}, on a server; or revoke it if it is no longer needed"
+                        "quorid admin recover {name}, on a server; or revoke the certificate if it is no longer needed"
                     ),
                 });
             }
@@ -73,7 +73,7 @@ impl ClusterCertificates<'_> {
                 item: format!("the client secret of {name}"),
                 begins: last.created.time,
                 expires: last.end(),
-                fix: format!("quorid app secret {name}, and give the app the new one"),
+                fix: format!("quorid app secret {name}, and give the app the new secret"),
             });
         }
         Ok(all)

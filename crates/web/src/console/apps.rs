@@ -65,7 +65,7 @@ pub(super) async fn list(visit: &Visit) -> Result<Reply, ServiceError> {
         return Ok(Reply::Page(page.section(how_to_set_up())));
     }
     if visit.query.get("done") == "deleted" {
-        page = page.with_success("Deleted. You can restore it for a while.");
+        page = page.with_success("Deleted. You can restore it for a limited time.");
     }
     let reading = visit.reading().await?;
     let mut rows = Vec::new();

@@ -81,11 +81,12 @@ fn leads(all: &ClusterStatusReport) -> String {
     match all.cluster.leader_member() {
         Some(leader) => format!("{} leads, in term {term}.", leader.server.name),
         None if 2 * silent.count() < voters => {
-            format!("There is no leader in term {term}: an election is running, and changes wait for it.")
+            format!("There is no leader in term {term}: an election is in progress. Changes are on hold until it \
+                finishes.")
         }
         None => {
-            "There is no leader: too many voters do not answer. Changes wait for a majority of them. Pages show the \
-             state of this server."
+            "There is no leader: too many voters are not responding. Changes are on hold until a majority responds. \
+             Pages show this server's copy of the data."
                 .to_owned()
         }
     }
@@ -102,7 +103,7 @@ fn health(all: &ClusterStatusReport) -> String {
         .checked_sub(majority)
         .filter(|_| all.cluster.leader.is_some())
     {
-        None => "Unavailable: changes wait for a leader".to_owned(),
+        None => "Unavailable: changes are on hold until there is a leader".to_owned(),
         Some(0) if is_whole => "Running, without redundancy".to_owned(),
         Some(0) => "Degraded: cannot lose another server".to_owned(),
         Some(1) => format!("{state}: survives the loss of 1 server"),
@@ -134,7 +135,7 @@ fn card(all: &ClusterStatusReport, server: &ClusterMemberStatusReport) -> Card {
     let status = match &server.status_report {
         Ok(report) => &report.status,
         Err(why) => {
-            let badge = Tone::Bad.badge("does not answer");
+            let badge = Tone::Bad.badge("not responding");
             return Card {
                 link,
                 badge,
@@ -235,7 +236,7 @@ fn differences(all: &ClusterStatusReport) -> Option<String> {
         if said.status.clock_is_wrong {
             let name = &it.member.server.name;
             lines.push(format!(
-                "The clock of {name} is wrong. Until it is set, {name} does not become the leader."
+                "The clock of {name} is wrong. Until it is corrected, {name} cannot become the leader."
             ));
         }
     }
@@ -279,7 +280,7 @@ pub(super) async fn server(visit: &Visit, name: &str) -> Result<Reply, ServiceEr
         .fact("For other servers", &server.peer_address);
     let said = match &it.status_report {
         Ok(said) => facts(&all, it, &said.status),
-        Err(why) => PageSection::new("It does not answer").lead(super::problem::sentence(why)),
+        Err(why) => PageSection::new("Not responding").lead(super::problem::sentence(why)),
     };
     Ok(Reply::Page(Page {
         is_live: true,
@@ -338,7 +339,7 @@ pub(super) fn elections(visit: &Visit) -> Reply {
         let without = before.filter(|it| it.leader.is_none());
         let mut what = vec![match &reign.leader {
             Some(leader) => format!("{leader} leads"),
-            None => "no leader: changes wait".to_owned(),
+            None => "no leader: changes on hold".to_owned(),
         }];
         what.extend(without.map(|it| {
             let ms = reign.since.0.saturating_sub(it.since.0);

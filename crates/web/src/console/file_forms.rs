@@ -99,7 +99,7 @@ impl FileForm {
             }
         }
         if !visit.has_csrf_token() {
-            let why = "Nothing was changed: the form belongs to another session. Send it again.";
+            let why = "Nothing was changed: the form belongs to another session. Submit it again.";
             return Err(self.refuse(&visit, StatusCode::FORBIDDEN, why));
         }
         Ok((visit, file.filter(|it| !it.name.is_empty())))

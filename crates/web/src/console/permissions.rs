@@ -34,10 +34,10 @@ fn description(role: Role) -> &'static str {
     match role {
         Role::Reader => "Sees all users and groups, with all their details.",
         Role::Auditor => {
-            "Sees what a reader sees, and access reports, logins and all changes. Changes nothing."
+            "Sees everything a reader sees, plus access reports, logins and all changes. Cannot change anything."
         }
         Role::HelpDesk => {
-            "Also sets passwords, resets MFA and revokes sessions of users without a role."
+            "For users without a role, also sets passwords, resets MFA and revokes sessions."
         }
         Role::UserManager => {
             "Also creates, changes and deletes users and groups without a role, and reads all changes."
@@ -80,7 +80,7 @@ fn value(role: Role) -> AttributeValue {
 pub(super) async fn page(visit: &Visit) -> Result<Page, ServiceError> {
     let reading = visit.reading().await?;
     let mut page = Page::new("Roles")
-        .lead("Users have the roles of all their groups. To give a user a role, add them to one of its groups.");
+        .lead("Users have the roles of all their groups. To give a user a role, add them to a group that grants it.");
     if visit.query.get("done") == "saved" {
         page = page.with_success("Saved.");
     }
@@ -133,7 +133,7 @@ fn form(visit: &Visit) -> PageForm {
                 ..HtmlFormField::new("role", "Role", visit.form.get("role"))
             },
             HtmlFormField {
-                help: Some("If there is no group of this name, it is created.".to_owned()),
+                help: Some("The group is created if it does not exist.".to_owned()),
                 is_required: true,
                 suggestions: Some(SuggestionKind::Groups),
                 ..HtmlFormField::new("group", "Group", visit.form.get("group"))

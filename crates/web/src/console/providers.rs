@@ -89,9 +89,10 @@ pub(super) async fn list(visit: &Visit) -> Result<Reply, Error> {
         )
     });
     Ok(Page::new("Identity providers")
-        .lead("Users log in with their account at an identity provider, and workloads with its tokens.")
+        .lead("Users can log in with their account at an identity provider. Workloads can authenticate with the \
+            provider's tokens.")
         .with_success(if visit.query.get("done") == "removed" {
-            "The provider was removed. For a while, you can restore it on the Deleted page."
+            "The provider was removed. You can restore it from the Deleted page for a limited time."
         } else {
             ""
         })
@@ -242,14 +243,17 @@ fn page(visit: &Visit, status: &Status, form: PageForm) -> Page {
             .fact("Linked accounts", links(status));
     }
     let removal = PageSection::new("Remove")
-        .lead("Users without another login method are locked out, and its workloads get no tokens. Existing sessions continue.")
+        .lead("Users without another login method are locked out, and the provider's workloads can no longer get \
+            tokens. Existing sessions continue.")
         .form(PageForm { to: to.clone(), hidden: action(Action::Remove), submit: "Remove the provider", is_danger: true, ..PageForm::default() });
     let is_fetched = why_not_fetched(status.settings.preset, &status.settings.keys).is_none();
     let mut page = Page::new(name)
         .with_success(match visit.query.get("done") {
             "saved" => "The provider was saved.",
-            "tested" if !is_fetched => "The settings are valid. Nothing was fetched, so only a login or a workload tests this provider.",
-            "tested" => "This server has read the provider's endpoints and keys. Only a login tests the client secret.",
+            "tested" if !is_fetched => "The settings are valid. Nothing was fetched, so only a login or a workload \
+                token can test this provider.",
+            "tested" => "This server has read the provider's endpoints and keys. To test the client secret, log in \
+                via the provider.",
             _ => "",
         })
         .link("Service account", Url::Account(status.id))

@@ -124,9 +124,10 @@ fn new_page(visit: &Visit, protocol: Protocol) -> (ReceiverSpec, Page) {
     let (title, lead, app_help, address_help) = match protocol {
         Protocol::Scim => (
             "Add a SCIM target",
-            "The app gets all users who have access to it, and its assigned groups. If it allows all users, it gets every user.",
+            "The app receives its assigned groups and all users who have access to it. If the app allows all users, \
+             it receives every user.",
             "The client ID of an existing app.",
-            "The base URL of its SCIM server, without /Users.",
+            "The base URL of the app's SCIM server, without /Users.",
         ),
         Protocol::Webhook => (
             "Add a webhook",
@@ -150,7 +151,7 @@ fn new_page(visit: &Visit, protocol: Protocol) -> (ReceiverSpec, Page) {
         form.add(header_field());
     }
     form.flag("paused", "Start paused", &mut spec.paused)
-        .help("Then you can look at the dry run first.");
+        .help("Lets you review a dry run before anything is sent.");
     if protocol == Protocol::Scim {
         bind_oauth(&mut form, &mut spec.scim);
     }
@@ -291,7 +292,8 @@ fn with_receiver(page: Page, visit: &Visit, status: &Status) -> Page {
             );
         }
     } else {
-        let help = "Sends the changes after this revision again, or skips those before it.";
+        let help = "Provisioning continues from this revision: later changes are sent again, and earlier ones are \
+            skipped.";
         section = section.form(PageForm {
             to: Url::Receivers(app).into(),
             hidden: vec![
@@ -366,7 +368,7 @@ fn action_table(status: &Status) -> HtmlTable {
         (
             !is_paused && (status.failed > 0 || status.state == State::Failing),
             button("Try again", Action::Resume),
-            "Does not wait for the next attempts.",
+            "Retries now instead of waiting for the next attempt.",
         ),
         (
             !is_paused,
@@ -376,7 +378,7 @@ fn action_table(status: &Status) -> HtmlTable {
         (
             true,
             button("Test", Action::Test),
-            "Sends requests that change nothing.",
+            "Sends test requests that do not change anything.",
         ),
         (
             true,

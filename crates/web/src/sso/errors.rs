@@ -125,7 +125,8 @@ pub(super) fn for_app(answer: Result<Json, GrantError>) -> Response {
                 ServiceError::Unavailable(ServerUnavailable::OutcomeUnknown)
             );
             let text = if is_unknown {
-                "The outcome is not known yet. Send the same request again to learn it; a client_assertion must be new."
+                "The outcome is not known yet. Send the same request again to find out. If you use a \
+                 client_assertion, sign a new one."
                     .to_owned()
             } else {
                 error.to_string()

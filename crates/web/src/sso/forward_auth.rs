@@ -45,8 +45,9 @@ async fn decide(request: &SsoHttpRequest) -> Result<Response, ServiceError> {
         return Ok((StatusCode::BAD_REQUEST, text).into_response());
     };
     let Some(mut target) = Target::read(&request.headers) else {
-        let text = "The proxy must send X-Forwarded-Proto, X-Forwarded-Host and X-Forwarded-Uri, or X-Original-URL.\n\
-            A Traefik in front of Quorid removes them, unless the proxy is in its forwardedHeaders.trustedIPs.\n";
+        let text = "The proxy must send X-Forwarded-Proto, X-Forwarded-Host and X-Forwarded-Uri, or \
+            X-Original-URL.\nIf Traefik runs in front of Quorid, it removes these headers unless the proxy is \
+            listed in its forwardedHeaders.trustedIPs.\n";
         return Ok((StatusCode::BAD_REQUEST, text).into_response());
     };
     let redirect_uris = &app.registration.redirect_uris;

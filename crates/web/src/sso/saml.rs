@@ -326,14 +326,15 @@ pub(super) fn unmet(
     let mut advice = PageSection::new("For admins");
     if matches!(why, Unmet::NameFormat { .. }) {
         let command = format!("quorid app modify {name} --subject id|mail");
-        advice = advice.setting("To give it another NameID", command);
+        advice = advice.setting("To send the app a different NameID", command);
     }
     // A level that is known is never ignored.
     if asked.levels.is_empty() {
         let command = format!("quorid app modify {name} --saml-strict=false");
-        advice = advice.setting("To ignore this part of its requests", command);
+        advice = advice.setting("To ignore this part of the app's requests", command);
     } else {
-        advice = advice.lead("The user has no login method for this level, or has not used it.");
+        advice =
+            advice.lead("The user has no login method that meets this level, or did not use one.");
     }
     let language = request.language(None);
     let form = PageForm {

@@ -71,7 +71,10 @@ async fn begin(request: &SsoHttpRequest) -> Result<BrowserReply, ServiceError> {
     };
     let (service, keys) = (request.service(), request.keys().await?);
     let Some(app) = service.sso().saml_app(&asked.issuer)? else {
-        return reject("", &"no enabled app has its Issuer as entity ID");
+        return reject(
+            "",
+            &"its Issuer does not match the entity ID of any enabled app",
+        );
     };
     let relay_state = request.parameter("RelayState");
     if relay_state.len() > STATE_BYTES_MAX {

@@ -132,7 +132,7 @@ pub(crate) async fn enable(args: ActivationArgs, context: &Context) -> CommandRe
     };
     for hold in holds.iter().filter(|hold| hold.comes_back()) {
         context.out.warn(&format!(
-            "{hold} had disabled {}, and will do so again unless you change the user there",
+            "{hold} had disabled {}, and will do so again unless you change the user's status in that system",
             account.login_name
         ));
     }

@@ -37,8 +37,8 @@ pub(super) async fn run(args: DormantArgs, context: &Context) -> CommandResult {
     let total = report.total;
     if report.held {
         context.out.warn(&format!(
-            "too many users are inactive, so none are warned or disabled; to approve them: quorid cluster settings \
-             --set dormant_limit={total}"
+            "too many users are inactive, so none are warned or disabled; to approve this many: quorid cluster \
+             settings --set dormant_limit={total}"
         ));
     }
     let mut table = TextTable::new(&["username", "last login", "disabled at", "mail"]);

@@ -43,7 +43,7 @@ fn within_a_week(text: &str) -> Result<Duration, String> {
         Ok(span)
     } else {
         Err(format!(
-            "`{text}` is more than a week; create another link when it is needed"
+            "`{text}` is more than a week; choose a shorter lifetime, and create another link when it is needed"
         ))
     }
 }
@@ -76,7 +76,7 @@ pub(crate) async fn run(args: PasswordLinkArgs, context: &Context) -> CommandRes
 
 pub(crate) fn show(link: &CreatePasswordLinkResponse, context: &Context) -> CommandResult {
     let note = format!(
-        "the link works once, until {}, for anyone who has it",
+        "the link works once and is valid until {}; anyone who has it can use it",
         time(link.expire_time)
     );
     context.out.note(&note);

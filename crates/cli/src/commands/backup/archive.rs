@@ -223,7 +223,8 @@ impl Chosen {
                 .any(|key| !recipients.contains(&key.to_string()))
         {
             out.warn(&format!(
-                "new backups are encrypted to the key of the restored point, {}; if that key was replaced since, run: quorid backup set --new-key",
+                "new backups are encrypted to the key that was in use at the restored point, {}; if that key has \
+                 since been replaced, run: quorid backup set --new-key",
                 recipients.join(", ")
             ));
         }

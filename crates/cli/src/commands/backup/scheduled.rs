@@ -163,9 +163,9 @@ async fn set(args: SetArgs, context: &Context) -> CommandResult {
     let private = key.as_ref().map(|(_, private)| private.as_str());
     let changed = context.client.change_site(change).await;
     if let (Err(quorid_api::Error::Unavailable(_)), Some(private)) = (&changed, private) {
-        context
-            .out
-            .warn(&format!("the new key may be in use: {private}"));
+        context.out.warn(&format!(
+            "the new key may be in use already, so save it: {private}"
+        ));
     }
     let json = json!({ "settings": changed?.backups, "backup_key": private });
     let text = private.map_or_else(String::new, |private| {

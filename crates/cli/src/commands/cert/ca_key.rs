@@ -79,7 +79,7 @@ pub(crate) fn recover<'a>(
     })?;
     let authority = open(sealed, &keys)?.ok_or_else(|| {
         CommandFailure::input("this backup key does not decrypt the CA key").hint(
-            "the cluster's current backup key; if it was changed in the console, the previous one",
+            "the cluster's current backup key, or the previous one if the key was changed in the console",
         )
     })?;
     if !is_in(trusted, &authority)? {

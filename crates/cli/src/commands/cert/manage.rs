@@ -101,7 +101,7 @@ pub(super) async fn run(args: ManageArgs, context: &Context) -> CommandResult {
             missing.name
         );
         return Err(CommandFailure::partly_done(Cause::Certificate, why)
-            .hint("run this again once it responds"));
+            .hint("run this again once the server responds"));
     }
     Ok(())
 }

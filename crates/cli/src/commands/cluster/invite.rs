@@ -159,7 +159,8 @@ pub(crate) async fn server(args: InviteServerArgs, context: &Context) -> Command
             inviter.confirm_joined().await;
             let command = place.command(&name, &request);
             let next = json!({ "server": name, "member": false, "next": command });
-            let line = format!("{name} has its certificate; once it runs: {command}");
+            let line =
+                format!("{name} has its certificate; after you start the server, run: {command}");
             return context.out.result(&next, escape(&line));
         }
         let joined = inviter.while_held(join(&place, &name, &request, context));

@@ -141,7 +141,7 @@ pub(super) async fn remove(args: RemoveServerArgs, context: &Context) -> Command
         require_confirmation(ask_interruptibly(question).await?, "nothing was changed")?;
     } else if view.servers.iter().any(|it| it.name == args.name) {
         let consequence = format!(
-            "{} stops, and its data directory cannot be used again",
+            "{} will stop, and its data directory cannot be used again",
             args.name
         );
         args.confirmation.require(&consequence, context).await?;

@@ -162,11 +162,10 @@ pub(super) fn explain_missing_leader(
             view.term
         );
         let failure = CommandFailure::unavailable(Cause::NoLeader, message);
-        return Some(failure.hint("quorid cluster leader --watch shows when one is elected"));
+        return Some(failure.hint("quorid cluster leader --watch shows when a leader is elected"));
     }
     let message = format!(
-        "no leader is known: {} of {} voters are not responding ({}), and changes and linearizable reads need a \
-         majority",
+        "no leader is known: {} of {} voters are not responding ({}); changes and linearizable reads need a majority",
         silent.len(),
         voters().count(),
         silent.join(", ")
@@ -274,8 +273,8 @@ pub(crate) fn to_text(
     for (server, status) in answers(members).filter(|(_, it)| it.clock_is_wrong) {
         let (name, ahead) = (escape(&server.name), status.clock_ahead_ms());
         lines.push(format!(
-            "the clock of {name} is {} s {} compared with the other servers, and {name} cannot become leader until \
-             it is corrected; on its host, run: timedatectl",
+            "the clock of {name} is {} s {} compared with the other servers; {name} cannot become leader until its \
+             clock is corrected; on its host, run: timedatectl",
             ahead.unsigned_abs() / 1000,
             if ahead < 0 { "behind" } else { "ahead" },
         ));
@@ -309,8 +308,8 @@ fn lease_line(members: &[ClusterMemberStatus]) -> Option<String> {
         statuses().filter(|status| status.level >= quorid_directory::FeatureLevel::LIFECYCLE.0);
     let apart_ms = able.filter_map(|status| status.round_trip_ms).max()?;
     (apart_ms >= FAR_APART_MS).then(|| format!(
-        "the servers are up to {apart_ms} ms apart; with read leases, each serves reads locally, but changes take \
-         longer: quorid cluster settings --set read_lease=2s"
+        "the servers are up to {apart_ms} ms apart; read leases let each server answer reads locally, but make \
+         changes take longer; to enable them: quorid cluster settings --set read_lease=2s"
     ))
 }
 
@@ -338,8 +337,8 @@ fn disk_warnings(members: &[ClusterMemberStatus]) -> Vec<String> {
             bytes(status.disk_reserve_bytes),
         );
         warnings.push(format!(
-            "the disk of {name} has {free} free, and needs 25% more than its reserve of {reserve}: enlarge it, or \
-             free up space"
+            "the disk of {name} has {free} free, but needs 25% more than its reserve of {reserve}: enlarge the disk, \
+             or free up space"
         ));
     }
     if answers(members).any(|(_, status)| status.creates_refused) {
@@ -360,8 +359,8 @@ fn expiry_warnings(members: &[ClusterMemberStatus], authority_dir: &Path) -> Vec
         if status.public_certificate_expires_soon {
             let at = time_of_ms(status.public_certificate_expires_ms);
             warnings.push(format!(
-                "the public certificate of {name} expires at {at}, and browsers reject it after that; renew it with \
-                 its issuer, and copy it to the server"
+                "the public certificate of {name} expires at {at}, after which browsers will reject it; renew it \
+                 with its issuer, and copy it to the server"
             ));
         }
         let (own, authority) = (status.certificate_expires_ms, status.authority_expires_ms);
@@ -387,8 +386,8 @@ fn expiry_warnings(members: &[ClusterMemberStatus], authority_dir: &Path) -> Vec
             (String::new(), "")
         };
         warnings.push(format!(
-            "the certificate of {name} expires at {at}, and nobody can connect to {name} after that; create a new \
-             one on the host that has the CA key, and copy it to {name}: quorid cert server {name}{hosts} --ca {} \
+            "the certificate of {name} expires at {at}, after which nobody can connect to {name}; create a new one \
+             on the host that has the CA key, and copy it to {name}: quorid cert server {name}{hosts} --ca {} \
              --force{others}",
             escape(&authority_dir.display().to_string())
         ));
@@ -442,7 +441,7 @@ impl FeatureLevels {
         let names: Vec<_> = older.map(|(server, _)| escape(&server.name)).collect();
         (!names.is_empty()).then(|| {
             format!(
-                "some servers support feature level {}; install that version on {} too",
+                "some servers support feature level {}; install the same Quorid version on {} too",
                 self.any,
                 names.join(", ")
             )

@@ -140,7 +140,8 @@ pub(crate) async fn run(args: KeycloakArgs, context: &Context) -> CommandResult 
     drop(survey);
     if let Some(other) = planner.other_realm().filter(|_| !args.merge_realms) {
         let why = format!(
-            "another realm was already migrated, `{other}`; the users of each would have access to the apps of both"
+            "another realm was already migrated, `{other}`; the users of each realm would have access to the apps of \
+             both"
         );
         return Err(CommandFailure::input(why)
             .hint("use a separate cluster for each realm, or --merge-realms"));
@@ -378,7 +379,7 @@ fn check_persons(
     context: &Context,
 ) -> CommandResult {
     let why = format!(
-        "`{}` has no human users: they may be in other files, or the export comes from Keycloak's console",
+        "`{}` has no human users: they may be in other files, or the export may have come from Keycloak's console",
         args.path.display()
     );
     if survey.has_persons() {
@@ -409,7 +410,10 @@ async fn warn_of_sessions(site: &Site, context: &Context) -> CommandResult {
             .any(|stored| stored.name == setting.as_str() && stored.value > limit_ms)
         {
             let minutes = limit_ms / 60_000;
-            context.out.warn(&format!("sessions last longer here than in Keycloak: quorid cluster settings --set {setting}={minutes}m"));
+            context.out.warn(&format!(
+                "sessions last longer here than in Keycloak; to match Keycloak: quorid cluster \
+                settings --set {setting}={minutes}m"
+            ));
         }
     }
     Ok(())
@@ -481,7 +485,7 @@ fn other_passkey_hosts(
         .zip(are_used)
         .any(|(party, is_used)| is_used && party.is_none())
     {
-        let why = "some users have passkeys, which work only on Keycloak's domain, and the export does not include \
+        let why = "some users have passkeys, which work only on Keycloak's domain, but the export does not include \
             that domain";
         return Err(CommandFailure::usage(why).hint("--keycloak-host HOST"));
     }

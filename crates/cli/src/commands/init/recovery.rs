@@ -111,7 +111,7 @@ impl RecoveryOptions {
         let Some(file) = &self.from_backup else {
             if !self.keys.identities.is_empty() {
                 return Err(CommandFailure::usage(
-                    "--identity is the key for --from-backup",
+                    "--identity can only be used with --from-backup",
                 ));
             }
             if self.archive.are_given() {

@@ -25,8 +25,8 @@ use crate::{
     },
 };
 
-const DRILL_NEXT: &str =
-    "check the data with `quorid user list`; leave DNS alone, and use your hosts file to log in";
+const DRILL_NEXT: &str = "check the data with `quorid user list`; to log in, leave DNS alone and point the domain to this host in your \
+     hosts file";
 
 pub(super) struct Report<'a> {
     pub(super) cluster_id: String,

@@ -273,7 +273,7 @@ pub(super) async fn add(
         .filter(|it| it.links > 0 && former_issuer != output.settings().issuer)
     {
         context.out.warn(&format!(
-            "{} links work only with the previous issuer, {}",
+            "{} account links work only with the previous issuer, {}",
             before.links,
             escape(&former_issuer)
         ));

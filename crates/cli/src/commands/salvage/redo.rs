@@ -266,7 +266,8 @@ impl<'a> LostChangeWriter<'a> {
             if self.later(id).is_some_and(|it| it.has_new_password) {
                 self.warn(
                     effect,
-                    "its password is unchanged, because someone or an earlier run has since set it in the cluster",
+                    "its password is unchanged, because it has since been set in the cluster by a person or an \
+                     earlier run",
                 );
             } else {
                 let hash = self.password_hash(effect)?;

@@ -65,7 +65,7 @@ async fn remove(RemoveArgs { id }: RemoveArgs, context: &Context) -> CommandResu
     let (client, read) = (&context.client, Read::Linearizable);
     let ids = Vec::from_iter(client.sso().await?.saml_keys.into_iter().map(|it| it.id));
     if !ids.contains(&id) || ids.len() == 1 {
-        let why = format!("`{id}` is not a SAML key, or is the only one");
+        let why = format!("`{id}` is not a SAML key, or is the only SAML key");
         return Err(CommandFailure::usage(why).hint("quorid sso show"));
     }
     let names = Names::read(client, read).await?;

@@ -175,8 +175,8 @@ impl SsoAppCliOutput {
             String::new()
         };
         tried.iter().any(|list| !list.is_empty()).then(|| {
-            format!("anyone can add a URL to this list, so accept only the app's own: quorid app modify {name} \
-                --redirect-uri URI, or --logout-uri URI{full}")
+            format!("anyone can add a URL to this list, so accept only URLs that belong to the app: quorid app \
+                modify {name} --redirect-uri URI, or --logout-uri URI{full}")
         })
     }
 

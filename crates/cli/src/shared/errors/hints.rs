@@ -28,7 +28,7 @@ pub(crate) fn of_refusal(rejected: &Rejected) -> Option<String> {
     let detail = |key| rejected.metadata.get(key).map(String::as_str);
     let hint = match rejected.reason {
         Reason::PasswordNeeded => {
-            "--password prompts for it; --password-stdin and --password-file read it"
+            "--password prompts for the password; --password-stdin and --password-file read it"
         }
         Reason::LoginNeeded => "again with --user USERNAME, or with an admin's --cert and --key",
         Reason::OperatorNeeded => {
@@ -40,8 +40,8 @@ pub(crate) fn of_refusal(rejected: &Rejected) -> Option<String> {
         Reason::NotPermitted if detail("visible_attributes").is_some() => {
             let needed = detail("visible_attributes")?;
             &format!(
-                "again with --user USERNAME of a service account or a user with a role; or, as an admin, make it \
-                 visible to everyone: quorid cluster settings --set visible_attributes={needed}"
+                "again with --user USERNAME of a service account or a user with a role; or, as an admin, make the \
+                 attribute visible to everyone: quorid cluster settings --set visible_attributes={needed}"
             )
         }
         Reason::NotPermitted if detail("unconfirmed").is_some() => {
@@ -141,7 +141,7 @@ pub(crate) fn of_tls(error: &TlsError) -> &'static str {
                 "check the clocks of both hosts; renew the server's certificate with `quorid cert`"
             }
             Remedy::Name => {
-                "use an address that is in the server's certificate, or renew it with this host added"
+                "use an address that is in the server's certificate, or renew the certificate with this address added"
             }
             Remedy::Port => "check the port: it must be the server's client address",
             Remedy::OwnCertificate => {

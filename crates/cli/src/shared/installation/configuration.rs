@@ -96,7 +96,7 @@ impl LocalServerInstallation {
             "" => HTTP_EXAMPLE.to_owned(),
             // This port has no TLS, so it is never opened to more networks than at the other server.
             theirs if listen.would_widen(theirs) => format!(
-                "# The other servers have a port for reverse proxies. Enter this host's address for it.\n# \
+                "# The other servers have a port for reverse proxies. Enter this host's address in http_listen.\n# \
                  http_listen = {}\n# http_proxies = {}\n",
                 quoted(theirs),
                 toml::Value::from(http_proxies.clone())
@@ -135,8 +135,8 @@ impl LocalServerInstallation {
             String::new()
         } else {
             format!(
-                "\n# Any other setting overrides these, including one made with a command or in the \
-                 console.\n{fallback}"
+                "\n# These are fallbacks: a value set anywhere else, including with a command or in the console, \
+                 overrides them.\n{fallback}"
             )
         };
         let mail = mail
@@ -230,7 +230,7 @@ impl LocalServerInstallation {
         if !shared.url.is_empty() && !has_way_in {
             gaps.push(format!(
                 "this server has no public certificate for {}: set tls.public_cert and tls.public_key in {config} \
-                 before you point DNS to it",
+                 before you point DNS to this server",
                 shared.url
             ));
         }

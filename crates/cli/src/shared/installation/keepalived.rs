@@ -96,7 +96,7 @@ vrrp_instance quorid {{
                 "{CONFIG} contains a different configuration"
             ))
             .hint(format!(
-                "merge the output of `quorid keepalived {address}` into it"
+                "merge the output of `quorid keepalived {address}` into that file"
             )));
         }
         let path = env::var_os("PATH").unwrap_or_default();

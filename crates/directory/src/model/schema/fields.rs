@@ -136,8 +136,8 @@ const FIELDS: &[Field] = {
         field(Access, "never_dormant", "Exempt from inactivity policy")
             .hint("The account is not disabled for inactivity."),
         field(Access, "role", "Role").hint(
-            "Help desk, User manager and Admin each include the one before, starting with \
-         Reader. Auditor is a Reader who also sees changes, logins and access reports.",
+            "Reader, Help desk, User manager and Admin each add permissions to the previous role. An Auditor is a \
+             Reader who can also see changes, logins and access reports.",
         ),
         field(Access, "opens_app", "Apps")
             .hint("Client IDs of the apps that members have access to, one per line."),
@@ -164,7 +164,7 @@ const FIELDS: &[Field] = {
          without approval.",
         ),
         field(Membership, "longest_membership", "Maximum duration")
-            .hint("How long they can stay: from 1m to 24h. The default is 1h."),
+            .hint("How long a temporary membership can last: from 1m to 24h. The default is 1h."),
         field(Membership, "follows_claim", "Provider claims").hint(
             "PROVIDER:CLAIM=VALUE, such as gitlab:groups=acme/web. Users join and leave the \
          group when they log in via that provider.",
@@ -181,14 +181,14 @@ const FIELDS: &[Field] = {
         field(Login, "open_to", "Open to"),
         field(Provisioning, "scim_address", "SCIM URL"),
         field(Provisioning, "scim_adopts", "Adopt existing users")
-            .hint("Takes over the target's users and groups with the same names."),
+            .hint("Takes over users and groups at the target that have matching names."),
         field(Provisioning, "scim_deletes", "Delete at the target").hint(
-            "Deletes a user once it can no longer be restored here. Otherwise it stays \
-         deactivated.",
+            "Deletes a user at the target once the user can no longer be restored here. Otherwise the user stays \
+             deactivated.",
         ),
         field(Provisioning, "scim_user_name", "SCIM username"),
         field(Provisioning, "scim_lacks", "Unsupported SCIM features")
-            .hint("These are never tried. One per line."),
+            .hint("Quorid never tries to use these features. One per line."),
         field(Provisioning, "scim_brakes_creation", "Hold mass creation")
             .hint("Applies the deletion threshold to new users too."),
         field(Provisioning, "scim_token_address", "SCIM token URL")
@@ -205,7 +205,7 @@ const FIELDS: &[Field] = {
         field(Provider, "provider_creates", "Create users")
             .hint("Admitted users get an account at their first login."),
         field(Provider, "provider_links_by", "Link by claim").hint(
-            "A claim that equals the external IDs of a SCIM client, such as oid=provisioning.",
+            "A claim whose value matches the external IDs from a SCIM client, such as oid=provisioning.",
         ),
         field(Provider, "provider_trusted_amr", "Trusted MFA methods")
             .hint("Values of the amr claim that count as MFA, one per line."),
@@ -217,11 +217,11 @@ const FIELDS: &[Field] = {
             "provider_allows_local_logins",
             "Allow local logins",
         )
-        .hint("Its accounts can also get a password or a passkey."),
+        .hint("This provider's users can also have a password or a passkey."),
         field(Provider, "provider_allows_guests", "Allow guests")
             .hint("Admits the guests of an Entra ID tenant."),
         field(Provider, "provider_confirms_names", "Trust usernames")
-            .hint("The usernames of its new accounts need no confirmation."),
+            .hint("Users that this provider creates do not need their usernames confirmed."),
         field(Migration, "former_subject", "Former subject")
             .hint("The user's ID at the previous identity server."),
         field(Migration, "token_format", "Token format"),
@@ -231,15 +231,14 @@ const FIELDS: &[Field] = {
             "Introspects only its own audience",
         ),
         field(Migration, "role_filter", "Role filter")
-            .hint("Shared roles that appear in its tokens, or * for all. One per line."),
+            .hint("Shared roles that appear in this app's tokens, or * for all. One per line."),
         field(Migration, "fixed_role", "Fixed roles")
             .hint("Shared roles that every user has in this app, one per line."),
         field(Migration, "default_scope", "Default scopes"),
         field(Migration, "optional_scope", "Optional scopes"),
         field(Migration, "token_audience", "Token audiences"),
         field(Migration, "redirect_pattern", "Redirect URI patterns").hint(
-            "A pattern allows nothing. It only selects the denied URIs that are listed for \
-         approval.",
+            "A pattern does not allow any URI by itself. Denied URIs that match it are listed for approval.",
         ),
         field(Migration, "logout_pattern", "Logout URI patterns"),
         field(Migration, "pkce_optional", "PKCE optional")
@@ -252,7 +251,7 @@ const FIELDS: &[Field] = {
         .hint("Replaces the refresh token lifetime for logins with offline_access."),
         field(Migration, "machine_subject", "Machine subject"),
         field(Migration, "shared_role", "Shared role")
-            .hint("A role of the members that any client can see in tokens."),
+            .hint("A role that the group's members have and that any client can see in tokens."),
         field(Migration, "group_path", "Group path")
             .hint("The group's path at the previous identity server."),
         field(Other, "external_id", "External ID")

@@ -20,11 +20,12 @@ const SCOPE: &str = "a name such as billing:read, without spaces, `=`, `\"` and 
 const OWN_SCOPE: &str = "a name that is not an OpenID Connect scope, such as billing:read";
 const GRANT: &str = "an API and its scope, or an app and its role, such as billing:read";
 const CLAIM: &str = "a claim and an attribute, such as badge=employee_number";
-const OWN_CLAIM: &str = "a claim whose name has no meaning in tokens yet, such as badge or mail";
+const OWN_CLAIM: &str = "a claim name that is not reserved, such as badge or mail";
 const SAML_ATTRIBUTE: &str =
     "a name and a value with at most one claim in braces, such as mail={email}";
 const MAPPED_CLAIM: &str = "a name of up to 8 parts, and a value with at most one claim in braces, such as realm_access.roles={roles}";
-const FREE_CLAIM: &str = "a claim that has no meaning in tokens yet, or one of preferred_username, name, given_name, family_name, groups and roles";
+const FREE_CLAIM: &str = "a claim name that is not reserved, or one of preferred_username, name, given_name, \
+    family_name, groups and roles";
 const FLOW: &str =
     "authorization_code, refresh_token, device_code, client_credentials or token_exchange";
 const SCIM_FEATURE: &str = "groups, patch, put, read, external_id_filter, name_filter, mail_filter, active_path, \
@@ -412,8 +413,8 @@ mod tests {
                 Ok("https://example.org/badge=title"),
             ),
             (Claim, "badge", Err("badge=employee_number")),
-            (Claim, "sub=mail", Err("no meaning")),
-            (Claim, "Email=phone", Err("no meaning")),
+            (Claim, "sub=mail", Err("not reserved")),
+            (Claim, "Email=phone", Err("not reserved")),
             (Subject, "mail", Ok("mail")),
             (Subject, "phone", Err("login_name")),
             (ClientId, "CloudDesktop", Ok("CloudDesktop")),

@@ -64,7 +64,7 @@ pub(super) fn translate(source: &Client, has_logins: bool, record: &mut Record) 
     patterns.dedup();
     if !patterns.is_empty() {
         let text = format!(
-            "needs exact URIs for `{}`; the URIs it requests are listed for you to accept",
+            "needs exact URIs instead of `{}`; the URIs it requests are listed for you to accept",
             patterns.join("`, `")
         );
         record.advise(text, "app show", "");
@@ -95,7 +95,7 @@ pub(super) fn translate(source: &Client, has_logins: bool, record: &mut Record) 
         let options = bases.iter().map(|base| format!("--redirect-uri {base} "));
         let options = format!("{}--path-wildcards", options.collect::<Vec<_>>().concat());
         record.advise(
-            "can keep its deep links, if it uses PKCE",
+            "can keep its deep links if it uses PKCE",
             "app modify",
             options,
         );

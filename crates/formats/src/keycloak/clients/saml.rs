@@ -27,7 +27,7 @@ pub(super) fn translate(source: &Client, record: &mut Record) {
     match source.attribute("saml_name_id_format").as_str() {
         "email" => record.put(SUBJECT, "mail"),
         format @ ("persistent" | "transient") => record.note(format!(
-            "gets each user's Keycloak ID as `NameID`, instead of a {format} name"
+            "gets each user's Keycloak ID as `NameID`, instead of a {format} identifier"
         )),
         _ => record.put(SUBJECT, "login_name"),
     }

@@ -14,13 +14,15 @@ const X_FORWARDED_PROTO: &str = "x-forwarded-proto";
 /// Reason why the client's address cannot be determined from the headers that a reverse proxy sent.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub(super) enum ForwardedError {
-    #[error("sends no address of its clients; configure it to add the header X-Forwarded-For")]
+    #[error(
+        "does not send its clients' IP addresses; configure it to add the header X-Forwarded-For"
+    )]
     Unnamed,
     /// The headers `X-Forwarded-For` and `Forwarded` name different clients. A proxy usually sets
     /// one of them, and passes on the other one as the client sent it.
     #[error(
-        "sends X-Forwarded-For and Forwarded with different clients; configure it to remove the one that it does not \
-         set itself"
+        "sends X-Forwarded-For and Forwarded with different client addresses; configure it to remove the header that \
+         it does not set itself"
     )]
     Ambiguous,
 }

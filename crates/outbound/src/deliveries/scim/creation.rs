@@ -362,7 +362,7 @@ impl Sender<'_> {
         {
             return failure;
         }
-        let why = "it responded to the creation with another user's account; check that account in the app";
+        let why = "it responded to the create request with another user's account; check that account in the app";
         Failure::new(Blame::Object, why)
     }
 
@@ -370,8 +370,8 @@ impl Sender<'_> {
         if self.remote.options.adopts {
             "; a match that is inactive or belongs to someone else is not adopted, so rename or delete it in the app"
         } else {
-            "; to adopt the existing entry with this name, set scim_adopts, which works if a search of the app finds \
-             it"
+            "; to adopt the existing entry with this name, set scim_adopts; this works only if a search in the app \
+             finds the entry"
         }
     }
 }

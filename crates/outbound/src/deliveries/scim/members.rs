@@ -48,12 +48,12 @@ impl Remote {
             }
             Lookup::Absent => Err(Failure::new(
                 Blame::Object,
-                "the group no longer exists in the app; a comparison recreates it",
+                "the group no longer exists in the app; the next comparison recreates it",
             )),
             Lookup::Found(_) if failure.is(StatusCode::NOT_FOUND) => {
                 let mut failure = failure;
                 failure.text +=
-                    "; if it does not support PATCH for groups, add patch to scim_lacks";
+                    "; if the app does not support PATCH for groups, add patch to scim_lacks";
                 Err(failure)
             }
             Lookup::Found(_) | Lookup::Unreadable => Err(failure),
@@ -140,7 +140,8 @@ impl Remote {
                 self.remove_by_value(group, Some(&shown), users).await
             }
             (Some(mut failure), _) if is_gone => {
-                failure.text += "; if it expects the members to remove as values, add member_filter to scim_lacks";
+                failure.text += "; if the app expects removed members to be listed as values, add member_filter to \
+                    scim_lacks";
                 Err(failure)
             }
             (failure, _) => Err(failure.unwrap_or_else(stays_member)),
@@ -224,7 +225,7 @@ impl Remote {
                 }
                 Err(Failure::new(
                     Blame::Object,
-                    "it accepts the member, but does not show it",
+                    "it accepts the member, but does not show that member in the group",
                 ))
             }
             Lookup::Found(after) if !is_added && listed(&after, users) > 0 => Err(stays_member()),
@@ -291,6 +292,7 @@ fn stays_member() -> Failure {
 }
 
 pub(super) fn no_put() -> Failure {
-    let why = "it does not accept PATCH for this, and a PUT of the group could remove members that it does not show";
+    let why = "it does not accept PATCH for this change, and a PUT of the group could remove members that it does \
+        not show";
     Failure::new(Blame::Object, why).with_status(StatusCode::METHOD_NOT_ALLOWED)
 }

@@ -218,6 +218,7 @@ fn still_active(user: &Resource, names: &[String]) -> Failure {
 }
 
 fn unseen() -> Failure {
-    let why = "it had an account for this user, but neither shows it nor confirms that it is gone; check in the app";
+    let why = "it had an account for this user, but neither shows the account nor confirms that it is gone; check in \
+        the app";
     Failure::new(Blame::Object, why)
 }

@@ -340,7 +340,9 @@ impl Remote {
         }
         let resources = Vec::from_iter(entries(listed).iter().cloned().filter_map(Resource::new));
         if resources.is_empty() && total > Some(0) && path.contains("?filter=") {
-            return Err(no_scim("counts resources, but contains none with an id"));
+            return Err(no_scim(
+                "reports matching resources, but contains none with an id",
+            ));
         }
         self.shows_in_lists |= !resources.is_empty() && path.starts_with(Kind::User.path());
         Ok(Page {

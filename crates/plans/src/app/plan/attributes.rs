@@ -119,8 +119,8 @@ impl Stored<'_> {
                 let name = &spec.name;
                 spec.warnings.push(format!(
                     "`{name}` keeps its keys, although they differ from those in its metadata document; to replace \
-                     them, run `quorid user modify {name} --clear client_key --clear client_keys_address` and \
-                     then this command again"
+                     them, run `quorid modify {name} --clear client_key --clear client_keys_address` and then this \
+                     command again"
                 ));
             }
         }

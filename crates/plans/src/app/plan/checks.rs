@@ -79,7 +79,7 @@ fn check_groups(spec: &CheckedSpec, after: &DirectoryObject) -> Result {
     }
     if spec.has_groups() && !is_audience {
         let why = format!("`{name}` is an M2M app, so groups cannot be given access to it");
-        let hint = format!("quorid group add GROUP {name} makes it a member");
+        let hint = format!("quorid group add GROUP {name}, to make the app a member of a group");
         return Err(Error::invalid(why).hint(hint));
     }
     Ok(())
@@ -135,7 +135,7 @@ fn hints(violation: &Violation, name: &str, old: &App<'_>, new: &App<'_>) -> Vec
             hints
         }
         Violation::PublicWithoutLogin | Violation::PushedWithoutLogin => one(REDIRECT_HINT),
-        Violation::AudienceOption(_) => one("the same option for the API that it calls"),
+        Violation::AudienceOption(_) => one("the same option on the API that this app calls"),
         Violation::PublicWithKey if old.is_client => {
             vec![format!(
                 "quorid modify {name} --clear public_client, or --clear client_key"

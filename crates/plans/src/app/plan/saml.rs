@@ -162,7 +162,7 @@ fn missing_attributes(
                 "--saml-scope DOMAIN".to_owned()
             } else {
                 format!(
-                    "`quorid user modify {} --add {SAML_REQUESTED_ATTRIBUTE}={name}`",
+                    "`quorid modify {} --add {SAML_REQUESTED_ATTRIBUTE}={name}`",
                     spec.name
                 )
             };
@@ -180,6 +180,6 @@ fn replaced_by_preset(spec: &CheckedSpec, stored: Stored<'_>) -> Option<String> 
         .iter()
         .find(|pair| !kept.contains(pair))?;
     Some(format!(
-        "this replaces the attribute {former}; to keep it too, give it as --saml-attribute"
+        "this replaces the attribute {former}; to keep it too, pass it with --saml-attribute"
     ))
 }

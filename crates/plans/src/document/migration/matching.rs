@@ -139,7 +139,7 @@ impl<'a> Matcher<'a> {
         let baseline = Baseline::parse(last);
         if is_deleted && !baseline.has(GONE, "") {
             return refused(Error::input("it was deleted here").hint(format!(
-                "quorid restore, or quorid purge, with `{}`",
+                "quorid restore or quorid purge for `{}`",
                 stored.name
             )));
         }

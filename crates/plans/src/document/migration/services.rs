@@ -51,7 +51,8 @@ impl Migration<'_> {
         if !source.restrictions.is_empty() {
             let reasons = source.restrictions.join(", and ");
             warnings.push(if was_disabled || !last.has(usual_name(DISABLED), "true") {
-                format!("is disabled, because {reasons}; once you have restricted it here: quorid enable {name}")
+                format!("is disabled, because {reasons}; once you have restricted access to it in Quorid, run: \
+                    quorid enable {name}")
             } else {
                 format!("was enabled here, although {reasons}")
             });

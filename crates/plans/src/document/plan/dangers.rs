@@ -28,7 +28,7 @@ impl Plan<'_> {
         } else if !before.is_subset(&after) && !self.has_enabled(&after, client).await? {
             let lost = Vec::from_iter(before.difference(&after).map(String::as_str));
             dangers.push(format!(
-                "no admin account would remain without {}",
+                "no admin account would remain after the removal of {}",
                 lost.join(", ")
             ));
         }

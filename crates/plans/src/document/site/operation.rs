@@ -20,8 +20,8 @@ use crate::{
     source_spec::non_default,
 };
 
-const WITHOUT_KEYS: &str = "without `recipients`, backups are encrypted with the key from `quorid init` again if a \
-    server has one, and are otherwise not encrypted";
+const WITHOUT_KEYS: &str = "without `recipients`, backups revert to the key from `quorid init` if a server has one; \
+    otherwise they are not encrypted";
 
 /// Compares mail and backups. A whole directory without a table has none of its settings.
 pub(in crate::document) async fn mail_and_backups(

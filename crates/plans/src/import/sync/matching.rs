@@ -69,8 +69,8 @@ pub(super) fn find(
     let name = &account.login_name;
     if found.is_by_name && record.has_derived_name {
         return Err(format!(
-            "the derived username `{name}` is taken; if this is the same user, give that account \
-             the row's {}, and otherwise give the row a username",
+            "the derived username `{name}` is taken; if this is the same user, give that account the row's {}; \
+             otherwise give the row a username",
             source.key_name()
         ));
     }
@@ -90,8 +90,8 @@ pub(super) fn find(
     if key.is_some() && source.key(schema, &account.attributes).is_some() {
         let key_name = source.key_name();
         return Err(format!(
-            "the account `{name}` has another {key_name}; if that user has left, rename the account \
-             and run `quorid free-name {name}`"
+            "the account `{name}` has a different {key_name}; if that user has left, rename the account and run \
+             `quorid free-name {name}`"
         ));
     }
     // It would keep that source's groups, and that source could no longer disable it.

@@ -239,8 +239,8 @@ impl Planner {
         let name = &found.account.login_name;
         if self.staff.has_role(name) {
             return Err(format!(
-                "the local account `{name}` has a role, and must work without the source; rename it, \
-                 or remove its role and sync once with --adopt"
+                "the local account `{name}` has a role, so it must not depend on the source; rename it, or remove \
+                 its role and sync once with --adopt"
             ));
         }
         // A live source replaces the password and may give a role, while API tokens stay unseen.

@@ -216,7 +216,7 @@ impl Status {
             let holds = Hold::list(true, holds.map(String::as_str));
             let holds = Vec::from_iter(holds.iter().map(Hold::to_string)).join(", ");
             return Some(format!(
-                "the user stays disabled ({holds}) until `quorid enable`"
+                "the user stays disabled ({holds}) until you run `quorid enable`"
             ));
         }
         let stored = End::of(account);

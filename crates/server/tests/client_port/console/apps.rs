@@ -235,7 +235,7 @@ async fn the_fields_for_login_requirements_name_their_consequence() {
             .await;
         for text in [
             consequence,
-            "Authentication policies page shows whom this affects",
+            "Authentication policies page shows who is affected",
         ] {
             assert!(page.contains(text), "{text}: {page}");
         }

@@ -231,8 +231,8 @@ fn explain(obstacle: Obstacle, revision: Revision) -> Error {
             "the {kind} {id} was purged, so its effect on access before its deletion at {deleted} is not known"
         )),
         Obstacle::MembersUnknown { group, deleted } => Error::Unknown(format!(
-            "the members of the group `{group}` before its deletion at {deleted} are not known: it was older than \
-             the history, and can no longer be restored"
+            "the members of the group `{group}` before its deletion at {deleted} are not known: the group predates \
+             the history and can no longer be restored"
         )),
     }
 }

@@ -50,7 +50,7 @@ pub enum InvalidLoginPageAppearance {
     Color,
     /// The file of the logo is too large.
     #[error(
-        "the logo is {bytes} bytes, and at most {} are allowed; try a smaller image",
+        "the logo is {bytes} bytes, but at most {} are allowed; try a smaller image",
         SsoConfiguration::LOGO_BYTES_MAX
     )]
     LogoSize {
@@ -62,7 +62,7 @@ pub enum InvalidLoginPageAppearance {
     LogoType,
     /// The file of an app's icon is too large.
     #[error(
-        "the icon is {bytes} bytes, and at most {} are allowed; try an SVG file, or 128 by 128 pixels",
+        "the icon is {bytes} bytes, but at most {} are allowed; try an SVG file, or an image of 128 by 128 pixels",
         LoginPageAppearance::ICON_BYTES_MAX
     )]
     IconSize {
@@ -169,7 +169,7 @@ fn check_text(text: SiteText, value: &str) -> Result<(), String> {
     let bytes_max = text.bytes_max();
     if value.len() > bytes_max {
         return Err(format!(
-            "it is {} bytes, and at most {bytes_max} are allowed",
+            "it is {} bytes, but at most {bytes_max} are allowed",
             value.len()
         ));
     }

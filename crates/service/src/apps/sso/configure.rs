@@ -73,7 +73,9 @@ pub enum SsoUpdateError {
         issuer: String,
     },
     /// The account that should get an icon is no app.
-    #[error("only an app can have an icon, and this account has no redirect URI")]
+    #[error(
+        "only an app can have an icon; this account is not an app, because it has no redirect URI"
+    )]
     NoApp,
     /// The icons of all apps would exceed their limit.
     #[error(

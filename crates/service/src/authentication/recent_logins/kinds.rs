@@ -74,7 +74,7 @@ labelled! {
         Expired: "expired", "account expired";
         NotYetValid: "not_yet_valid", "account not valid yet";
         Locked: "locked", "account locked after wrong passwords";
-        Throttled: "throttled", "not checked, after too many failures";
+        Throttled: "throttled", "not checked: too many failed attempts";
         SecondFactorNeeded: "second_factor_needed", "MFA required";
         WrongCode: "wrong_code", "wrong code";
         CodesLocked: "codes_locked", "too many wrong codes";
@@ -89,7 +89,7 @@ labelled! {
         NotVouched: "not_vouched", "account created or claimed without a login";
         NoApiAccess: "no_api_access", "no access to the app's API";
         NameUnconfirmed: "name_unconfirmed", "app requires a confirmed username";
-        AppClosed: "app_closed", "app disabled, or without this flow";
+        AppClosed: "app_closed", "app disabled, or flow not allowed";
     }
 }
 

@@ -103,7 +103,11 @@ fn list(visit: &Visit, report: &DormancyReport) -> PageSection {
         rows,
     ));
     if report.is_held() {
-        section = section.item(format!("This exceeds the limit of {}, so no user is warned or disabled until an admin raises it.", report.limit));
+        section = section.item(format!(
+            "This exceeds the limit of {}, so no user is warned or disabled until an \
+            admin raises the limit.",
+            report.limit
+        ));
     }
     if report.accounts.len() > ROWS_MAX {
         section = section.item(format!(

@@ -209,7 +209,7 @@ pub(crate) async fn upload(web: &Arc<Web>, head: &Parts, body: Body) -> Response
     let [Some(maps), Some(ignored)] = ["map", "ignore"].map(|name| options(visit.form.get(name)))
     else {
         let why = format!(
-            "Name {OPTIONS_MAX} columns at most. The command quorid import accepts any number."
+            "Enter at most {OPTIONS_MAX} columns. The command quorid import accepts any number."
         );
         return FORM.refuse(&visit, StatusCode::UNPROCESSABLE_ENTITY, &why);
     };

@@ -59,7 +59,7 @@ pub(super) async fn groups(
             "All users have access to this app. Once you add a group, only its members do."
         }
         (OpenTo::Everybody, _) => {
-            "Only a scope is required. Once you add a group, only its members get tokens."
+            "Anyone with a scope can get tokens. Once you add a group, only its members can."
         }
         (_, 0) => "No user has access, because no group is assigned.",
         _ if !is_app => "Only members of these groups get tokens for the API.",
@@ -106,7 +106,7 @@ pub(super) async fn groups(
             ..PageForm::default()
         };
         PageSection::new("Without groups")
-            .lead("This removes its groups and gives all users access.")
+            .lead("This removes the assigned groups and gives all users access.")
             .form(open)
     });
     Ok((groups, opening))

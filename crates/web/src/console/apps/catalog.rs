@@ -17,7 +17,8 @@ pub(super) fn step(number: u8) -> Badge {
 
 pub(super) fn page() -> Page {
     let mut page = Page::new("Add application")
-        .lead("Choose an application. Then set its URL and access, and copy its settings.")
+        .lead("Choose an application. Then enter its URL, choose who has access, and copy the settings into the \
+            application.")
         .section(custom())
         .section(presets());
     page.badges.push(step(1));

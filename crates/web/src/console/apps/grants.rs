@@ -99,7 +99,7 @@ fn scopes(
     let section = PageSection::new("Scopes").table(table);
     if scopes.is_empty() {
         return section.lead(
-            "This API has no scopes, so its tokens need no grant. Add scopes under Details.",
+            "This API has no scopes, so no grant is needed to get its tokens. Add scopes under Details.",
         );
     }
     let scope = HtmlFormField {
@@ -118,7 +118,7 @@ fn roles(
     rows: impl Iterator<Item = Vec<HtmlTableCell>>,
 ) -> PageSection {
     let role = HtmlFormField {
-        help: Some("As the app expects it, such as admin.".to_owned()),
+        help: Some("The role name that the app expects, such as admin.".to_owned()),
         is_required: true,
         ..HtmlFormField::new("role", "Role", visit.form.get("role"))
     };

@@ -20,7 +20,8 @@ use crate::{
 const FORM: FileForm = FileForm {
     role: Role::Operator,
     bytes_max: LoginPageAppearance::ICON_BYTES_MAX,
-    too_large: "Nothing was changed: the icon is larger than 32 KiB. Choose an SVG file, or 128 by 128 pixels.",
+    too_large: "Nothing was changed: the icon is larger than 32 KiB. Choose an SVG file, or an image of 128 by 128 \
+        pixels.",
     page: show,
 };
 

@@ -65,7 +65,7 @@ struct Form {
 
 const APP: Form = Form {
     title: "Add an OpenID Connect app",
-    lead: "Set up the application and choose who has access. Its settings follow in the next step.",
+    lead: "Set up the application and choose who has access. The next step shows the settings to copy.",
     submit: "Create app",
     url: Url::NewApp,
     flows: &[Flow::AuthorizationCode, Flow::RefreshToken],
@@ -102,8 +102,8 @@ const API: Form = Form {
     groups: [
         "scopes",
         "Scopes",
-        "One per line, with the group that grants it, such as billing:read=staff. The group can be added later. \
-         Without scopes, tokens need no grant.",
+        "One scope per line, with the group that grants it, such as billing:read=staff. You can add the group later. \
+         If the API has no scopes, no grant is needed to get its tokens.",
     ],
 };
 

@@ -63,7 +63,9 @@ pub(super) async fn section(
         });
     }
     fields.push(HtmlFormField {
-        help: Some("Optional. As in the app's request, separated by spaces.".to_owned()),
+        help: Some(
+            "Optional. The scopes that the app would request, separated by spaces.".to_owned(),
+        ),
         ..field("requested", "Requested scopes")
     });
     let form = PageForm {
@@ -72,8 +74,7 @@ pub(super) async fn section(
         submit: "Preview",
         ..PageForm::default()
     };
-    let lead =
-        "Shows the claims in the tokens, or why there would be no tokens. No token is issued.";
+    let lead = "Shows the claims that the tokens would contain, or why the request would be denied. No token is issued.";
     Ok(section.lead(lead).form(form))
 }
 

@@ -79,7 +79,7 @@ pub(crate) async fn page(visit: &Visit) -> Result<Reply, ServiceError> {
                 .into(),
             Ok(table) if table.is_complete => Reply::csv("access.csv", table.records()),
             Ok(_) => {
-                let why = "The report is too long for a download. Choose an app, or use the command quorid access.";
+                let why = "The report is too large to download. Choose an app, or use the command quorid access.";
                 page.error(StatusCode::UNPROCESSABLE_ENTITY, why).into()
             }
             Err(error) => {

@@ -20,7 +20,7 @@ pub(super) fn is_chosen(visit: &Visit) -> bool {
 
 pub(super) fn metadata_field(visit: &Visit) -> HtmlFormField {
     HtmlFormField {
-        help: Some("The XML that the app offers as its service provider metadata.".to_owned()),
+        help: Some("The app's service provider metadata, in XML.".to_owned()),
         input: FormInputType::Lines,
         is_required: true,
         ..HtmlFormField::new("metadata", "Metadata", visit.form.get("metadata"))

@@ -63,7 +63,7 @@ impl Scope {
             }
             _ => {
                 let group = find_group(reading, name)?.map(Self::Group);
-                group.ok_or_else(|| format!("No group is called \"{name}\"."))
+                group.ok_or_else(|| format!("There is no group named \"{name}\"."))
             }
         })
     }
@@ -157,8 +157,8 @@ pub(crate) async fn page(visit: &Visit) -> Result<Page, ServiceError> {
 
 async fn list(visit: &Visit, reading: &Reader) -> Result<Page, ServiceError> {
     let mut page = Page::new("Authentication policies").lead(
-        "Users who have a passkey or an authenticator app are always asked for it. These \
-         policies make users set up MFA, or log in again before an app opens.",
+        "Users who have a passkey or an authenticator app are always asked to use it. These policies require users \
+         to set up MFA, or to log in again before they open an app.",
     );
     if visit.query.get("done") == "saved" {
         page = page.with_success("Saved.");

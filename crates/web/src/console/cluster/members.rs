@@ -63,8 +63,8 @@ pub(crate) async fn change(
         Ok(_) if change == WebConsoleClusterAction::Remove && member.id == cluster.this => {
             let others = cluster.servers.iter().filter(|it| it.id != cluster.this);
             let removed = Page::new("Removed")
-                .with_success("The server that shows this page was removed from the cluster and is shutting down. \
-                    Continue on another server.");
+                .with_success("This server was removed from the cluster and is shutting down. Continue on another \
+                    server.");
             let removed = others.fold(removed, |page, other| {
                 let server = &other.server;
                 page.link(&server.name, Url::Console.at(&server.client_address))
@@ -94,7 +94,8 @@ fn question(
     let name = &member.server.name;
     let (title, url, submit, lead) = match change {
         WebConsoleClusterAction::Lead => {
-            let lead = "The leader hands over at once. Changes wait for a few milliseconds, and none is lost.";
+            let lead = "The leader hands over immediately. Changes are delayed by a few milliseconds, but none are \
+                lost.";
             (
                 format!("Make {name} the leader?"),
                 Url::LeadServer(name),
@@ -106,7 +107,7 @@ fn question(
             let cost = view(cluster).cost_of_removal(name);
             let cost = cost.map_or_else(String::new, |cost| problem::sentence(&cost) + " ");
             let lead = format!(
-                "{cost}A server that was removed stops. Its data directory cannot be used again."
+                "{cost}The server shuts down once it is removed. Its data directory cannot be used again."
             );
             (
                 format!("Remove {name}?"),
@@ -164,7 +165,8 @@ pub(crate) fn invite(visit: &Visit) -> Result<Reply, ServiceError> {
     };
     let mut lost_field = HtmlFormField {
         help:
-            Some("Name of a lost server, or of one that will be removed. Leave it empty to add a server."
+            Some("The name of a server that was lost or will be removed. Leave it empty to add a server without \
+                replacing one."
                 .to_owned()),
         ..HtmlFormField::new("replace", "Server to replace", lost)
     };
@@ -177,7 +179,7 @@ pub(crate) fn invite(visit: &Visit) -> Result<Reply, ServiceError> {
             name_field.error = Some(format!("The cluster already has a server named {name}."));
         }
         if !lost.is_empty() && cluster.named(lost).is_none() {
-            lost_field.error = Some("No server of the cluster has that name.".to_owned());
+            lost_field.error = Some("The cluster has no server with that name.".to_owned());
         }
         if name_field.error.is_none() && lost_field.error.is_none() {
             let mut command = format!("quorid cluster invite {name}");

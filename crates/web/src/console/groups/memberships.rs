@@ -487,7 +487,7 @@ pub(crate) async fn find_changeable_group(
     let typed = typed.trim();
     let forbidden = (
         StatusCode::FORBIDDEN,
-        format!("You may not change the members of \"{typed}\"."),
+        format!("You do not have permission to change the members of \"{typed}\"."),
     );
     Ok(match find_group(reading, typed)? {
         Some(group) => {
@@ -505,7 +505,7 @@ pub(crate) async fn find_changeable_group(
         }
         None if visit.has(Role::UserManager) => Err((
             StatusCode::NOT_FOUND,
-            format!("No group is called \"{typed}\"."),
+            format!("There is no group named \"{typed}\"."),
         )),
         None => Err(forbidden),
     })
@@ -542,7 +542,7 @@ pub(crate) fn find_member(
         )),
         (None, _) => Err((
             StatusCode::NOT_FOUND,
-            format!("No user or group is called \"{typed}\"."),
+            format!("There is no user or group named \"{typed}\"."),
         )),
     })
 }

@@ -260,7 +260,7 @@ fn requirement_help(row: &SchemaAttribute, object: &DirectoryObject) -> Option<S
         .find(|it| it.attribute() == row.number)?;
     let consequence = consequence(requirement, object.kind != ObjectKind::Group);
     Some(format!(
-        "{consequence} The Authentication policies page shows whom this affects."
+        "{consequence} The Authentication policies page shows who is affected."
     ))
 }
 
@@ -348,7 +348,7 @@ pub(crate) fn parse(
     text: &str,
 ) -> Result<AttributeValue, String> {
     let row = reading.schema().by_number(attribute);
-    let row = row.ok_or("The feature level of the directory is too low for this.")?;
+    let row = row.ok_or("The directory's feature level is too low for this setting.")?;
     row.syntax
         .parse(text)
         .map_err(|why| sentence(&why.to_string()))
@@ -462,8 +462,8 @@ fn keys(text: &str) -> Vec<&str> {
 pub(crate) fn consequence(requirement: LoginRequirement, is_of_app: bool) -> &'static str {
     match (requirement, is_of_app) {
         (LoginRequirement::SecondFactor, false) => {
-            "Users without MFA must set it up at their next browser login. LDAP, SCIM and the \
-             API reject the passwords of all affected users, who need tokens there."
+            "Users without MFA must set it up at their next browser login. LDAP, SCIM and the API reject the \
+             passwords of all affected users, who must use tokens instead."
         }
         (LoginRequirement::SecondFactor, true) => {
             "Users without MFA must set it up before they can open this app."

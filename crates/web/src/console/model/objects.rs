@@ -353,7 +353,10 @@ pub(crate) async fn deletion_page(
     let page =
         Page::new(format!("Delete {}", object.name())).link("Cancel", path_here(visit, named));
     if !allowed.delete {
-        return Ok(page.error(StatusCode::FORBIDDEN, "You may not delete this."));
+        return Ok(page.error(
+            StatusCode::FORBIDDEN,
+            "You do not have permission to delete this.",
+        ));
     }
     let client = visit.client(visit.caller.clone());
     let draft = Draft::counting_up_to(EFFECTS_MAX);

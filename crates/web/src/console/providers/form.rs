@@ -67,7 +67,10 @@ impl Draft {
         } = self;
         let preset = settings.preset;
         let (issuer, issuer_help) = match preset {
-            _ if !*is_new => ("Issuer", "After a change, existing links no longer work."),
+            _ if !*is_new => (
+                "Issuer",
+                "If you change the issuer, existing account links stop working.",
+            ),
             Preset::Entra => ("Tenant", "The directory (tenant) ID, or the whole issuer."),
             Preset::Oidc | Preset::Adfs | Preset::Okta | Preset::Keycloak => (
                 "Issuer",
@@ -104,15 +107,17 @@ impl Draft {
             .help(issuer_help)
             .required();
         form.text("client_id", "Client ID", &mut settings.client_id)
-            .help("Without one, only workloads use the provider.");
+            .help("Without a client ID, only workloads can use the provider.");
         form.add(HtmlFormField::new("secret", "Client secret", ""))
             .help(secret_help)
             .input(FormInputType::Password)
             .autocomplete = Some("off");
         form.lines("admits", "Required claims", &mut settings.admits).first_of("Users")
-            .help(format!("One per line, such as {admitted}. Every login needs one of the values of each claim."));
+            .help(format!("One per line, such as {admitted}. To log in, a user must match at least one listed value \
+                for each claim."));
         form.flag("creates", "Create users at first login", &mut settings.creates)
-            .help("This needs a restriction above. Otherwise users link their accounts themselves. Accounts are never linked by a matching email address.");
+            .help("Requires at least one claim above. If this is off, users link their accounts themselves. Accounts \
+                are never linked by a matching email address.");
         for (permission, name, label, help) in PERMISSIONS {
             let mut is_given = permissions.contains(&permission);
             form.flag(name, label, &mut is_given).help(help);
@@ -138,7 +143,7 @@ impl Draft {
         }
         form.text("keys", "Public keys", &mut settings.keys)
             .input(FormInputType::Lines)
-            .help("For workloads whose issuer the servers cannot reach: its JSON Web Key Set.");
+            .help("The issuer's JSON Web Key Set. Use this for workloads whose issuer the servers cannot reach.");
         if let Some(field) = confirmation::field(visit) {
             form.add(field).first_of("Confirmation");
         }
@@ -169,13 +174,15 @@ const PERMISSIONS: [(Permission, &str, &str, &str); Permission::ALL.len()] = [
         Permission::LocalLogins,
         "allows_local_logins",
         "Allow local logins",
-        "Its users can add a password or a passkey, and can then log in even after the provider has removed them.",
+        "This provider's users can add a password or a passkey, and can then log in even after the provider has \
+         removed them.",
     ),
     (
         Permission::Names,
         "confirms_names",
         "Trust the usernames of new users",
-        "Only if users cannot choose their usernames there. A confirmed username can have SSH keys.",
+        "Select this only if users cannot choose their usernames at the provider. Users with a confirmed username \
+         can have SSH keys.",
     ),
     (
         Permission::Guests,

@@ -65,7 +65,8 @@ pub(crate) fn show(visit: &Visit) -> Result<Page, ServiceError> {
         }
     };
     if matches!(sso, SsoAvailability::Off) {
-        let help = "Saving sets up single sign-on at this URL. Apps and passkeys are bound to it, so it should not change.";
+        let help = "Saving sets up single sign-on at this URL. Apps and passkeys are bound to the URL, so avoid \
+            changing it later.";
         let usual = usual_issuer(&visit.web);
         fields.push(HtmlFormField {
             help: Some(help.to_owned()),
@@ -83,7 +84,7 @@ pub(crate) fn show(visit: &Visit) -> Result<Page, ServiceError> {
         submit: "Save",
         ..PageForm::default()
     };
-    let lead = "The login page and all pages of the console show these.";
+    let lead = "These settings apply to the login page and all pages of the console.";
     let (page, done) = match visit.query.get("done") {
         "saved" => (page, "Saved."),
         "set-up" => (
@@ -168,7 +169,7 @@ fn fields(visit: &Visit, stored: &LoginPageAppearance) -> Vec<HtmlFormField> {
             SiteText::ImprintUrl => ("URL of the legal notice", None),
             SiteText::InvitationText => (
                 "Custom invitation message",
-                Some("It follows the greeting, in every language."),
+                Some("Appears after the greeting. The same text is used for every language."),
             ),
         };
         fields.push(HtmlFormField {

@@ -97,7 +97,7 @@ pub(crate) fn section(visit: &Visit, places: &[BackupPlace]) -> PageSection {
         Some(_) if places.is_empty() => String::new(),
         Some(gap) => problem::sentence(gap),
         None => {
-            "A recent backup, including the keys, was verified and survives the loss of a host."
+            "A recent backup, including the keys, was verified and would survive the loss of a host."
                 .to_owned()
         }
     };
@@ -126,7 +126,8 @@ pub(crate) async fn settings(visit: &Visit) -> Result<Reply, ServiceError> {
         ..PageForm::default()
     };
     let page = Page::new(TITLE)
-        .lead("These settings apply to all servers. A backup directory is set in a server's configuration file, which also overrides them.")
+        .lead("These settings apply to all servers, unless a server's configuration file overrides them. A backup \
+            directory can be set only in that file.")
         .section(PageSection::default().form(form));
     if !visit.is_form() {
         return Ok(page.into());
@@ -177,7 +178,8 @@ fn fields(
     );
     bound.lines("recipients", "Public keys", &mut backups.recipients)
         .first_of("Encryption")
-        .help("Public age keys, one per line. Anyone with one of their private keys can decrypt the backups. If empty, the key from quorid init applies again.");
+        .help("Public age keys, one per line. Anyone with a matching private key can decrypt the backups. If empty, \
+            the key from quorid init is used.");
     bound.flag("new-key", "Add a new key, and show it once", makes_key);
     bound.text("bucket", "URL", &mut backups.bucket)
         .first_of("S3 bucket")
@@ -191,7 +193,7 @@ fn fields(
     bound.text("key-id", "Access key", &mut backups.access_key);
     bound.add(site::secret_field("Secret key", has_key));
     bound.text("role", "IAM role", &mut backups.role)
-        .help("Instead of an access key: instance for the role of the EC2 instances, or web-identity on Kubernetes.");
+        .help("To use a role instead of an access key, enter instance (on EC2) or web-identity (on Kubernetes).");
     if let Some(field) = confirmation::field(visit) {
         bound.add(field).first_of("Confirmation");
     }

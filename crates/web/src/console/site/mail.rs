@@ -162,9 +162,10 @@ fn facts(visit: &Visit, settings: &MailSettings) -> PageSection {
     };
     PageSection::new(&format!("Settings of the server {}", visit.web.name))
         .lead(if visit.web.shared.mail.is_some() {
-            "They are in the [mail] table of its configuration file, which overrides the settings for all servers."
+            "These settings come from the [mail] table of the server's configuration file, which overrides the \
+             cluster-wide settings."
         } else {
-            "They apply to all servers."
+            "These settings apply to all servers."
         })
         .fact("SMTP server", settings.server())
         .fact("Sender", &settings.from)

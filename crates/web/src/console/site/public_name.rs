@@ -62,14 +62,14 @@ async fn overview(visit: &Visit, present: &str, client: &Client) -> quorid_plans
     let mut items = Vec::new();
     if !stranded.locked_out.is_empty() {
         items.push(format!(
-            "These users have only passkeys of a former domain: {}. They lose those and their passwords, and get an email \
-             with a link to set up their login again.",
+            "These users have passkeys only for a former domain: {}. Their passkeys and passwords will be removed, \
+             and they will get an email with a link to set up their login again.",
             stranded.names()
         ));
     }
     if !stranded.invitations.is_empty() {
         items.push(format!(
-            "These pending invitations link to a former domain, and are resent: {}.",
+            "These pending invitations link to a former domain and will be resent: {}.",
             stranded.invited_names()
         ));
     }
@@ -96,7 +96,7 @@ async fn overview(visit: &Visit, present: &str, client: &Client) -> quorid_plans
         ..PageForm::default()
     };
     Ok(page.section(
-        PageSection::new("Change it")
+        PageSection::new("Change the URL")
             .fact("Current URL", present)
             .form(form),
     ))
@@ -116,7 +116,8 @@ async fn preview(visit: &Visit, url: &str, client: &Client) -> quorid_plans::Res
         ..PageForm::default()
     };
     let lead = format!(
-        "DNS must point the domain to the servers, and they need a certificate for it. Nothing was changed yet: {url}"
+        "DNS must point the domain to the servers, and the servers need a certificate for that domain. Nothing was \
+         changed yet: {url}"
     );
     let section = PageSection {
         items: problem::sentences(&warnings),
@@ -131,8 +132,8 @@ async fn act(visit: &Visit, present: &str, client: &Client) -> quorid_plans::Res
     };
     if let Err(why) = probe(visit, present, url).await {
         let text = format!(
-            "Nothing was changed: this server cannot reach the new URL ({why}). If only \
-             browsers can, run quorid sso init with --replace."
+            "Nothing was changed: this server cannot reach the new URL ({why}). If only browsers can reach it, run \
+             quorid sso init with --replace."
         );
         return Ok(again().error(StatusCode::UNPROCESSABLE_ENTITY, text));
     }
@@ -202,7 +203,7 @@ async fn invite(visit: &Visit, present: &str, client: &Client) -> quorid_plans::
     }
     if persons.len() > 0 {
         left.push(format!(
-            "{} more are left: go back and repeat this, or run quorid sso reinvite",
+            "{} more users have not been invited yet: go back and repeat this step, or run quorid sso reinvite",
             persons.len()
         ));
     }

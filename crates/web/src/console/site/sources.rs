@@ -164,12 +164,13 @@ pub(crate) async fn sync(visit: &Visit, name: &str) -> Result<Reply, ServiceErro
         bound
             .add(HtmlFormField::new("approve", &label, losses.to_string()))
             .input(FormInputType::Checkbox { is_checked: false })
-            .help("Without approval, a sync above the deletion threshold fails.");
+            .help("Without approval, a sync that exceeds the deletion threshold fails.");
     }
     let mut adopt = false;
     bound
         .flag("adopt", "Adopt existing users", &mut adopt)
-        .help("Links existing accounts that can log in to the matching directory entries. Whoever has the directory password gets the account, so preview this first.");
+        .help("Links existing accounts that can already log in to their matching directory entries. Anyone who knows \
+            an entry's password can then log in to that account, so preview this first.");
     let form = PageForm {
         to: Url::SyncSource(name).into(),
         fields: bound.fields,
@@ -187,7 +188,7 @@ pub(crate) async fn sync(visit: &Visit, name: &str) -> Result<Reply, ServiceErro
         return Ok(page.into());
     }
     let Ok(approve) = visit.form.find("approve").map_or(Ok(0), str::parse) else {
-        let text = "Nothing was changed. The approval is not a number.";
+        let text = "Nothing was changed. The approved number of users is not a valid number.";
         return Ok(page.error(StatusCode::UNPROCESSABLE_ENTITY, text).into());
     };
     let request = SyncSourceRequest {
@@ -215,14 +216,14 @@ pub(crate) async fn remove(visit: &Visit, name: &str) -> Result<Reply, ServiceEr
     let name = settings.name.as_str();
     let mut section = PageSection::default()
         .item("Its users and groups stay.")
-        .item("Users that it has disabled remain disabled.");
+        .item("Users that this source has disabled remain disabled.");
     section = if settings.ldap.is_some() {
         section
             .item("Syncs stop, so users who leave the directory are no longer disabled here.")
             .item("The directory no longer checks passwords. Only passwords that were stored at login work; other users need a passkey or a password reset link.")
     } else {
         section.item(
-            "No alert reports a missing sync. The next sync of the file adds the source again.",
+            "You are no longer alerted when a sync is overdue. Syncing the file again adds the source back.",
         )
     };
     let form = PageForm {

@@ -127,7 +127,7 @@ impl<'a> InviterSession<'a> {
             Invited::Operator(_) => "on the new admin's computer",
         };
         self.context.out.note(&format!(
-            "run the next line {whose}: it works once, until {expires}, while this command runs"
+            "run the next line {whose}: it works once, until {expires}, and only while this command is running"
         ));
         self.context.out.line(format!("quorid join {token}"))
     }
@@ -253,14 +253,14 @@ impl<'a> InviterSession<'a> {
         match &self.taken {
             None => {
                 let why = format!("the invitation for {invited} expired unused");
-                CommandFailure::check_failed(Cause::Invitation, why).hint("invite again")
+                CommandFailure::check_failed(Cause::Invitation, why).hint("create a new invitation")
             }
             Some(Invitee { from, .. }) => {
                 let why = format!(
                     "{invited} has a certificate, but `quorid join` did not finish at {from}"
                 );
                 CommandFailure::check_failed(Cause::Invitation, why).hint(format!(
-                    "{}, and then invite again",
+                    "{}, and then create a new invitation",
                     revoke_command(invited)
                 ))
             }

@@ -123,7 +123,7 @@ fn low_disks_are_shown_with_their_effect() {
         creates_refused,
         ..status(ServerRole::Follower, 100)
     };
-    let low = "the disk of s2 has 12.0 MiB free, and needs 25% more than its reserve of 256.0 MiB: enlarge it, or free up space";
+    let low = "the disk of s2 has 12.0 MiB free, but needs 25% more than its reserve of 256.0 MiB: enlarge the disk, or free up space";
     let refused = "new accounts, groups and members are rejected until a majority of the servers has enough free disk space; \
                        everything else still works, including deleting and purging";
     for (creates_refused, expected) in [(false, vec![low]), (true, vec![low, refused])] {
@@ -155,9 +155,9 @@ fn certificates_that_expire_soon_are_shown_with_the_command_that_renews_them() {
         status.public_certificate_expires_ms = 11 * DAY;
         status.public_certificate_expires_soon = true;
     }
-    let of_public = "the public certificate of s2 expires at 1970-01-12T00:00:00Z, and browsers reject it after that; \
+    let of_public = "the public certificate of s2 expires at 1970-01-12T00:00:00Z, after which browsers will reject it; \
                      renew it with its issuer, and copy it to the server";
-    let own = "the certificate of s2 expires at 1970-01-13T00:00:00Z, and nobody can connect to s2 after that; create a new one on the host that has the CA key, and copy it to s2: quorid cert server s2 --ca certs \
+    let own = "the certificate of s2 expires at 1970-01-13T00:00:00Z, after which nobody can connect to s2; create a new one on the host that has the CA key, and copy it to s2: quorid cert server s2 --ca certs \
                    --force";
     let authority = "the cluster's CA expires at 1970-01-21T00:00:00Z, and no certificate that it \
                          signs is valid after that; to replace it, start with: quorid cert ca --out new-certs";
@@ -249,7 +249,7 @@ fn status_says_what_there_is_to_do_about_the_feature_level() {
         ),
         (
             &[Some(2), Some(1)],
-            Some("some servers support feature level 2; install that version on s2 too"),
+            Some("some servers support feature level 2; install the same Quorid version on s2 too"),
         ),
         // One server does not answer. It may have an older version, so no higher feature level is suggested.
         (&[Some(2), None], None),

@@ -57,7 +57,7 @@ impl Export {
                     && let Some((_, first)) = found.realm.replace((realm, shown(&file)))
                 {
                     return Err(CommandFailure::input(format!(
-                        "{first} and {} have the same realm",
+                        "{first} and {} contain the same realm",
                         shown(&file)
                     ))
                     .hint("a directory with one export"));
@@ -174,7 +174,7 @@ fn files(path: &Path) -> CommandResult<Vec<PathBuf>> {
     }
     if !metadata.is_dir() {
         return Err(CommandFailure::input(format!(
-            "{doing} several times; save the export as a file"
+            "{doing} several times, which the migration requires; save the export as a file"
         )));
     }
     let entries = fs::read_dir(path).and_then(|it| {

@@ -62,7 +62,7 @@ impl Members<'_> {
         let replicas = self.api.statefulset(name).await?.replicas;
         if !(SERVERS_MIN..=SERVERS_MAX).contains(&replicas) {
             return Ok(format!(
-                "not changing any member: the number of replicas must be between {SERVERS_MIN} and {SERVERS_MAX}"
+                "not changing any members: the number of replicas must be between {SERVERS_MIN} and {SERVERS_MAX}"
             ));
         }
         let entries_of = |server: &NamedServer| {

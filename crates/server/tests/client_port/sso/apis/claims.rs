@@ -109,7 +109,7 @@ async fn a_claim_needs_a_free_name_an_attribute_and_a_choice_for_data_of_staff()
         ("claim", "badge=employee_number", "use staff_claim"),
         ("staff_claim", "badge=badge_number", "no attribute"),
         ("staff_claim", "team=group_name", "no attribute"),
-        ("claim", "roles=title", "no meaning"),
+        ("claim", "roles=title", "not reserved"),
     ] {
         let refused = apis
             .replace("gitea", attribute, &[value])

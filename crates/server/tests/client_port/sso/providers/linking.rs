@@ -232,7 +232,7 @@ async fn an_external_id_of_the_named_client_links_an_account_without_a_role() {
     assert_page(
         site.log_in(&person("eve")).await,
         403,
-        "linked to another one",
+        "linked to a different account at this provider",
     );
 }
 

@@ -40,7 +40,7 @@ pub enum GrantError {
     #[error("the client has no API `{0}` in its calls_api")]
     UnknownTarget(String),
     /// The request fits none or several of the client's APIs.
-    #[error("a token is for one API; specify it with the resource parameter")]
+    #[error("a token can be issued for only one API; specify it with the resource parameter")]
     NoTarget,
     /// The request names another API than its login did.
     #[error(
@@ -67,7 +67,8 @@ pub enum GrantError {
     Widened,
     /// No record stands for the token, so nothing can end it alone.
     #[error(
-        "an M2M token is revoked only with its secret or key, and an exchanged token only with the original"
+        "this token cannot be revoked on its own: for an M2M token, revoke the secret or key; for an exchanged \
+         token, revoke the original token"
     )]
     NotRevocable,
     /// A client wants to revoke the valid token of another one (RFC 7009, section 2.1).

@@ -98,7 +98,7 @@ pub(super) fn missing_choice(columns: &[ImportColumn]) -> Option<String> {
     if !names.is_empty() {
         let limits = |it: &ImportColumn| it.is_undecided && may_limit_logins(&it.name);
         let advice = if columns.iter().any(limits) {
-            ": a column may indicate who must not log in"
+            ": one of them may indicate which users must not log in"
         } else {
             ", or ignore them"
         };
@@ -177,7 +177,7 @@ fn label(schema: &Schema, name: &str) -> String {
 fn help(column: &ImportColumn) -> String {
     let example = (!column.example.is_empty()).then(|| format!("For example: {}", column.example));
     let warning = (column.automatic.is_none() && may_limit_logins(&column.name)).then(|| {
-        "This column may indicate who must not log in. If so, choose Active, Disabled or Expires.".to_owned()
+        "This column may indicate which users must not log in. If so, choose Active, Disabled or Expires.".to_owned()
     });
     let parts: Vec<_> = warning.into_iter().chain(example).collect();
     parts.join(" ")

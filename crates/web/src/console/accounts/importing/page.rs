@@ -56,7 +56,7 @@ fn form() -> PageSection {
             },
             HtmlFormField {
                 legend: Some(
-                    "Optional: for CSV, the next page asks if it does not recognize a column",
+                    "Optional: for CSV, the next page asks about any column that it does not recognize",
                 ),
                 ..lines(
                     "map",
@@ -95,7 +95,7 @@ fn of_import(mut page: Page, visit: &Visit, import: &WebConsoleImportJob) -> Pag
                 page = page.error(StatusCode::OK, why);
             }
             section
-                .lead("Choose the field that each column fills. Nothing was changed yet.")
+                .lead("Choose the field to import each column into. Nothing was changed yet.")
                 .form(mapping::form(&visit.service().objects().schema(), &state.columns))
         }
         WebConsoleImportPhase::Planned => section

@@ -159,7 +159,7 @@ pub(crate) async fn act(visit: &Visit, kind: ListKind) -> Result<Reply, ServiceE
             return refuse(
                 page,
                 StatusCode::UNPROCESSABLE_ENTITY,
-                "only your own account is selected; use its page",
+                "only your own account is selected; make this change on your account's page",
             );
         }
         let client = visit.client(visit.caller.clone());
@@ -386,7 +386,9 @@ async fn change(
     account: &DirectoryObject,
 ) -> Result<(), String> {
     if is_skipped(visit, action, account) {
-        return Err("This is your own account. Use its page for that.".to_owned());
+        return Err(
+            "This is your own account. Make this change on your account's page.".to_owned(),
+        );
     }
     let (service, target) = (visit.service(), ObjectSelector::AccountId(account.id));
     let changed = if action == SelectionAction::Delete {

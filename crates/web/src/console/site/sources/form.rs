@@ -151,5 +151,6 @@ fn ldap_fields(bound: &mut BoundFields<'_>, ldap: &mut LdapSourceSettings, has_s
         .help("LDAP_ATTRIBUTE=FIELD, one per line.");
     bound
         .flag("store-passwords", "Store passwords at login", &mut ldap.store_passwords)
-        .help("Stores a hash, which is used only after the source is removed. You can then retire the directory without password resets.");
+        .help("Stores a password hash, which is used only after the source is removed. You can then retire the \
+            directory without resetting passwords.");
 }
