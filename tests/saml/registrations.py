@@ -59,7 +59,7 @@ def test(site: Site, erp: Pysaml2) -> None:
 
 def attributes(site: Site, lab: Lab, ana: Browser) -> None:
     warned = sorted(re.findall(r"the app (requires|requests) the attribute ([^ ,]+)", lab.warnings))
-    missing = [("requires", BADGE), ("requires", EPPN), ("requests", UID)]
+    missing = [("requests", UID), ("requires", BADGE), ("requires", EPPN)]
     expect("each attribute that the app will not get has a warning", warned, missing)
     sent = {MAIL: ["ana@example.org"], DISPLAY_NAME: [NAME]}
     expect("it gets the other required ones", lab.log_in(ana), sent)
