@@ -15,6 +15,8 @@ declare -A commits=(
     [0.3.0]=ac7736e06ea4a4cd200a6d07a209e48c3f5068cc
     [0.4.0]=c52e359bb47affe0cef126dc2f322734785dac8c
 )
+# Changes the messages that the last release's tests expect to today's wording.
+reworded=$PWD/compatibility/reworded.patch
 # Matches the names of openraft's crates in a lock file.
 openraft_crates='^"(openraft|quorum-set)'
 
@@ -46,7 +48,7 @@ main() {
     flock 8
     if [ "$mode" = --tests ]; then
         work=$released/tests
-        [ -x "$work/target/debug/commands" ] || build_tests >&2
+        cmp -s "$reworded" "$work/applied.patch" || build_tests >&2
         echo "$work"
         return
     fi
@@ -85,10 +87,12 @@ build_tests() (
     # New timestamps keep Cargo from reusing our own crates from before the release.
     git archive "$commit" | tar x --touch -C "$work"
     cd "$work"
+    [ "$version" != "$last" ] || patch --quiet --no-backup-if-mismatch -p1 <"$reworded"
     QUORID_COMMIT=${commit:0:9} CARGO_TARGET_DIR=target CARGO_INCREMENTAL=0 \
         cargo test --locked --workspace --test commands --no-run
     find target/debug/deps -name 'commands-*' -executable -exec mv {} target/debug/commands \;
     rm -rf target/debug/{.fingerprint,build,deps,quorid}
+    cp "$reworded" applied.patch
 )
 
 openraft_versions() { # args: lock file

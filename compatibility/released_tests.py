@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Runs the last release's own integration tests, unchanged, against a newer binary.
+"""Runs the last release's own integration tests against a newer binary. Only reworded.patch changes them.
 
 The exit code is 1 if a failure is not listed in accepted-differences.toml, or if a listed one does not occur.
 """

@@ -145,7 +145,7 @@ def presets(site: Site) -> None:
     aws = ("app", "add", "aws", "--preset", "aws", "--tenant")
     for tenant in ("999", "1111-1111-1111"):
         refused = site.attempt(*aws, tenant)
-        expect(f"{tenant} is no account of AWS", (refused.returncode, "12 digits" in refused.stderr), (2, True))
+        expect(f"{tenant} is no account of AWS", (refused.returncode, "12-digit" in refused.stderr), (2, True))
     site.follow("quorid app create aws")
     sent = site.cluster.run_json("app", "preview", "aws", "ana")["assertion"]
     role = "arn:aws:iam::123456789012:role/ReadOnly,arn:aws:iam::123456789012:saml-provider/quorid"
