@@ -69,6 +69,11 @@ class App(ABC):
         self.site, self.name = site, name
         self.url = f"https://{name}.example.org"
 
+    @property
+    def verb(self) -> str:
+        """Several tests of a site may register an app of the same name."""
+        return "modify" if self.site.attempt("app", "show", self.name).returncode == 0 else "create"
+
     def register(self, metadata: str) -> str:
         """Adds the app, and returns Quorid's metadata at the URL that the command prints."""
         file = self.site.folder / f"{self.name}.xml"
@@ -80,7 +85,7 @@ class App(ABC):
 
     def add(self, metadata: Path) -> str:
         """Runs the page's command, and returns its output."""
-        values = {"create crm": f"create {self.name}", "crm.xml": str(metadata)}
+        values = {"create crm": f"{self.verb} {self.name}", "crm.xml": str(metadata)}
         return self.site.follow("quorid app create crm --metadata", values)
 
     @abstractmethod

@@ -125,7 +125,7 @@ pub(super) async fn serve(
             Ok(request) => request,
             Err(error) => {
                 debug!(
-                    "{} sent no message of LDAP: {error}",
+                    "{} sent an invalid LDAP message: {error}",
                     session.remote.address
                 );
                 let why = "the message is malformed or too long";

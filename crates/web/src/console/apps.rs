@@ -141,7 +141,7 @@ pub(super) fn link(visit: &Visit, app: &SsoApp) -> HtmlTableCell {
 
 fn how_to_set_up() -> PageSection {
     let lead = "With single sign-on, users log in to other web applications with their account \
-                here. To set it up, you need the URL at which browsers reach all servers.";
+                here. To set it up, you need one URL through which browsers can reach any server.";
     PageSection::new("Single sign-on")
         .lead(lead)
         .action(PageAction {

@@ -205,7 +205,7 @@ fn bind_oauth(form: &mut BoundFields<'_>, options: &mut ScimOptions) {
 
 fn header_field() -> HtmlFormField {
     HtmlFormField {
-        help: Some("If the endpoint requires authentication, such as Authorization: Bearer TOKEN. It is never shown again.".to_owned()),
+        help: Some("If the endpoint requires authentication, enter the header to send, such as Authorization: Bearer TOKEN. It will not be shown again.".to_owned()),
         input: FormInputType::Password,
         autocomplete: Some("off"),
         ..HtmlFormField::new("header", "Header", "")

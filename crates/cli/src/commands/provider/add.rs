@@ -84,8 +84,8 @@ pub(crate) struct AddArgs {
     /// users cannot choose their own username at the identity provider
     #[arg(long, help_heading = ACCOUNTS)]
     confirm_names: bool,
-    /// Link a login to an existing user by matching this claim to the external ID set by this SCIM
-    /// client
+    /// Link a login to an existing user if CLAIM equals the external ID that the SCIM client CLIENT
+    /// has assigned
     #[arg(long, value_name = "CLAIM=CLIENT", help_heading = ACCOUNTS)]
     link_by: Option<String>,
     /// Value of the amr claim that satisfies MFA in Quorid, such as mfa; may be given more than

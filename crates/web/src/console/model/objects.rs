@@ -554,7 +554,7 @@ pub(crate) async fn create(visit: &Visit, is_group: bool) -> Result<Reply, Servi
                         if let Err(error) = service.objects().modify(&visit.caller, join).await {
                             let page = page(visit, &ObjectSelector::AccountId(id), None).await?;
                             let text = format!(
-                                "The account was created, but is not in all its groups. {}",
+                                "The account was created, but could not be added to all the groups. {}",
                                 problem::text(&error)
                             );
                             return Ok(Reply::Page(page.error(problem::status(&error), text)));
