@@ -45,6 +45,8 @@ def main() -> None:
     # The released scripts must import their own testkit, not today's.
     variables = {"QUORID": program, "CARGO_TARGET_DIR": TARGET, "PYTHONPATH": source / "tests"}
     environment = os.environ | {name: str(path) for name, path in variables.items()}
+    # Their requirements are complete. An older pip would resolve extras again, and then miss their hashes.
+    environment["PIP_NO_DEPS"] = "1"
 
     scripts = {name: [sys.executable, *line.split()] for name, line in SCRIPTS.items()}
     tests = cli_tests(source / "target/debug/commands") | scripts

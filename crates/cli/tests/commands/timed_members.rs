@@ -144,7 +144,7 @@ async fn a_person_joins_in_the_console_only_with_a_confirmed_second_factor() {
         .press(at, &page, "Continue", &[("code", &totp.next_code())])
         .await;
     let page = browser.open(at, "/console/access").await;
-    assert!(page.body().contains("Ask an admin"), "{page:?}");
+    assert!(page.body().contains("ask an admin"), "{page:?}");
 
     let id = run(&directory, "group show admins --output json");
     let choice = format!(
