@@ -37,9 +37,11 @@ def main():
         cluster.run("disable", "victor.novak")
         page = log_in(chromium, cluster, ADMIN)
         names = [line.partition(",")[0] for line in (SAMPLE / "users.csv").read_text().splitlines()[1:25]]
-        seeds = "".join(f"{name},{'QUORID23' * 4}\n" for name in names)
+        # A new seed would end the admin's session.
+        seeds = "".join(f"{name},{'QUORID23' * 4}\n" for name in names if name != ADMIN)
         cluster.run("import", "-", "--update", typed=f"login_name,totp_seed\n{seeds}")
         page.reload()
+        page.get_by_role("heading", name="Needs attention").wait_for()
         page.screenshot(path=picture)
     if picture.stat().st_size > BYTES_MAX:
         sys.exit(f"error: {picture} has {picture.stat().st_size} bytes, and {BYTES_MAX} at most are wanted")
