@@ -154,7 +154,11 @@ def settings() -> None:
         ("a root file without a certificate", "certificate", ["--root", "notes.txt"]),
         ("an empty root file", "empty", ["--root", "empty"]),
         ("another root", "--root", ["--directory", other.url, "--root", ca.private_root]),
-        ("a URL that is no directory", "not valid ACME", ["--directory", other.url + "x", "--root", other.private_root]),
+        (
+            "a URL that is no directory",
+            "not valid ACME",
+            ["--directory", other.url + "x", "--root", other.private_root],
+        ),
         ("an unknown profile", "profile", [*other.options(), "--profile", "shortlived"]),
     ]
     for what, cause, options in cases:

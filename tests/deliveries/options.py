@@ -65,7 +65,9 @@ def existing_users(sender: Sender) -> None:
         (code, "`j.doe`" in receipt, app.users[jon]["active"]),
         (7, True, True),
     )
-    expect_in("it can be ticked off", sender.run("delivery", "tick", "jon", "ledger"), "ledger (scim): marked as done by")
+    expect_in(
+        "it can be ticked off", sender.run("delivery", "tick", "jon", "ledger"), "ledger (scim): marked as done by"
+    )
     sender.run("delivery", "tick", "jon", "ledger", "--undo")
     app.users[jon]["active"] = False
     expect_in(
