@@ -22,6 +22,7 @@ import socketserver
 import sys
 import tempfile
 import threading
+import urllib.error
 import urllib.request
 from pathlib import Path
 
@@ -83,8 +84,14 @@ class Store:
     def uploads(self) -> int:
         """Counts the incomplete multipart uploads."""
         request = urllib.request.Request(f"{self.filer}.uploads/", headers={"Accept": "application/json"})
-        with urllib.request.urlopen(request) as response:
-            return len(json.load(response)["Entries"] or [])
+        try:
+            with urllib.request.urlopen(request) as response:
+                return len(json.load(response)["Entries"] or [])
+        except urllib.error.HTTPError as error:
+            # SeaweedFS removes the folder some time after it has become empty.
+            if error.code == 404:
+                return 0
+            raise
 
     def download(self, name: str, to: Path) -> None:
         urllib.request.urlretrieve(f"{self.filer}id/{name}", to)
