@@ -31,14 +31,14 @@ def contents(made, made_of, figures):
         f"| {begin // 60:.0f}:{int(begin % 60):02} | {title} |" for begin, title in made.chapters
     ]
     runs = [
-        f"- `{name}`: {record['checks']} checks held, {record['seconds']:.0f} s, "
+        f"- `{name}`: {record['checks']} checks passed, {record['seconds']:.0f} s, "
         f"{record['build']} build, version {record['version']}, {record['cores']} cores"
         for name, record in figures.data.items() if name in figures.records
     ]
     return "\n".join([
         "# Contents of the video",
         "",
-        "`make video` writes this page with the film.",
+        "`make video` generates this page.",
         "",
         f"Recorded on {made_of['date']} at commit {made_of['commit']}; {made.seconds // 60:.0f} minutes "
         f"{int(made.seconds % 60)} seconds.",
@@ -47,7 +47,7 @@ def contents(made, made_of, figures):
         "| ---: | --- |",
         *rows,
         "",
-        "The tours in it:",
+        "Recorded demos:",
         "",
         *runs,
         "",

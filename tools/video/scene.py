@@ -214,7 +214,7 @@ class Scene:
         for ms in self.acknowledged[first:bisect_right(self.acknowledged, now)]:
             canvas.line(x(ms), AXIS_Y - 34, x(ms), AXIS_Y - 8, GREEN, 1.2, opacity=0.8)
         if self.acknowledged:
-            canvas.text(AXIS_LEFT, AXIS_Y - 44, "each stroke: a create that was acknowledged", 15,
+            canvas.text(AXIS_LEFT, AXIS_Y - 44, "each tick is one acknowledged create", 15,
                         MUTED)
             self._gap(canvas, now, x)
         for moment in self.moments:

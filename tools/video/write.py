@@ -6,8 +6,8 @@ from pace import Pace
 LANES = (150, 262, 374, 486)
 LEFT, RIGHT = 200, 1225
 WORDS = {
-    "sent": "sends the create", "proposed": "puts it into its log", "received": "receives it",
-    "synced": "synced to disk", "applied": "applied", "acknowledged": "has the acknowledgement",
+    "sent": "sends the request", "proposed": "appends it to its log", "received": "receives it",
+    "synced": "synced to disk", "applied": "applied", "acknowledged": "gets the acknowledgement",
 }
 COLOURS = {"sent": GREEN, "acknowledged": GREEN, "synced": AMBER, "applied": MUTED}
 
@@ -23,7 +23,7 @@ class Write:
         self.lanes = dict(zip(["client", self.leader, *followers], LANES, strict=True))
         self.last = max(step["us"] for step in self.steps) * 1.06
         self.note = (
-            f"the one of median duration among {write['of']} creates, "
+            f"the median of {write['of']} creates, "
             f"{trace['build']} build, {trace['cores']} cores, {trace['date']}"
         )
 

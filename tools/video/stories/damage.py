@@ -39,7 +39,7 @@ def main():
 
 def bad_disk(cluster):
     """s2 finds out, and builds its state anew."""
-    show.title("A disk gives back other bytes")
+    show.title("A disk is corrupted")
     stop(cluster, "s2")
     # All but the beginning, so that it hits something that is in use.
     blocks = (HOME / "s2/state.redb").stat().st_size // 65536 - 1
@@ -52,11 +52,11 @@ def bad_disk(cluster):
 
 def old_copy(cluster):
     """s3 comes back with less than it had acknowledged, is refused, and is taken in anew."""
-    show.title("An old copy of a server is put back")
+    show.title("A server is rolled back to an old copy")
     stop(cluster, "s3")
     show.run("cp -a s3 s3.old")
     serve(cluster, "s3")
-    show.run('quorid create olga "Olga Berg"')
+    show.run('quorid user create olga "Olga Berg"')
     show.run("quorid cluster verify --timeout 60s", quiet=True)
     stop(cluster, "s3")
     show.run("rm -r s3 && mv s3.old s3")

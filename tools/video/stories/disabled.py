@@ -1,5 +1,5 @@
 #!/usr/bin/env -S PYTHONPATH=tests python3
-"""A person uses all her credentials at every server, before and after an operator disables her account.
+"""A user tries all her credentials on every server, before and after an admin disables her account.
 
     disabled.py FILE     prints the answers, and writes their counts as JSON
     disabled.py --can    only checks whether it can run here: exit code 77 if not
@@ -26,7 +26,7 @@ from testkit.oidc_client import PASSWORD, LoginClient, Response, set_up
 
 # Uses a credential at the server with this index. Returns whether it is accepted.
 Attempt = Callable[[int], bool]
-ANSWERS = {True: "\x1b[32maccepted\x1b[0m    ", False: "\x1b[31mrefused\x1b[0m     "}
+ANSWERS = {True: "\x1b[32maccepted\x1b[0m    ", False: "\x1b[31mdenied\x1b[0m      "}
 # Exit code of `ldapwhoami` for invalid credentials (RFC 4511).
 INVALID_CREDENTIALS = 49
 
@@ -48,8 +48,8 @@ def main() -> None:
         caddy.begin()
         caddy.browser.submit(name="ana", password=PASSWORD)
         before = try_all("ana is logged in", cluster, attempts, caddy)
-        show.command("quorid disable ana")
-        for line in cluster.run("disable", "ana").splitlines():
+        show.command("quorid user disable ana")
+        for line in cluster.run("user", "disable", "ana").splitlines():
             show.text(line)
         after = try_all("The next requests", cluster, attempts, caddy)
     figures = {"attempts": len(before), "accepted_before": sum(before), "accepted_after": sum(after)}
@@ -71,9 +71,9 @@ def log_in(cluster: Cluster) -> dict[str, Attempt]:
         return lambda index: is_accepted(clients[index].send("GET", path, headers={header: value}))
 
     return {
-        "her password, by LDAP": lambda index: binds(cluster, index),
-        "her session in the console": get("/console", "Cookie", session),
-        "her token for scripts": get("/scim/v2/Users?count=1", "Authorization", f"Bearer {token}"),
+        "her password, via LDAP": lambda index: binds(cluster, index),
+        "her console session": get("/console", "Cookie", session),
+        "her personal access token": get("/scim/v2/Users?count=1", "Authorization", f"Bearer {token}"),
         "an app's access token": get(provider.userinfo_path, "Authorization", f"Bearer {tokens['access_token']}"),
         "an app's refresh token": lambda index: is_accepted(clients[index].refresh(tokens)),
     }
@@ -108,7 +108,7 @@ def try_all(title: str, cluster: Cluster, attempts: dict[str, Attempt], caddy: C
     for name, attempt in attempts.items():
         add_row(name, [attempt(index) for index in range(len(cluster.ports))])
     # Caddy asks any of the servers.
-    add_row("a web site behind Caddy", [caddy.refresh()])
+    add_row("a website behind Caddy", [caddy.refresh()])
     return answers
 
 

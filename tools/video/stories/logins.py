@@ -37,9 +37,9 @@ NOBODY = 65534
 def main():
     with LdapCluster() as cluster, stage.Files(), Processes(HOME) as processes:
         shutil.copy(HOME / "certs/ca.crt", "/etc/ssl/quorid-ca.crt")
-        show.title("People, groups, and a Linux machine")
-        show.run('quorid create ana "Ana Lima" --posix --password')
-        show.run('quorid create ben "Ben Okri" --posix')
+        show.title("Users, groups, and a Linux host")
+        show.run('quorid user create ana "Ana Lima" --posix --password')
+        show.run('quorid user create ben "Ben Okri" --posix')
         show.run("quorid group create engineers --posix")
         show.run("quorid group add engineers ana ben")
         with show.nothing():
@@ -57,7 +57,7 @@ def main():
 
 def log_in_again_and_again(cluster):
     """Times of logins around the leader's death."""
-    show.title("The same login again and again, while the leader is killed")
+    show.title("Repeated logins, while the leader is killed")
     times, refused = [], 0
     for number in range(1, LOGINS + 1):
         if number == BEFORE + 1:
@@ -66,7 +66,7 @@ def log_in_again_and_again(cluster):
         code, took = show.run("su ana -c id", uid=NOBODY, expected=None, quiet=True)
         times.append(round(1000 * took))
         refused += code != 0
-        show.text(f"login {number:2}: ana is {'in' if code == 0 else 'refused'}, after {times[-1]} ms")
+        show.text(f"login {number:2}: {'succeeded' if code == 0 else 'failed'} after {times[-1]} ms")
     return {"logins": LOGINS, "refused": refused, "longest_ms": max(times)}
 
 

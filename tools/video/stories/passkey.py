@@ -1,5 +1,5 @@
 #!/usr/bin/env -S PYTHONPATH=tests python3
-"""A person adds a passkey and logs in to Gitea with it, in Chromium. The leader is killed during the login.
+"""A user adds a passkey and logs in to Gitea with it, in Chromium. The leader is killed during the login.
 
     passkey.py FILE     records it as JSON (screen.py)
     passkey.py --can    only checks whether it can run here: exit code 77 if not
@@ -102,7 +102,7 @@ def log_in(screen: Screen, cluster: Cluster, gitea: Gitea, file: Path) -> None:
         figures: dict[str, Any] = {"old": old, "login_ms": 1000 * (time.monotonic() - killed), "new": cluster.leader()}
         screen.look()
         screen.event("inside")
-        screen.note(f"{old} is down, {figures['new']} leads")
+        screen.note(f"{old} is down, {figures['new']} is the leader")
         screen.click(page.locator("#navbar .dropdown").filter(has_text="Signed in as"))
         figures["is_ana"] = page.locator("#navbar .user-menu .header strong").text_content() == "ana"
         screen.look(2000)

@@ -97,6 +97,10 @@ class Screen:
     def link(self, name: str) -> Any:
         return self.page.get_by_role("link", name=name, exact=True)
 
+    def menu(self, name: str) -> Any:
+        """Returns an entry of the console's navigation."""
+        return self.page.get_by_role("navigation").get_by_role("link", name=name, exact=True).first
+
     def shows(self, text: str) -> None:
         self.page.get_by_text(text).first.wait_for()
 

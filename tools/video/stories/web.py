@@ -1,5 +1,5 @@
 #!/usr/bin/env -S PYTHONPATH=tests python3
-"""An operator disables accounts in the web console while the leader is killed, and undoes one of the changes.
+"""An admin disables users in the web console while the leader is killed, and undoes one of the changes.
 
     web.py FILE     records it as JSON (screen.py)
     web.py --can    only checks whether it can run here: exit code 77 if not
@@ -51,19 +51,21 @@ def fill(cluster: Cluster) -> None:
 
 
 def log_in(screen: Screen, cluster: Cluster) -> None:
-    screen.page.goto(f"{cluster.issuer}/console/accounts")
+    screen.page.goto(f"{cluster.issuer}/console")
     screen.page.get_by_label("Username").fill("olga")
     screen.page.get_by_label("Password").fill(PASSWORD)
     screen.button("Log in").click()
-    screen.page.locator("tbody tr").nth(5).wait_for()
+    screen.shows("Needs attention")
     screen.look()
 
 
 def select_accounts(screen: Screen) -> None:
     rows = screen.page.locator("tbody tr")
-    screen.event("list")
-    screen.look(1500)
+    screen.event("dashboard")
+    screen.look(3000)
     screen.event("filter")
+    screen.click(screen.menu("Users"))
+    rows.nth(5).wait_for()
     screen.type("Department", DEPARTMENTS[0])
     rows.nth(3).wait_for(state="detached")
     rows.nth(2).wait_for()
@@ -87,10 +89,11 @@ def apply_and_undo(screen: Screen, cluster: Cluster, file: Path) -> None:
         screen.event("click")
         screen.button("Disable").click()
         screen.shows("2 users disabled")
-        figures = {"old": old, "disabled": disabled(), "logged_in": screen.button("Log out").is_visible()}
+        figures = {"old": old, "disabled": disabled(), "logged_in": screen.menu("Users").is_visible()}
         screen.look(3000)
         screen.note("")
-        screen.click(screen.link("Changes"))
+        screen.click(screen.menu("Logs"))
+        screen.click(screen.menu("Activity"))
         undo = screen.page.get_by_role("button", name="Undo").first
         undo.wait_for()
         screen.look()
@@ -101,8 +104,8 @@ def apply_and_undo(screen: Screen, cluster: Cluster, file: Path) -> None:
         with screen.page.expect_navigation():
             screen.click(undo)
         screen.look(1500)
-        screen.click(screen.link("Cluster"))
-        screen.page.get_by_text(re.compile(r"\w+ leads, in term \d+")).wait_for()
+        screen.click(screen.menu("Cluster"))
+        screen.page.get_by_text(re.compile(r"\w+ is the leader in term \d+")).wait_for()
         screen.look()
         screen.event("cluster")
         screen.look(2500)
