@@ -1,7 +1,7 @@
 #!/usr/bin/env -S PYTHONPATH=tests python3
 """Measures the server CPU time of the LDAP queries that applications send, on Quorid and OpenLDAP in turns.
 
-    ldap_queries.py PROGRAM [--users 100000] [--rounds 3] [--writes 0] [--only TEXT] [--alone]
+    ldap_queries.py PROGRAM [--users 100000] [--rounds 3] [--writes 0] [--only TEXT] [--alone] [--json FILE]
 
 PROGRAM is an optimised build. Each is one server on loopback, with TLS, the same entries, and one connection of a
 service account. OpenLDAP has equality and substring indexes. The script fails if the two return different entries.
@@ -237,6 +237,7 @@ def measure(servers: list[Server], users: list[User], arguments: argparse.Namesp
     idle = [idle_share(server) if arguments.writes else 0 for server in servers]
 
     print(f"| CPU ms per query, {len(users):,} users | entries | Quorid | OpenLDAP | ratio | Quorid, elapsed ms |")
+    cpu_ms = {}
     for query in (query for query in QUERIES if arguments.only in query.name):
         costs: list[list[float]] = [[] for _ in servers]
         elapsed: list[list[float]] = [[] for _ in servers]
@@ -251,11 +252,14 @@ def measure(servers: list[Server], users: list[User], arguments: argparse.Namesp
                 elapsed[at].append(seconds * 1000 / query.repetitions)
             assert found[0] == found[-1], query.name
         ours, theirs = statistics.median(costs[0]), statistics.median(costs[-1])
+        cpu_ms[query.name] = {"Quorid": ours} | ({"OpenLDAP": theirs} if len(servers) > 1 else {})
         other = f"{theirs:.3f} | {ours / theirs:.2f}" if len(servers) > 1 else "- | -"
         entries = len(found[0]) // query.repetitions
         print(
             f"| {query.name} | {entries:,} | {ours:.3f} | {other} | {statistics.median(elapsed[0]):.2f} |", flush=True
         )
+    if arguments.json:
+        arguments.json.write_text(json.dumps({"index_mib": grown, "cpu_ms": cpu_ms}))
 
 
 def main() -> None:
@@ -266,6 +270,7 @@ def main() -> None:
     parser.add_argument("--writes", type=int, default=0, help="changes per second during the queries (%(default)s)")
     parser.add_argument("--only", default="", metavar="TEXT", help="only the queries whose name has this text")
     parser.add_argument("--alone", action="store_true", help="measure only Quorid")
+    parser.add_argument("--json", type=Path, metavar="FILE", help="also write the results to this file")
     arguments = parser.parse_args()
     program, users = arguments.program.resolve(), make_users(arguments.users, random.Random(1))
     with tempfile.TemporaryDirectory() as folder, Processes(Path(folder)) as processes:

@@ -42,6 +42,7 @@ BENCHMARKS = {
     "databases": "tools/benchmarks/compare.sh --tls-only --peers postgres,etcd,openldap"
     f" --cells create:1,create:64,lookup:1,lookup:64 {TURNS}",
     "ldap": f"tools/benchmarks/ldap.sh --tls-only --cells lookup:1,lookup:64,bind:64 {TURNS}",
+    "queries": "tools/benchmarks/ldap_queries.py $QUORID --rounds 7 --json $RESULT",
     "sso": "tools/benchmarks/sso.py $QUORID --seconds 20 --rounds 3 --turn 5 --json >$RESULT",
     "tokens": "tools/benchmarks/tokens.py $QUORID --kinds client-credentials --json >$RESULT",
     "console": "tools/benchmarks/console.py $QUORID --requests 200 --json >$RESULT",
@@ -131,6 +132,7 @@ def figures(results: dict[str, Result]) -> dict[str, Figure]:
         **dict(of_databases(results["databases"])),
         **dict(of_bench(results["bench"])),
         **dict(of_ldap(results["ldap"])),
+        **dict(of_queries(results["queries"])),
         **dict(of_sso(results["sso"])),
         "machine_tokens": {"value": results["tokens"]["client-credentials"]["per_second"]},
         "console_ms": {"value": max(page["p99_ms"] for page in results["console"]["pages"])},
@@ -158,6 +160,12 @@ def of_databases(result: Result) -> Figures:
 def of_ldap(result: Result) -> Figures:
     for cell in result["cells"]:
         yield f"ldap_{cell['kind']}s_{cell['clients']}", of_cell(cell, {"OpenLDAP with TLS": "OpenLDAP"})
+
+
+def of_queries(result: Result) -> Figures:
+    yield "search_index_mib", {"value": result["index_mib"]}
+    for name, cpu_ms in result["cpu_ms"].items():
+        yield f"query {name}", beside(cpu_ms["Quorid"], {"OpenLDAP": cpu_ms["OpenLDAP"]})
 
 
 def of_cell(cell: Result, shown: dict[str, str]) -> Figure:
