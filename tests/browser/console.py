@@ -322,7 +322,7 @@ def check_password_links(chromium, cluster, scripts, pictures):
     if scripts:
         check_page(ruth, Axe(), "new-password", pictures)
     new = f"{PASSWORD}, and more {scripts}"
-    for again, answer in [("something else", "are not the same"), (new, "was changed")]:
+    for again, answer in [("something else", "do not match"), (new, "was changed")]:
         ruth.page.get_by_label("New password").fill(new)
         ruth.page.get_by_label("Confirm password").fill(again)
         ruth.press("Set password and log in")
@@ -388,7 +388,7 @@ def check_imports(chromium, cluster, scripts):
     ana.shows("Columns not recognized: Postbox.")
     ana.page.get_by_label("Postbox").select_option("mail")
     ana.press("Show preview")
-    ana.shows("Nothing was changed yet")
+    ana.shows("Nothing has been changed yet")
     for text in ["Would be created30", "Would be rejected3"]:
         expect(fact.filter(has_text=text).count() == 1, f"{text}: {fact.all_inner_texts()}")
     for why in [f"“{new[0]}” would belong to the account on line 2", "32", "already belongs to"]:
@@ -422,7 +422,7 @@ def check_operators(chromium, cluster, scripts):
     here = cluster.followers[0]
     *_, follower, leader = cluster.names
     ana = Browser(chromium, here, java_script_enabled=scripts).log_in(path="/cluster")
-    ana.shows(f"{leader} leads")
+    ana.shows(f"{leader} is the leader")
     for name in cluster.names:
         ana.page.get_by_role("link", name=name, exact=True).wait_for()
     ana.open("/invite")
@@ -435,18 +435,18 @@ def check_operators(chromium, cluster, scripts):
     # leader's page.
     for new, old in [(follower, leader), (leader, follower)]:
         ana.open(f"/servers/{new}/lead")
-        if ana.page.get_by_role("link", name=f"Continue at {old}").count():
-            ana.page.get_by_role("link", name=f"Continue at {old}").click()
+        if ana.page.get_by_role("link", name=f"Continue on the leader, {old}").count():
+            ana.page.get_by_role("link", name=f"Continue on the leader, {old}").click()
         for password, answer in [("wrong", "password is wrong"), (PASSWORD, "Another server is now the leader")]:
             ana.page.get_by_label("Your own password").fill(password)
             ana.press("Make leader")
             ana.shows(answer)
-        ana.shows(f"{new} leads")
+        ana.shows(f"{new} is the leader")
     ana.open("/elections")
-    ana.shows(f"{follower} leads")
+    ana.shows(f"{follower} is the leader")
 
     ben = Browser(chromium, here, java_script_enabled=scripts).log_in("ben", path="/cluster")
-    ben.shows(f"{leader} leads")
+    ben.shows(f"{leader} is the leader")
     for path in ["/invite", f"/servers/{leader}/remove"]:
         ben.open(path)
         ben.shows("Only admins can do this")
@@ -842,7 +842,7 @@ def check_failover(chromium, cluster):
     ana = Browser(chromium, here).log_in()
     watching = Browser(chromium, there).log_in(path="/elections")
     lost = cluster.names[-1]
-    watching.shows(f"{lost} leads")
+    watching.shows(f"{lost} is the leader")
     ana.open("/account/edit")
     ana.page.get_by_label("Phone").fill("115")
     os.kill(cluster.pids[lost], signal.SIGKILL)
@@ -867,7 +867,7 @@ def check_server_removal(chromium, cluster):
     ana.shows("Not responding")
     ana.follow("Remove server")
     ana.shows("may fail drops from 1 to none")
-    elsewhere = ana.page.get_by_role("link", name="Continue at")
+    elsewhere = ana.page.get_by_role("link", name="Continue on the leader")
     if elsewhere.count():
         elsewhere.click()
     ana.page.get_by_label("Your own password").fill(PASSWORD)

@@ -331,7 +331,7 @@ def check_selection(browser, directory, team):
     if browser.has_scripts:
         browser.tick("Select all")
     else:
-        browser.choose("Apply to", "all that match, on all pages")
+        browser.choose("Apply to", "all matching users, on all pages")
     browser.press("Enable")
     if not browser.has_scripts:
         browser.press("Enable")
@@ -345,7 +345,7 @@ def check_deletion(browser, directory, team):
     directory.add(columns, [[f"{team}.left{number}", "Leo", group] for number in range(PAGE + 2)])
     directory.run("group", "add", group, "ana")
     browser.open(f"/accounts?group={group}")
-    browser.choose("Apply to", "all that match, on all pages")
+    browser.choose("Apply to", "all matching users, on all pages")
     browser.press("Delete")
     browser.shows(f"{PAGE + 2} users will be deleted")
     browser.shows("Your own account")
@@ -589,7 +589,7 @@ def check_appearance(browser, directory, team):
     name, color = f"{team} {HOSTILE}", f"#0b7a{len(team) + ord(team[0]):02x}"
     browser.open("/appearance")
     # Only the leader sets up single sign-on, with which the appearance is stored.
-    at_leader = browser.page.get_by_role("link", name="Continue at")
+    at_leader = browser.page.get_by_role("link", name="Continue on the leader")
     if at_leader.count():
         browser.follow(at_leader.inner_text())
     browser.enter("Site name", name)

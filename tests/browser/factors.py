@@ -26,7 +26,7 @@ from testkit.chromium import LAPTOP, SECURITY_KEY, VirtualAuthenticator, launch_
 
 PASSWORD, expect, report = console.PASSWORD, console.expect, console.report
 
-SECOND_STEP = "Confirm that it is you"
+SECOND_STEP = "Confirm your identity"
 NEEDS_SCRIPTS = "Passkeys need JavaScript"
 TIMEOUT_MS = 60_000
 
@@ -172,7 +172,7 @@ def check_passkey(site):
     ana.shows("You have no passkey yet")
     ana.press("Log out")
     ana.press("Log in with a passkey")
-    ana.shows("This passkey is not known here")
+    ana.shows("This passkey is not recognized")
     report("a passkey is added, logs in by the name field and by the button, and is removed")
 
 
@@ -364,7 +364,7 @@ def check_reset(site):
     helper.shows("MFA was reset")
     site.check_page(helper, "reset-done")
     ivo.log_in("ivo", path="/factors")
-    ivo.shows("You have none yet")
+    ivo.shows("no authenticator app yet")
     report("the help desk resets second factors: the sessions end, and the password logs in")
 
 

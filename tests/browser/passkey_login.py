@@ -51,7 +51,7 @@ def check_login(site: Site) -> None:
     ana.press("Log out")
     ana.has_title("Log in")
     ana.press("Log in with a passkey")
-    ana.shows("This passkey is not known here")
+    ana.shows("This passkey is not recognized")
     report("a removed passkey is rejected")
 
 

@@ -69,7 +69,7 @@ class Month:
         self.operator.fill("URL of the privacy policy", "https://example.org/privacy")
         for label, button, color in [
             ("New logo", "Save", "#123"),
-            ("Logo for dark pages", "Set the dark logo", "#fff"),
+            ("Logo for dark mode", "Set the dark logo", "#fff"),
         ]:
             file = {"name": "logo.svg", "mimeType": "image/svg+xml", "buffer": LOGO.format(color).encode()}
             page.get_by_label(label, exact=True).set_input_files(file)
@@ -178,7 +178,7 @@ class Month:
         link = re.search(r"https://\S+", self.shell(re.search(r"quorid mfa reset olga.*", page)[0]))[0]
         self.operator.open("/mail")
         self.operator.click("button", "Log in with a passkey")
-        self.operator.shows("This passkey is not known here")
+        self.operator.shows("This passkey is not recognized")
         self.operator = self.reader.browser("new laptop")
         self.operator.open_link(link)
         self.operator.click("button", CREATE_PASSKEY)

@@ -88,7 +88,7 @@ def test(cluster: Cluster, upstream: Upstream) -> None:
     thief.browser = upstream.browser()
     thief.assert_refused("began in another browser")
 
-    for disabled, cause in ((member, "cannot log in at present"), (name, "currently unavailable here")):
+    for disabled, cause in ((member, "cannot log in to your account"), (name, "currently unavailable here")):
         visit = Visit(upstream, "member")
         cluster.run("disable", disabled)
         visit.assert_refused(cause)

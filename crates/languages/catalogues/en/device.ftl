@@ -1,7 +1,7 @@
 device-title = Log in on another device
 device-lead = Enter the code that your device shows.
 device-malformed-code = A code has eight letters and no vowels, such as BCDF-GHJK.
-device-unknown-code = No device is waiting for this code. It may have expired: ask the device for another one.
+device-unknown-code = No device is waiting for this code. The code may have expired: get a new one on your device.
 device-question = Log in to { $app } on another device?
 device-caution = Allow this only if you have just started the login yourself, and the device shows this code.
 device-address = IP address of the device

@@ -1,5 +1,5 @@
 frame-skip = Skip to content
-frame-drill = Restore drill: this is a copy. It sends nothing, and changes here do not reach production.
+frame-drill = Restore drill: this is a test copy. It sends no emails or other messages, and changes here do not affect production.
 frame-pages = Pages
 frame-log-out = Log out
 frame-apps = My apps

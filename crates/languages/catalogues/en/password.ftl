@@ -1,14 +1,14 @@
 password-change = Change password
-password-lead = This revokes all your other sessions.
+password-lead = Changing your password revokes all your other sessions.
 password-current = Current password
 password-new = New password
 password-advice = At least { $count } characters of any kind, for example four words. Do not include the username.
-password-changed = The password was changed. Sessions that began with the old one were revoked.
+password-changed = The password was changed. Sessions started with the old password were revoked.
 password-short = The new password is too short: it must have at least { $count } characters.
 password-common = The new password is one of the most common passwords and is easy to guess; choose another, such as four random words.
 password-login-name = The new password contains the username and is easy to guess; choose another, such as four random words.
 password-real-name = The new password is the user's name and is easy to guess; choose another, such as four random words.
-password-predictable = The new password is a repetition, a sequence, or a common word with digits, and is easy to guess; choose another, such as four random words.
+password-predictable = The new password is a repeated pattern, a sequence, or a common word with digits, and is easy to guess; choose another, such as four random words.
 password-malformed = The password is empty, too long, or has a character that is not allowed. Use visible characters and spaces.
 password-of-operator = { $reason } Stricter rules apply to admins.
 password-first = Set a password

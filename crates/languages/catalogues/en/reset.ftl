@@ -1,5 +1,5 @@
 reset-title = Forgot your password?
-reset-exceptions = No email is sent for accounts with an admin role, or whose password is managed in another system.
+reset-exceptions = No email is sent if the account has an admin role, or if its password is managed in another system.
 reset-unavailable = This site does not send password reset emails. Ask your admin for a reset link.
 reset-lead = You will get an email with a link to set a new password.
 reset-submit = Send the link

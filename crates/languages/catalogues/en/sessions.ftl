@@ -7,7 +7,7 @@ sessions-since = Since
 sessions-last-use = Last used
 sessions-action = Action
 sessions-none = No active sessions.
-sessions-this-one = this one
+sessions-this-one = current session
 sessions-end = Revoke
 # Screen readers say this after the name of a row's button.
 sessions-row = { $name }, since { $time }

@@ -385,7 +385,8 @@ fn apis(reading: &Reader, machine: &DirectoryObject) -> Result<PageSection, Serv
         ]
     });
     Ok(PageSection::new("APIs")
-        .lead("The application gets the scopes that its groups grant. Each API's page lists these groups.")
+        .lead("The application gets the scopes granted to its groups. Each API's page lists \
+            these groups.")
         .table(HtmlTable::new(&["API", "URL"], "", rows))
         .action(PageAction {
             name: "Change its groups",

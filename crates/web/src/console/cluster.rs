@@ -37,7 +37,8 @@ pub(super) async fn show(visit: &Visit) -> Result<Reply, ServiceError> {
     }
     let minutes = web.metrics.last_hour(web.service.revision());
     let lead = format!(
-        "Each bar is one minute. Changes are counted for the whole directory, lookups only for {}.",
+        "Each bar is one minute. Changes are counted for the whole directory. Lookups are \
+         counted only for {}.",
         web.name
     );
     let hour = PageSection {
@@ -79,7 +80,7 @@ fn leads(all: &ClusterStatusReport) -> String {
         .filter(|it| it.member.voter && it.status_report.is_err());
     let voters = all.members.iter().filter(|it| it.member.voter).count();
     match all.cluster.leader_member() {
-        Some(leader) => format!("{} leads, in term {term}.", leader.server.name),
+        Some(leader) => format!("{} is the leader in term {term}.", leader.server.name),
         None if 2 * silent.count() < voters => {
             format!("There is no leader in term {term}: an election is in progress. Changes are on hold until it \
                 finishes.")
@@ -229,7 +230,8 @@ fn differences(all: &ClusterStatusReport) -> Option<String> {
     let common = levels.map(|(_, supported)| supported).min()?;
     if common > level && said().count() == all.members.len() {
         lines.push(format!(
-            "All of them support feature level {common}; to use it, run: quorid cluster raise-level."
+            "All servers support feature level {common}; to use it, run: quorid cluster \
+             raise-level."
         ));
     }
     for (it, said) in said() {
@@ -338,7 +340,7 @@ pub(super) fn elections(visit: &Visit) -> Reply {
     let rows = reigns.iter().zip(before).map(|(reign, before)| {
         let without = before.filter(|it| it.leader.is_none());
         let mut what = vec![match &reign.leader {
-            Some(leader) => format!("{leader} leads"),
+            Some(leader) => format!("{leader} is the leader"),
             None => "no leader: changes on hold".to_owned(),
         }];
         what.extend(without.map(|it| {

@@ -114,7 +114,8 @@ pub(super) async fn follow(mut visit: Visit, parts: Parts) -> Response {
         return response(Reply::Page(page), &visit);
     };
     let Some(followed) = visit.web.live_pages.begin(visit.visitor.account.id) else {
-        let text = "Too many pages with live updates are open. Close some, or reload this page to see changes.";
+        let text = "Too many pages with live updates are open. Close some tabs, or reload this \
+            page to see changes.";
         return plain(StatusCode::TOO_MANY_REQUESTS, text);
     };
     visit.caller = visit.caller.after_request();

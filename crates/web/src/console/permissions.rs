@@ -37,7 +37,8 @@ fn description(role: Role) -> &'static str {
             "Sees everything a reader sees, plus access reports, logins and all changes. Cannot change anything."
         }
         Role::HelpDesk => {
-            "For users without a role, also sets passwords, resets MFA and revokes sessions."
+            "Also sets passwords, resets MFA and revokes sessions, but only for users without a \
+             role."
         }
         Role::UserManager => {
             "Also creates, changes and deletes users and groups without a role, and reads all changes."
@@ -80,7 +81,8 @@ fn value(role: Role) -> AttributeValue {
 pub(super) async fn page(visit: &Visit) -> Result<Page, ServiceError> {
     let reading = visit.reading().await?;
     let mut page = Page::new("Roles")
-        .lead("Users have the roles of all their groups. To give a user a role, add them to a group that grants it.");
+        .lead("Users inherit roles from all their groups. To give a user a role, add them to a \
+            group that grants it.");
     if visit.query.get("done") == "saved" {
         page = page.with_success("Saved.");
     }

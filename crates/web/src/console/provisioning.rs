@@ -124,8 +124,8 @@ fn new_page(visit: &Visit, protocol: Protocol) -> (ReceiverSpec, Page) {
     let (title, lead, app_help, address_help) = match protocol {
         Protocol::Scim => (
             "Add a SCIM target",
-            "The app receives its assigned groups and all users who have access to it. If the app allows all users, \
-             it receives every user.",
+            "The app receives all users who have access to it, and the groups assigned to it. If \
+             the app allows all users, it receives every user.",
             "The client ID of an existing app.",
             "The base URL of the app's SCIM server, without /Users.",
         ),
@@ -180,9 +180,10 @@ fn bind_options(form: &mut BoundFields<'_>, options: &mut ScimOptions) {
         .input(FormInputType::choice(USER_NAMES));
     form.flag("no_groups", "Send users only", &mut options.no_groups);
     form.flag("adopt", "Adopt existing users", &mut options.adopt)
-        .help("Takes over the app's active users and groups with matching names.");
+        .help("Takes over active users and groups that already exist in the app, if their names \
+            match.");
     form.flag("delete", "Delete after a purge", &mut options.delete)
-        .help("Otherwise, users at the app are only deactivated.");
+        .help("Otherwise, users in the app are only deactivated.");
     form.flag(
         "brake_creation",
         "Hold mass creation",
@@ -197,7 +198,7 @@ fn bind_oauth(form: &mut BoundFields<'_>, options: &mut ScimOptions) {
         "Token endpoint",
         &mut options.token_address,
     )
-    .help("Only if the app gives you a client ID and a client secret instead of a token.")
+    .help("Needed only if the app gives you a client ID and a client secret instead of a token.")
     .first_of("OAuth");
     form.optional("client_id", "Client ID", &mut options.client_id);
     form.words("scope", "Scopes", &mut options.scope);
@@ -391,7 +392,7 @@ fn action_table(status: &Status) -> HtmlTable {
                 "Existing users",
                 format!("{}&existing", of(Url::ReceiverPlan(app), protocol)),
             ),
-            "Lists the users whose account in the app is not managed from here.",
+            "Lists the users whose account in the app is not managed by Quorid.",
         ),
         (
             !is_scim,

@@ -25,7 +25,7 @@ pub(super) const SECRET: &str = "secret";
 
 /// Refuses the form while there is no single sign-on, whose cluster secret would encrypt its secret.
 pub(super) fn without_sso(visit: &Visit, title: &str) -> Option<Page> {
-    let lead = "These settings are stored with single sign-on, which is not set up yet.";
+    let lead = "These settings require single sign-on, which is not set up yet.";
     visit.web.issuer().is_none().then(|| {
         Page::new(title)
             .lead(lead)

@@ -36,7 +36,7 @@ impl BarChart {
         let ago = values.iter().rev().position(|it| *it >= most).unwrap_or(0);
         let when = match ago {
             _ if most <= 0.0 => "; none in the last hour".to_owned(),
-            0 => ", the maximum of the last hour".to_owned(),
+            0 => ", the maximum in the last hour".to_owned(),
             1 => format!("; maximum {}, a minute ago", rounded(most)),
             ago => format!("; maximum {}, {ago} minutes ago", rounded(most)),
         };
@@ -149,7 +149,7 @@ mod tests {
         for (values, said) in [
             (&[][..], "0 per second; none in the last hour"),
             (&[0.0, 0.0], "0 per second; none in the last hour"),
-            (&[1.0, 2.5], "2.5 per second, the maximum of the last hour"),
+            (&[1.0, 2.5], "2.5 per second, the maximum in the last hour"),
             (&[12.34, 0.123], "0.12 per second; maximum 12, a minute ago"),
             (
                 &[7.0, 3.0, 1.0, 0.0],

@@ -41,7 +41,7 @@ async fn decide(request: &SsoHttpRequest) -> Result<Response, ServiceError> {
     let service = request.service();
     let keys = request.keys().await?;
     let Some(app) = service.sso().app(&request.parameter("app"))? else {
-        let text = "The proxy must name a registered app, as in /forward-auth?app=wiki\n";
+        let text = "The proxy must specify a registered app, as in /forward-auth?app=wiki\n";
         return Ok((StatusCode::BAD_REQUEST, text).into_response());
     };
     let Some(mut target) = Target::read(&request.headers) else {

@@ -34,7 +34,7 @@ pub(super) async fn answer(request: &SsoHttpRequest) -> Result<BrowserReply, Ser
     let named = asked.client_id.as_deref();
     if of_hint.is_some() && named.is_some() && of_hint != named {
         let text =
-            "The id_token_hint was issued to an app other than the one that client_id names.";
+            "The id_token_hint was issued to a different app than the one specified in client_id.";
         return Ok(refused(text));
     }
     let client_id = of_hint.or(named);

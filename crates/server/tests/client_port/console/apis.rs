@@ -177,7 +177,7 @@ async fn an_api_or_a_machine_with_a_mistake_is_not_created() {
     let taken = ("a-api_address", "https://billing.example.org");
     for (form, fields, expected, text) in [
         ("api", vec![], "422", "Enter the URL"),
-        ("api", vec![("a-api_address", "new")], "422", "are marked"),
+        ("api", vec![("a-api_address", "new")], "422", "highlighted"),
         ("api", vec![taken], "409", "already"),
         (
             "api",
@@ -214,7 +214,7 @@ async fn an_api_or_a_machine_with_a_mistake_is_not_created() {
             "machine",
             vec![REPORTS[1], ("a-client_key", "AAAA")],
             "422",
-            "are marked",
+            "highlighted",
         ),
     ] {
         let fields = [&fields[..], &[("a-login_name", "mistaken")]].concat();

@@ -80,7 +80,7 @@ async fn a_password_link_form_can_be_sent_again_after_a_lost_answer() {
     create_ana(&server).await;
     let link = link(&server, false).await;
     let (path, code) = link.rsplit_once('/').expect("a code");
-    for (again, why) in [("other+words", "not the same"), ("abc", "not the same")] {
+    for (again, why) in [("other+words", "do not match"), ("abc", "do not match")] {
         let form = format!("code={code}&name=ana&new-password=four+words&again={again}");
         let refused = server.post(path, &[OWN], &form).await;
         assert_eq!(status(&refused), "422");

@@ -117,7 +117,7 @@ fn passkey_options(page: &str) -> String {
 async fn second_page(browser: &mut SsoTestBrowser, path: &str) -> String {
     let (status, page) = browser.log_in(path, "ana").await.page();
     assert!(
-        status == 200 && page.contains("Confirm that it is you"),
+        status == 200 && page.contains("Confirm your identity"),
         "{page}"
     );
     page

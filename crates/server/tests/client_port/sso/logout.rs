@@ -51,7 +51,7 @@ async fn a_logout_returns_to_registered_addresses_and_asks_without_an_id_token()
         ("good", &[back, ("client_id", "cli")], Error),
         ("good", &[back, back], Error),
         ("", &[], Question(&Page)),
-        ("", &[back, state], Question(&Stays("no known application"))),
+        ("", &[back, state], Question(&Stays("a known application"))),
         (
             "",
             &[back, state, ("client_id", "gitea")],

@@ -52,7 +52,7 @@ pub(crate) async fn answer(visit: &Visit) -> Result<Reply, ServiceError> {
         ),
     };
     let lead = if tried_ms.is_some() {
-        format!("Nothing was changed yet. With this setting, {rule}.")
+        format!("Nothing has been changed yet. With this setting, {rule}.")
     } else {
         format!("Currently, {rule}.")
     };
@@ -104,8 +104,8 @@ fn list(visit: &Visit, report: &DormancyReport) -> PageSection {
     ));
     if report.is_held() {
         section = section.item(format!(
-            "This exceeds the limit of {}, so no user is warned or disabled until an \
-            admin raises the limit.",
+            "The number of inactive users exceeds the limit of {}, so no user is warned or \
+            disabled until an admin raises the limit.",
             report.limit
         ));
     }
@@ -127,7 +127,7 @@ fn approval(report: &DormancyReport) -> PageForm {
         )],
         fields: vec![HtmlFormField {
             help: Some(
-                "If more users than this are inactive, none is warned or disabled.".to_owned(),
+                "Above this number of inactive users, nobody is warned or disabled.".to_owned(),
             ),
             is_required: true,
             ..HtmlFormField::new(DirectorySetting::DormantLimit.as_str(), "Limit", &limit)

@@ -45,7 +45,8 @@ const FILE_BYTES_MAX: usize = 1024 * 1024;
 const FORM: FileForm = FileForm {
     role: Role::UserManager,
     bytes_max: FILE_BYTES_MAX,
-    too_large: "Nothing was changed: the upload is incomplete or larger than 1 MiB. The command quorid import accepts any size.",
+    too_large: "Nothing was changed: the upload is incomplete or larger than 1 MiB. For larger \
+        files, run quorid import.",
     page: |visit| Ok(page(visit)),
 };
 /// Field of the confirmation by which the visitor has the new groups created.
@@ -209,7 +210,7 @@ pub(crate) async fn upload(web: &Arc<Web>, head: &Parts, body: Body) -> Response
     let [Some(maps), Some(ignored)] = ["map", "ignore"].map(|name| options(visit.form.get(name)))
     else {
         let why = format!(
-            "Enter at most {OPTIONS_MAX} columns. The command quorid import accepts any number."
+            "Enter at most {OPTIONS_MAX} columns. For more columns, run quorid import."
         );
         return FORM.refuse(&visit, StatusCode::UNPROCESSABLE_ENTITY, &why);
     };

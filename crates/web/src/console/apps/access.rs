@@ -59,7 +59,8 @@ pub(super) async fn groups(
             "All users have access to this app. Once you add a group, only its members do."
         }
         (OpenTo::Everybody, _) => {
-            "Anyone with a scope can get tokens. Once you add a group, only its members can."
+            "Anyone who is granted a scope can get tokens. Once you add a group, only its \
+             members can."
         }
         (_, 0) => "No user has access, because no group is assigned.",
         _ if !is_app => "Only members of these groups get tokens for the API.",

@@ -107,7 +107,8 @@ fn scopes(
         ..HtmlFormField::new("scope", "Scope", visit.form.get("scope"))
     };
     section
-        .lead("Users and M2M applications get the scopes that their groups grant. Without a scope, they get no token.")
+        .lead("Users and M2M applications get the scopes granted to their groups. They need at \
+            least one scope to get a token.")
         .form(form(visit, api, picker, scope, "Grant scope"))
 }
 
@@ -123,7 +124,7 @@ fn roles(
         ..HtmlFormField::new("role", "Role", visit.form.get("role"))
     };
     PageSection::new("Roles")
-        .lead("The roles claim lists the roles that a user's groups grant.")
+        .lead("The roles claim lists the roles granted to a user's groups.")
         .table(HtmlTable::new(&["Role", "Group", "Action"], "", rows))
         .form(form(visit, app, picker, role, "Grant role"))
 }

@@ -66,7 +66,7 @@ pub(crate) fn show(visit: &Visit) -> Result<Page, ServiceError> {
             icon,
             ..AppLinkTile::default()
         }],
-        ..PageSection::default().lead("Users see this tile on My apps.")
+        ..PageSection::default().lead("Users see this tile on the My apps page.")
     };
     Ok(page
         .link("Back to the app", path(&id))

@@ -124,7 +124,8 @@ const MACHINE: Form = Form {
     groups: [
         "groups",
         "Groups",
-        "Group names, one per line. The app joins them, and gets the scopes that they grant.",
+        "Group names, one per line. The app is added to these groups, and gets the scopes \
+         granted to them.",
     ],
 };
 
@@ -205,7 +206,7 @@ async fn form_page(
         if row.number == APP_ADDRESS && preset.is_some_and(SsoAppPreset::needs_url) {
             input.is_required = true;
             "Application URL".clone_into(&mut input.label);
-            input.help = Some("Where users open it, such as https://app.example.org.".to_owned());
+            input.help = Some("The app's URL, such as https://app.example.org.".to_owned());
         }
         input.error = wrong.get(&row.number).cloned();
         input.is_required |= row.number == form.required.0;
@@ -310,7 +311,7 @@ pub(crate) async fn create(visit: &Visit, kind: Kind) -> Result<Reply, ServiceEr
     let (wrong, status, text) = match write(visit, kind).await {
         Ok(reply) => return Ok(reply),
         Err(Refusal::Fields(wrong)) => {
-            let text = "Nothing was created: see the fields that are marked.";
+            let text = "Nothing was created: correct the highlighted fields.";
             (wrong, StatusCode::UNPROCESSABLE_ENTITY, text.to_owned())
         }
         Err(Refusal::Other(status, text)) => (FormFieldErrors::new(), status, text),

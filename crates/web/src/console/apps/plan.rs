@@ -145,7 +145,7 @@ fn section(plan: &Plan) -> PageSection {
     PageSection {
         items: problem::sentences(&plan.warnings),
         ..PageSection::new("Changes")
-            .lead("Nothing was changed yet.")
+            .lead("Nothing has been changed yet.")
             .table(table)
     }
 }

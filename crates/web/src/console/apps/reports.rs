@@ -270,7 +270,7 @@ pub(crate) async fn effects(
     let section = PageSection::new("Effects on access");
     match sentences {
         Ok(items) if items.is_empty() => {
-            section.lead("Nobody would gain or lose an app, an API or a role.")
+            section.lead("Nobody would gain or lose a role, or access to an app or an API.")
         }
         Ok(items) => PageSection { items, ..section },
         Err(error) => section.lead(format!(

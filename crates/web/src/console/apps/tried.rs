@@ -51,9 +51,9 @@ pub(super) fn section(app: &DirectoryObject) -> Option<PageSection> {
         return None;
     }
     let mut lead =
-        "A pattern on the previous identity server allowed these URLs. Anyone can add a \
-                    URL to this list, so accept only the app's own: whoever controls the URL \
-                    receives users' logins."
+        "These URLs match a pattern that your previous identity server allowed. Anyone can cause \
+                    a URL to appear here, so accept only URLs that belong to the app. Whoever \
+                    controls an accepted URL receives users' logins."
             .to_owned();
     if is_full {
         lead += " The list is full. Dismiss a URL to make room.";

@@ -126,13 +126,13 @@ fn question(
             Some(leader) => {
                 let to = url.at(&leader.server.client_address);
                 page.link(
-                    &format!("Continue at {}, the leader", leader.server.name),
+                    &format!("Continue on the leader, {}", leader.server.name),
                     to,
                 )
             }
             None => page.error(
                 StatusCode::SERVICE_UNAVAILABLE,
-                "There is no leader now. Reload the page in a moment.",
+                "There is currently no leader. Reload the page in a moment.",
             ),
         };
     }
@@ -216,10 +216,10 @@ pub(crate) fn invite(visit: &Visit) -> Result<Reply, ServiceError> {
 
 fn how_to_invite(name: &str, command: String) -> PageSection {
     let lead = format!(
-        "Run this command on the host that has the cluster's CA key. No server has that \
-         key, so a compromised server cannot add others. The command prints a line with a \
-         one-time token: run that line on the new host. {name} becomes a member as soon \
-         as it has a copy of the directory."
+        "Run this command on the host that has the cluster's CA key. The servers do not have \
+         that key, so a compromised server cannot add other servers. The command prints a join \
+         command with a one-time token. Run the join command on the new host. {name} becomes a \
+         member as soon as it has a copy of the directory."
     );
     PageSection::new(&format!("Invite {name}"))
         .lead(lead)

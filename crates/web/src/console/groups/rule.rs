@@ -34,7 +34,8 @@ pub(crate) async fn answer(visit: &Visit, id: ObjectId) -> Result<Reply, Service
         ..PageForm::default()
     };
     let page = Page::new(format!("Rule of {}", group.name()))
-        .lead("A rule decides which users are in the group. They join and leave as their attributes change.")
+        .lead("A rule decides which users are in the group. Users are added and removed as their \
+            attributes change.")
         .link("Cancel", Url::Group(id))
         .section(PageSection::default().form(form));
     let Some(rule) = entered else {
@@ -75,7 +76,7 @@ fn preview(plan: &Plan, id: ObjectId, rule: &str) -> PageSection {
     let warning = plan.warning.map(|why| format!(" Warning: {why}."));
     PageSection::new("Impact")
         .lead(format!(
-            "Nothing was changed yet.{}",
+            "Nothing has been changed yet.{}",
             warning.unwrap_or_default()
         ))
         .fact("Join", listed(&plan.joining))

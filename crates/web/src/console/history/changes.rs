@@ -100,11 +100,11 @@ pub(crate) async fn latest(visit: &Visit) -> Result<Reply, ServiceError> {
     let found = latest.value;
     let is_unfinished = found.next.is_some() && found.changes.len() < PAGE.changes;
     let mut table = table(visit, found.changes).await?;
-    table.empty = "No change was found.";
+    table.empty = "No changes found.";
     let older = found.next.map(|next| filter::url(visit, Some(next), false));
     table.more = older.map(|url| PageLink::new("Older changes", url));
     table.unfinished = is_unfinished.then(|| UnfinishedSearchNotice {
-        text: "The search is not finished: only the newer changes were examined.",
+        text: "The search is not finished: only recent changes were searched.",
         link: PageLink::new("Search all changes", filter::url(visit, search.until, true)),
     });
     let section = PageSection::default()

@@ -469,10 +469,12 @@ pub(crate) fn consequence(requirement: LoginRequirement, is_of_app: bool) -> &'s
             "Users without MFA must set it up before they can open this app."
         }
         (LoginRequirement::FreshLogin, false) => {
-            "Users must log in again to open an app, unless they have just done so. Remembered devices do not count."
+            "Users must log in again to open an app, unless they have just done so. This also \
+             applies on remembered devices."
         }
         (LoginRequirement::FreshLogin, true) => {
-            "Users must log in again to open this app, unless they have just done so. Remembered devices do not count."
+            "Users must log in again to open this app, unless they have just done so. This also \
+             applies on remembered devices."
         }
     }
 }

@@ -449,7 +449,7 @@ async fn new_page(
         let help = if is_service {
             "Optional. Only for apps that cannot use a token."
         } else {
-            "Optional. The user can also choose one via a link."
+            "Optional. You can instead give the user a link to set a password."
         };
         fields.push(HtmlFormField {
             legend: Some("Login"),
@@ -487,7 +487,7 @@ pub(crate) async fn create(visit: &Visit, is_group: bool) -> Result<Reply, Servi
         Ok(edits) => edits,
         Err(wrong) => {
             let page = new_page(visit, is_group, wrong).await?;
-            let text = "Nothing was created: see the fields that are marked.";
+            let text = "Nothing was created: correct the highlighted fields.";
             return Ok(Reply::Page(
                 page.error(StatusCode::UNPROCESSABLE_ENTITY, text),
             ));

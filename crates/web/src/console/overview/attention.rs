@@ -51,7 +51,7 @@ pub(super) async fn sections(
     let steps = Vec::from_iter(with_status(Status::Todo, Tone::Plain));
     let passed = checks.iter().filter(|check| check.status == Status::Ok);
     let lead = format!(
-        "{} of {} checks pass. Warnings and failures are under Needs attention.",
+        "{} of {} checks pass. Warnings and failures are listed under Needs attention.",
         passed.count(),
         checks.len()
     );

@@ -71,10 +71,10 @@ impl Draft {
                 "Issuer",
                 "If you change the issuer, existing account links stop working.",
             ),
-            Preset::Entra => ("Tenant", "The directory (tenant) ID, or the whole issuer."),
+            Preset::Entra => ("Tenant", "The directory (tenant) ID, or the full issuer URL."),
             Preset::Oidc | Preset::Adfs | Preset::Okta | Preset::Keycloak => (
                 "Issuer",
-                "The URL before /.well-known/openid-configuration.",
+                "The part of the URL before /.well-known/openid-configuration.",
             ),
             Preset::Google | Preset::Gitlab | Preset::Github => {
                 ("Issuer", "Change this only for a self-hosted server.")
@@ -102,7 +102,7 @@ impl Draft {
                 .required();
         }
         form.text("label", "Name on the login page", &mut settings.label)
-            .help("The button says “Continue with” and this name.");
+            .help("The button says “Continue with” followed by this name.");
         form.text("issuer", issuer, &mut settings.issuer)
             .help(issuer_help)
             .required();
@@ -125,7 +125,8 @@ impl Draft {
             permissions.extend(is_given.then_some(permission));
         }
         form.text("links_by", "Link by external ID", &mut settings.links_by)
-            .help("A claim and the SCIM client that created the users, such as oid=entra-scim.");
+            .help("Links a login to the user whose external ID equals a claim. Enter the claim \
+                and the SCIM client that created the users, such as oid=entra-scim.");
         form.words("scopes", "Additional scopes", &mut settings.scopes)
             .first_of("Advanced")
             .help("Separated by spaces, such as groups.");
@@ -143,7 +144,8 @@ impl Draft {
         }
         form.text("keys", "Public keys", &mut settings.keys)
             .input(FormInputType::Lines)
-            .help("The issuer's JSON Web Key Set. Use this for workloads whose issuer the servers cannot reach.");
+            .help("The issuer's JSON Web Key Set. Use this for workload tokens if the servers \
+                cannot reach the issuer.");
         if let Some(field) = confirmation::field(visit) {
             form.add(field).first_of("Confirmation");
         }

@@ -142,7 +142,7 @@ pub(crate) async fn replace_header(visit: &Visit, app: ObjectId) -> Result<Reply
         .link("Cancel", Url::Receivers(app))
         .section(
             PageSection::default()
-                .lead("An empty header removes the current one.")
+                .lead("Leave the field empty to remove the current header.")
                 .form(form),
         );
     if !visit.is_form() {
@@ -244,9 +244,10 @@ pub(crate) async fn plan(visit: &Visit, app: ObjectId) -> Result<Reply, ServiceE
     };
     let lists_namesakes = visit.query.find("existing").is_some();
     let page = if lists_namesakes {
-        Page::new("Existing users").lead("As of the last comparison, these users have an active account in the app that is not managed from here.")
+        Page::new("Existing users").lead("As of the last comparison, these users have an active \
+            app account that is not managed by Quorid.")
     } else {
-        Page::new("Dry run").lead("What would be sent next. Nothing was sent.")
+        Page::new("Dry run").lead("This is a preview of what would be sent next. Nothing was sent.")
     };
     let page = page.link("Back", Url::Receivers(app));
     let receiver = (&ObjectSelector::AccountId(app), protocol);

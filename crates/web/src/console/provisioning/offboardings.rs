@@ -34,7 +34,7 @@ pub(crate) async fn page(visit: &Visit) -> Result<Page, ServiceError> {
         rows,
     );
     Ok(Page::new("Offboarding")
-        .lead("Open tasks of the last 100 users who were disabled or deleted, the latest first.")
+        .lead("Open tasks for the last 100 users who were disabled or deleted, newest first.")
         .section(PageSection::default().table(table)))
 }
 

@@ -148,7 +148,7 @@ async fn section(
     Ok(section.form(PageForm {
         to: Url::Receipt(account).into(),
         hidden: vec![(ACTION, Action::Ask.to_string())],
-        submit: "Ask the apps again",
+        submit: "Check the apps again",
         is_quiet: true,
         ..PageForm::default()
     }))

@@ -48,10 +48,11 @@ pub(crate) fn show(visit: &Visit) -> Result<Page, ServiceError> {
         (&sso, cluster.leads(), cluster.leader_member())
     {
         let (name, address) = (&leader.server.name, &leader.server.client_address);
-        let lead = "The appearance is stored with single sign-on, which is not set up yet. Only the leader can set it up.";
+        let lead = "Appearance settings require single sign-on, which is not set up yet. You can \
+            set it up only on the leader.";
         let to = Url::Appearance.at(address);
         return Ok(page
-            .link(&format!("Continue at {name}, the leader"), to)
+            .link(&format!("Continue on the leader, {name}"), to)
             .section(PageSection::default().lead(lead)));
     }
     let mut fields = match &sso {
@@ -106,7 +107,7 @@ pub(crate) fn show(visit: &Visit) -> Result<Page, ServiceError> {
 fn dark_logo_section(stored: &LoginPageAppearance) -> Option<PageSection> {
     let mut fields = vec![HtmlFormField {
         input: FormInputType::File,
-        ..HtmlFormField::new(DARK_LOGO, "Logo for dark pages", "")
+        ..HtmlFormField::new(DARK_LOGO, "Logo for dark mode", "")
     }];
     fields.extend((!stored.dark_logo.is_empty()).then(|| HtmlFormField {
         input: FormInputType::Checkbox { is_checked: false },

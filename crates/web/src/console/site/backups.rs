@@ -22,7 +22,8 @@ use crate::{
 /// Shows the state of the backups, or asks for one now.
 pub(crate) async fn answer(visit: &Visit) -> Result<Reply, ServiceError> {
     let mut page = Page::new("Backups")
-        .lead("If all hosts are lost, an encrypted backup and its key restore everything: quorid init --from-backup")
+        .lead("If all hosts are lost, you can restore everything from an encrypted backup and \
+            its key: quorid init --from-backup")
         .button("Edit settings", Url::BackupSettings);
     if visit.is_form() {
         let request = ChangeSiteRequest {
@@ -147,7 +148,8 @@ pub(crate) async fn settings(visit: &Visit) -> Result<Reply, ServiceError> {
     let Some((_, private)) = key else {
         return Ok(Reply::To(Url::Backups.done("due")));
     };
-    let lead = "Save this key in a password manager now. No server has it, and nobody can open the backups without it.";
+    let lead = "Save this key in a password manager now. It is not stored on any server, and the \
+        backups cannot be decrypted without it.";
     let page = Page::new("Key for backups")
         .lead(lead)
         .link("I have saved it", Url::Backups.done("due"));

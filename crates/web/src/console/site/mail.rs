@@ -115,7 +115,7 @@ fn form_fields(
     let mut bound = BoundFields::new(visit.is_form().then_some(&visit.form));
     bound
         .text("server", "Host and port", &mut mail.server)
-        .help("Such as mail.example.org:587. Leave it empty to send no email.");
+        .help("Such as mail.example.org:587. Leave it empty to turn off email.");
     bound
         .text("tls", "Encryption", &mut mail.tls)
         .input(FormInputType::choice([

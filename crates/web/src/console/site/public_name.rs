@@ -62,14 +62,15 @@ async fn overview(visit: &Visit, present: &str, client: &Client) -> quorid_plans
     let mut items = Vec::new();
     if !stranded.locked_out.is_empty() {
         items.push(format!(
-            "These users have passkeys only for a former domain: {}. Their passkeys and passwords will be removed, \
-             and they will get an email with a link to set up their login again.",
+            "These users have passkeys only for a previous domain: {}. Their passkeys and \
+             passwords will be removed, and they will get an email with a link to set up their \
+             login again.",
             stranded.names()
         ));
     }
     if !stranded.invitations.is_empty() {
         items.push(format!(
-            "These pending invitations link to a former domain and will be resent: {}.",
+            "These pending invitations link to a previous domain and will be resent: {}.",
             stranded.invited_names()
         ));
     }
@@ -116,8 +117,8 @@ async fn preview(visit: &Visit, url: &str, client: &Client) -> quorid_plans::Res
         ..PageForm::default()
     };
     let lead = format!(
-        "DNS must point the domain to the servers, and the servers need a certificate for that domain. Nothing was \
-         changed yet: {url}"
+        "DNS must point the domain to the servers, and the servers need a certificate for that \
+         domain. Nothing has been changed yet: {url}"
     );
     let section = PageSection {
         items: problem::sentences(&warnings),

@@ -160,7 +160,8 @@ pub(crate) async fn sync(visit: &Visit, name: &str) -> Result<Reply, ServiceErro
     let mut bound = BoundFields::new(visit.is_form().then_some(&visit.form));
     if let Some(losses) = preview.map(|run| run.losses).filter(|losses| *losses > 0) {
         // The value is the number that the admin saw, so a later preview cannot raise it.
-        let label = format!("Approve the previewed number of users who lose access: {losses}");
+        let label = format!("Approve the number of users who will lose access, as previewed: \
+            {losses}");
         bound
             .add(HtmlFormField::new("approve", &label, losses.to_string()))
             .input(FormInputType::Checkbox { is_checked: false })
@@ -169,8 +170,9 @@ pub(crate) async fn sync(visit: &Visit, name: &str) -> Result<Reply, ServiceErro
     let mut adopt = false;
     bound
         .flag("adopt", "Adopt existing users", &mut adopt)
-        .help("Links existing accounts that can already log in to their matching directory entries. Anyone who knows \
-            an entry's password can then log in to that account, so preview this first.");
+        .help("Links directory entries to matching accounts, even if those accounts can already \
+            log in. Anyone who knows an entry's password can then log in to that account, so \
+            preview this first.");
     let form = PageForm {
         to: Url::SyncSource(name).into(),
         fields: bound.fields,
@@ -215,7 +217,7 @@ pub(crate) async fn remove(visit: &Visit, name: &str) -> Result<Reply, ServiceEr
     };
     let name = settings.name.as_str();
     let mut section = PageSection::default()
-        .item("Its users and groups stay.")
+        .item("The source's users and groups are kept.")
         .item("Users that this source has disabled remain disabled.");
     section = if settings.ldap.is_some() {
         section
@@ -272,7 +274,7 @@ fn success_message(visit: &Visit) -> &'static str {
     match visit.query.get("done") {
         "added" => "The source was added, and is paused. Preview it, sync it, and then resume it.",
         "saved" => "The settings were saved.",
-        "pause" => "The source is paused: syncs are neither scheduled nor expected.",
+        "pause" => "The source is paused: there are no scheduled syncs or overdue alerts.",
         "resume" => "The source was resumed.",
         "removed" => "The source was removed.",
         _ => "",

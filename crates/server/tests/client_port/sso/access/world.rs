@@ -265,7 +265,7 @@ impl World {
                     .site
                     .log_in_at(&mut self.site.browser(), LOGIN, &claims)
                     .await;
-                assert_page(end, 403, "may not log in here");
+                assert_page(end, 403, "not allowed to log in");
                 Ok(self.revision)
             }
             Step::Pass(seconds) => {

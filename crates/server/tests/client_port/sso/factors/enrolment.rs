@@ -111,7 +111,7 @@ async fn a_passkey_that_verifies_its_user_replaces_the_password_at_any_server() 
     assert_page(
         send(stranger.assert(ISSUER, &options)).await,
         403,
-        "not known here",
+        "not recognized",
     );
 
     assert_logged_in(send(device.assert(ISSUER, &options)).await);
@@ -220,7 +220,7 @@ async fn an_old_session_logs_in_again_before_it_removes_a_factor() {
     assert_page(
         browser.press(&overview, "Remove", &[]).await,
         200,
-        "You have none yet",
+        "no authenticator app yet",
     );
     assert_logged_in(testbed.browser().log_in(LOGIN, "ana").await);
 }
@@ -244,7 +244,7 @@ async fn a_link_for_a_new_password_does_not_replace_the_second_factor() {
     let set = browser
         .press(&page, "Set password and log in", &fields)
         .await;
-    let page = assert_page(set, 200, "Confirm that it is you");
+    let page = assert_page(set, 200, "Confirm your identity");
     assert_eq!(browser.cookie, None);
     assert_logged_in(enter_code(&mut browser, &page, &app.next_code(&testbed)).await);
 }

@@ -21,7 +21,7 @@ use crate::{
 
 const SUBMIT: &str = "Set password and log in";
 const INVALID: &str = "This link is no longer valid";
-const AGAIN: &str = "again, to confirm that it is you";
+const AGAIN: &str = "again, to confirm your identity";
 
 /// Creates a person, and returns the path of a link for them.
 async fn invite(testbed: &SsoTestbed, names: [&str; 2], password: &str) -> String {
@@ -187,14 +187,14 @@ async fn a_link_bypasses_no_passkey_until_a_reset() {
     assert_page(
         use_passkey(&mut own, &page, &mut lost).await,
         403,
-        "not known here",
+        "not recognized",
     );
     let mut device = TestAuthenticator::new([2; 32]);
     let form = prepare(&testbed, &link(&testbed, "nia").await, &mut device).await;
     assert_logged_in(send(&mut own, &form).await);
 
     let second_step = browser.use_link(&link(&testbed, "nia").await).await;
-    assert_page(second_step, 200, "Confirm that it is you");
+    assert_page(second_step, 200, "Confirm your identity");
     assert_eq!(browser.cookie, None);
 }
 

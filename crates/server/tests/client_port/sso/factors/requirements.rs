@@ -117,7 +117,7 @@ async fn a_member_of_a_group_that_needs_a_second_factor_adds_one_before_anything
     let (_, page) = browser.open("/console/password").await.page();
     let fields = [("password", "sesame"), ("new-password", "four more words")];
     let changed = browser.press(&page, "Change password", &fields).await;
-    assert_page(changed, 200, "Confirm that it is you");
+    assert_page(changed, 200, "Confirm your identity");
 }
 
 #[tokio::test]

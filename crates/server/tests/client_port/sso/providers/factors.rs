@@ -8,7 +8,7 @@ use crate::sso::{
     testbed::{document, verified},
 };
 
-const SECOND_PAGE: &str = "Confirm that it is you";
+const SECOND_PAGE: &str = "Confirm your identity";
 
 async fn ana_with_app(site: &Site) -> TestTotpApp {
     TestTotpApp::add(site, &mut site.linked_ana().await, "/console/factors/totp")
@@ -218,7 +218,7 @@ async fn the_second_page_ends_when_the_provider_refuses_the_person_elsewhere() {
     assert_page(
         site.log_in(&person("ana")).await,
         403,
-        "may not log in here",
+        "not allowed to log in",
     );
     browser
         .press(&page, "Continue", &[("code", &app.next_code(&site))])

@@ -113,13 +113,13 @@ async fn a_refusal_ends_sessions_grants_and_the_memberships_that_follow_claims()
         json!({ "_claim_names": { "groups": "src1" } }),
     );
     for claims in [withheld, person("eve")] {
-        assert_page(site.log_in(&claims).await, 403, "may not log in here");
+        assert_page(site.log_in(&claims).await, 403, "not allowed to log in");
         assert_page(browser.open("/console/account").await, 200, "foreign, web");
         assert_eq!(site.http().user_info(&tokens["access_token"]).await.0, 200);
     }
 
     let left = with(person("ana"), json!({ "groups": ["web"] }));
-    assert_page(site.log_in(&left).await, 403, "may not log in here");
+    assert_page(site.log_in(&left).await, 403, "not allowed to log in");
     assert_page(browser.open("/console/account").await, 200, BUTTON);
     assert_eq!(
         site.gitea

@@ -116,7 +116,7 @@ async fn a_link_opens_one_account_for_one_subject_of_one_issuer() {
     assert_page(
         site.log_in(&person("ana")).await,
         403,
-        "cannot log in at present",
+        "cannot log in to your account",
     );
     site.set("ana", "disabled", "false").await;
 
@@ -156,7 +156,7 @@ async fn linking_needs_a_recent_session_that_lasts_until_the_callback() {
     assert_page(
         browser.press(&page, "Link", &[]).await,
         200,
-        "again, to confirm that it is you",
+        "again, to confirm your identity",
     );
     assert_eq!(site.values("ana", "provider_link").await, [""; 0]);
 }
@@ -309,7 +309,7 @@ async fn a_deleted_person_gets_no_new_account() {
         .await
         .expect("deleted");
     let renamed = with(person("ben"), json!({ "email": "ben2@example.org" }));
-    assert_page(site.log_in(&renamed).await, 403, "cannot log in at present");
+    assert_page(site.log_in(&renamed).await, 403, "cannot log in to your account");
     assert_eq!(site.account("ben2").await, None);
 }
 

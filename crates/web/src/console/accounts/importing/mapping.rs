@@ -98,7 +98,7 @@ pub(super) fn missing_choice(columns: &[ImportColumn]) -> Option<String> {
     if !names.is_empty() {
         let limits = |it: &ImportColumn| it.is_undecided && may_limit_logins(&it.name);
         let advice = if columns.iter().any(limits) {
-            ": one of them may indicate which users must not log in"
+            ": one of the columns may mark users who must not log in"
         } else {
             ", or ignore them"
         };

@@ -56,12 +56,13 @@ fn form() -> PageSection {
             },
             HtmlFormField {
                 legend: Some(
-                    "Optional: for CSV, the next page asks about any column that it does not recognize",
+                    "Optional: for a CSV file, you can also map unrecognized columns on the next \
+                     page",
                 ),
                 ..lines(
                     "map",
                     "Columns with other names",
-                    "One per line, for example Konto=login_name.",
+                    "One COLUMN=FIELD per line, such as Account=login_name.",
                 )
             },
             lines("ignore", "Columns to ignore", "One per line."),
@@ -95,11 +96,11 @@ fn of_import(mut page: Page, visit: &Visit, import: &WebConsoleImportJob) -> Pag
                 page = page.error(StatusCode::OK, why);
             }
             section
-                .lead("Choose the field to import each column into. Nothing was changed yet.")
+                .lead("Choose the field to import each column into. Nothing has been changed yet.")
                 .form(mapping::form(&visit.service().objects().schema(), &state.columns))
         }
         WebConsoleImportPhase::Planned => section
-            .lead("Nothing was changed yet.")
+            .lead("Nothing has been changed yet.")
             .fact("Would be created", state.created)
             .fact("Already exist", state.unchanged)
             .fact("Would be rejected", rejected),

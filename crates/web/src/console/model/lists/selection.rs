@@ -288,7 +288,7 @@ fn confirmation(
     };
     let ids: Vec<_> = accounts.iter().map(|it| it.id.to_string()).collect();
     let mut section = PageSection::new(&format!("{} will be {done}", count(accounts.len())))
-        .lead("Nothing was changed yet.")
+        .lead("Nothing has been changed yet.")
         .fact("Users", names.join(", ") + &more);
     if action == SelectionAction::AddToGroup {
         section = section.fact("Group", form.get("to-group"));

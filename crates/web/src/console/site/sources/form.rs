@@ -110,7 +110,7 @@ fn with_test_results(mut page: Page, results: Vec<String>) -> Page {
     };
     page.sections.insert(0, section);
     page.with_success(
-        "The connection works. Nothing was saved yet: enter the passwords again, and save.",
+        "The connection works. Nothing has been saved yet: enter the passwords again, and save.",
     )
 }
 
@@ -124,7 +124,7 @@ fn ldap_fields(bound: &mut BoundFields<'_>, ldap: &mut LdapSourceSettings, has_s
     bound
         .text("ca", "CA certificates", &mut ca)
         .input(FormInputType::Lines)
-        .help("In PEM format. Leave it empty to use the CAs of the system.");
+        .help("In PEM format. Leave it empty to use the system CAs.");
     // Browsers change line endings, and a changed CA needs the bind password again.
     if !ca.split_whitespace().eq(ldap.ca.split_whitespace()) {
         ldap.ca = ca.replace('\r', "");
@@ -138,7 +138,7 @@ fn ldap_fields(bound: &mut BoundFields<'_>, ldap: &mut LdapSourceSettings, has_s
     bound
         .text("base", "Search base", &mut ldap.base)
         .first_of("Users and groups")
-        .help("Leave it empty to use the base that the server reports.");
+        .help("Leave it empty to use the base DN that the LDAP server reports.");
     let help = "An LDAP filter (RFC 4515). Leave it empty for the default.";
     bound
         .text("user-filter", "User filter", &mut ldap.user_filter)
