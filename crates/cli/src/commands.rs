@@ -199,7 +199,7 @@ pub(crate) enum CliCommand {
     /// Rebuilds a cluster from one server after a majority is lost
     #[command(after_help = recover::EXAMPLES)]
     Recover(OfflineCommandArgs<recover::RecoverClusterArgs>),
-    /// Lists and reapplies changes that only a stopped server has
+    /// Lists and reapplies changes found only on a stopped server
     #[command(after_help = salvage::EXAMPLES)]
     Salvage(ClientArgs<salvage::SalvageChangesArgs>),
     /// Starts three local servers, for trying out Quorid

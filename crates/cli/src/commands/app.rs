@@ -148,7 +148,7 @@ pub(crate) enum SsoAppSubcommand {
     /// Shows an app's settings and client secrets (values hidden)
     #[command(after_help = SHOW_EXAMPLES)]
     Show(ClientArgs<ShowAppArgs>),
-    /// Previews a user's claims for an app, or why access is denied
+    /// Shows a user's claims for an app, or why access is denied
     #[command(after_help = PREVIEW_EXAMPLES)]
     Preview(ClientArgs<PreviewArgs>),
     /// Sets or removes an app's icon

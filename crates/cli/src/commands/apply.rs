@@ -38,13 +38,13 @@ are added with `quorid import` or via SCIM. If the first line is managed_by = \"
 it, and --prune deletes any that you later remove from the file. If the file sets whole = \"entries\" or
 \"directory\", removing a line revokes whatever that line granted.";
 
-const FOREIGN: &str = "was exported from another cluster, so applying it keeps whatever it omits; to remove what it \
-    omits, delete its exported_from line";
+const FOREIGN: &str = "was exported from another cluster, so anything not listed in the file is \
+    kept; to remove unlisted items, delete the file's exported_from line";
 const EQUAL: &str = "the directory matches the file";
 const NEVER_COMPARED: &str =
-    "not compared: the users of groups without `members`, passwords and tokens";
-const PARTLY_COMPARED: &str = "not compared: what the file omits, expiring memberships, passwords and tokens; whole \
-    = \"directory\" compares more";
+    "not compared: passwords, tokens, and the users in groups that have no `members` list";
+const PARTLY_COMPARED: &str = "not compared: expiring memberships, passwords, tokens, and anything \
+    not listed in the file; to compare more, set whole = \"directory\"";
 
 #[derive(Args, Debug)]
 pub(crate) struct ApplyArgs {
@@ -54,11 +54,11 @@ pub(crate) struct ApplyArgs {
     /// Change nothing, and print what would be done
     #[arg(long)]
     dry_run: bool,
-    /// Delete objects that the file owns but no longer lists
+    /// Delete objects that are managed by the file but are no longer listed in it
     #[arg(long)]
     prune: bool,
-    /// Apply a file that sets `whole` even if that would remove many objects or memberships, or
-    /// lock out the last admin or your own account
+    /// For a file with the `whole` setting: apply it even if it would remove many objects or
+    /// memberships, or lock out the last admin or your own account
     #[arg(long)]
     force: bool,
     /// Show each difference and who caused it, without changing anything; fail if there are
@@ -89,9 +89,10 @@ pub(crate) async fn run(args: ApplyArgs, context: &Context) -> CommandResult {
     }
     if args.prune && document.managed_by.is_none() {
         return Err(CommandFailure::usage(
-            "--prune deletes only what the file owns, but this file owns nothing",
+            "--prune deletes only objects that the file owns, but this file has no managed_by \
+             line, so it owns nothing",
         )
-        .hint("managed_by = \"git\" as the file's first line"));
+        .hint("add managed_by = \"git\" as the file's first line"));
     }
     document::load(&mut document)?;
     let options = Options {
@@ -184,8 +185,8 @@ async fn check(
     let hint = if plan.differences().next().is_none() {
         "change the file, or undo these changes manually"
     } else if is_foreign {
-        "the same command without --check; to also reset what the file omits, delete its \
-         exported_from line"
+        "the same command without --check; to also reset anything not listed in the file, delete \
+         its exported_from line"
     } else {
         "the same command without --check; or change the file"
     };
@@ -217,7 +218,7 @@ fn show_found(
             time(change.time),
             change.revision
         ),
-        None => "no such change is in the history, so it is the file that has changed".to_owned(),
+        None => "the history shows no matching change, so the file must have changed".to_owned(),
     };
     let text = document::to_text(difference, state) + &change_lines(&difference.changes);
     context.out.result(&json, format!("{text}\n  {author}"))

@@ -97,7 +97,7 @@ impl BackupSubcommand {
 pub(crate) enum BackupSubcommand {
     #[command(flatten)]
     Scheduled(scheduled::BackupsCommand),
-    /// Lists scheduled backups, and a location's restorable periods
+    /// Lists scheduled backups and the periods that can be restored
     #[command(after_help = list::EXAMPLES)]
     List(Box<ClientArgs<list::ListArgs>>),
     /// Checks whether a backup file is complete and intact
@@ -227,7 +227,8 @@ pub(crate) async fn run(args: CreateBackupArgs, context: &Context) -> CommandRes
         progress.tick();
     }
     if !ended {
-        let message = format!("server {} ended the backup early", backup.server());
+        let message = format!("server {} stopped sending the backup before it was \
+            complete", backup.server());
         return Err(CommandFailure::unavailable(Cause::Unavailable, message).hint("again"));
     }
     let mut to = writer.finish().map_err(failed)?;
@@ -300,7 +301,8 @@ fn to_text(backup: &VerifiedBackupSummary) -> String {
         ""
     };
     let mail = if backup.issuer.is_some() && !backup.has_mail {
-        "\nwithout   email settings: a backup contains only those saved with `quorid email set`"
+        "\nwithout   email settings: they are backed up only if they were saved with `quorid email \
+         set`"
     } else {
         ""
     };

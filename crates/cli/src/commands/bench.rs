@@ -61,7 +61,7 @@ enum BenchmarkWorkloadKind {
 
 #[derive(Args, Debug)]
 pub(crate) struct BenchArgs {
-    /// Kind of requests to measure
+    /// Type of request to measure
     #[arg(value_enum, default_value_t = BenchmarkWorkloadKind::Create)]
     kind: BenchmarkWorkloadKind,
     /// Number of concurrent clients; each has its own session and sends one request after another
@@ -145,8 +145,8 @@ async fn load(
 ) -> CommandResult {
     if args.rounds.is_some() {
         return Err(CommandFailure::usage(
-            "--rounds is for `member`, `groups`, `mail` and `title`, which compare two kinds of requests; use \
-             --seconds or --count",
+            "--rounds applies only to `member`, `groups`, `mail` and `title`, which compare two \
+             kinds of requests; use --seconds or --count",
         ));
     }
     let options = LoadTestOptions {

@@ -176,7 +176,7 @@ pub(crate) struct ApproveArgs {
 pub(crate) struct RewindArgs {
     #[command(flatten)]
     app: AppArgs,
-    /// Last revision to skip; webhooks continue after it
+    /// Revision to resume from: webhooks are sent for all changes after this revision
     revision: u64,
 }
 

@@ -61,10 +61,10 @@ pub(crate) enum FactorCliCommand {
     /// Lists a user's MFA methods and remembered devices
     #[command(after_help = LIST_EXAMPLES)]
     List(ClientArgs<ListFactorsArgs>),
-    /// Removes all of a user's MFA methods after they are lost
+    /// Removes all of a user's MFA methods, so they can start over
     #[command(after_help = RESET_EXAMPLES)]
     Reset(ClientArgs<ResetFactorsArgs>),
-    /// Requires MFA or re-authentication for a group, app or roles
+    /// Enforces MFA or re-authentication for a group, app or roles
     #[command(after_help = REQUIRE_EXAMPLES)]
     Require(ClientArgs<RequireLoginArgs>),
     /// Removes an MFA or re-authentication requirement

@@ -30,7 +30,7 @@ Examples:
 
 #[derive(Args, Debug)]
 pub(crate) struct ListObjectsArgs {
-    /// Kind of objects to list
+    /// Type of object to list
     #[arg(value_enum)]
     what: ListedObjectKind,
     /// List only accounts that match this condition, such as email=ana@example.org

@@ -74,27 +74,28 @@ pub(crate) struct InitClusterArgs {
     #[arg(default_value = "s1")]
     name: String,
     /// Host name or IP address at which clients and other servers reach this host; may be repeated.
-    /// The first value is advertised, and all values go into the server's certificate [default with
-    /// --url: this host's IP address]
+    /// The first value is the advertised address. All values are included in the server certificate
+    /// [default with --url: this host's IP address]
     #[arg(long = "host", value_name = "HOST", required_unless_present_any = ["url", "from_backup"])]
     hosts: Vec<String>,
     /// Who can look up and create accounts: `open` allows anyone, `closed` allows only admins and
     /// logged-in users
     #[arg(long, value_enum, default_value_t)]
     access: AccessMode,
-    /// Raft timeout preset, by round-trip time between servers: `lan` up to 30 ms, `busy` up to 150
-    /// ms or for overloaded hosts, `wan` up to 375 ms
+    /// Raft timeout preset. Choose by the round-trip time between servers: `lan` up to 30 ms,
+    /// `busy` up to 150 ms or for overloaded hosts, `wan` up to 375 ms
     #[arg(long, value_enum, default_value = "lan")]
     timing: RaftTimingPreset,
-    /// Language of pages and emails if none of the user's languages is supported [default: en]
+    /// Fallback language for pages and emails, used if none of the user's languages is supported
+    /// [default: en]
     #[arg(long, value_parser = PossibleValuesParser::new(Language::all().map(Language::tag)))]
     language: Option<String>,
     /// Also serve LDAP, on port 636 with TLS and on port 389 with StartTLS; BASE is the base DN,
     /// such as dc=example,dc=org
     #[arg(long, value_name = "BASE")]
     ldap: Option<String>,
-    /// For containers: do nothing if the server is already installed; otherwise save the backup key
-    /// to a file, and stop the server once it is set up
+    /// For containers: set up the server, save the backup key to a file, and then stop the server.
+    /// Does nothing if the server is already installed
     #[arg(long, conflicts_with_all = ["no_start", "floating_ip"])]
     unattended: bool,
     #[command(flatten)]
@@ -194,7 +195,7 @@ pub(crate) fn run(args: &InitClusterArgs, out: CliOutputWriter) -> CommandResult
         return Err(CommandFailure::usage(
             "--acme needs feature level 15, but the backup is at a lower level",
         )
-        .hint("restore without --acme, raise the feature level, then: quorid acme set"));
+        .hint("restore without --acme, raise the feature level, then run: quorid acme set"));
     }
     let floating_ip = args.https.floating_ip()?;
     let place = args.place(url, uses_acme);

@@ -62,8 +62,8 @@ pub(crate) struct JoinClusterArgs {
     /// Invitation token; if omitted, it is read from standard input
     token: Option<String>,
     /// When joining as a server: host name or IP address at which clients and other servers reach
-    /// this host; the first value is advertised [default: the IP address from which this host
-    /// reaches the cluster]
+    /// this host; the first value is the advertised address [default: the IP address from which
+    /// this host reaches the cluster]
     #[arg(long = "host", value_name = "HOST")]
     hosts: Vec<String>,
     #[command(flatten)]
@@ -94,7 +94,7 @@ pub(crate) fn run(args: &JoinClusterArgs, out: CliOutputWriter) -> Result<(), Co
 fn read_token() -> Result<String, CommandFailure> {
     if io::stdin().is_terminal() {
         return Err(CommandFailure::usage("the token is missing")
-            .hint("quorid cluster invite NAME, as an admin; it prints the token"));
+            .hint("quorid cluster invite NAME, as an admin, to get a token"));
     }
     quorid_formats::text::read_text(io::stdin())
         .or_failure(CommandFailure::input, "cannot read the token")
@@ -127,7 +127,7 @@ async fn join(
         Some(Invited::Server(name)) => join_as_server(&guest, name, args, out).await,
         Some(Invited::Operator(name)) => join_as_operator(&guest, name, args, out).await,
         None => Err(CommandFailure::usage(
-            "the token is for neither a server nor an admin",
+            "the token is not a server or admin invitation",
         )),
     }
 }
@@ -260,7 +260,8 @@ fn share_floating_ip(
     let started = floating.and_then(|floating| floating.install(&installed.config()));
     if let Err(failure) = &started {
         out.warn(&format!(
-            "this host cannot take over the floating IP: {}; fix that, then: quorid keepalived {address} --install",
+            "this host cannot take over the floating IP: {}; fix the problem, then run: quorid \
+             keepalived {address} --install",
             failure.message
         ));
     }

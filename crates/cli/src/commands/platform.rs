@@ -30,7 +30,7 @@ const POLL_INTERVAL: Duration = Duration::from_secs(2);
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum PlatformCommand {
-    /// Runs the Kubernetes operator for certificates and members
+    /// Runs the Kubernetes operator for certificates and scaling
     #[command(after_help = kubernetes::EXAMPLES)]
     Kubernetes(Box<OfflineCommandArgs<kubernetes::OperatorArgs>>),
     /// Gets this server's certificate from a bucket

@@ -26,8 +26,9 @@ use crate::{
 /// The ways in that work again when the changes that ended them are lost, besides [`LOGINS`].
 pub(crate) const REVIVED: &str = "old passwords, API tokens, client secrets, MFA methods, recovery codes, disabled \
     and deleted accounts, group memberships, revoked certificates and replaced signing keys";
-pub(crate) const DRILL: &str = "this is a drill: it opens no outgoing connections and makes no scheduled \
-    backups; it has the real signing keys, so protect it like production and delete it afterwards";
+pub(crate) const DRILL: &str = "this is a drill: the restored server opens no outgoing connections \
+    and makes no scheduled backups; it has the real signing keys, so protect it like production \
+    and delete it afterwards";
 /// The credentials that `--revoke-sessions` ends.
 pub(crate) const LOGINS: &str =
     "sessions, access and refresh tokens, remembered devices and password reset links";
@@ -62,7 +63,8 @@ pub(crate) struct SourceOptions {
     /// Revoke all sessions, app logins, remembered devices and password reset links in the backup
     #[arg(long = "revoke-sessions", alias = "end-sessions")]
     end_sessions: bool,
-    /// Restore a copy for testing, which opens no outgoing connections and says so on every page
+    /// Restore a test copy, which opens no outgoing connections and shows a drill banner on every
+    /// page
     #[arg(long)]
     drill: bool,
     #[command(flatten)]

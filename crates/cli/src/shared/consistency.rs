@@ -15,7 +15,8 @@ pub(crate) struct ConsistencyOptions {
     /// Read consistency: how up to date the data must be [default: linearizable]
     #[arg(long, value_enum, value_name = "LEVEL")]
     consistency: Option<ReadConsistencyCliValue>,
-    /// Read from any server that has applied this revision; --output json shows revisions
+    /// Read from any server that has applied at least this revision. To see revision numbers, use
+    /// --output json
     #[arg(long, value_name = "REVISION")]
     min_revision: Option<u64>,
 }

@@ -176,12 +176,12 @@ settings! {
         /// it differs from --url [default: --url, or else the client address]
         #[arg(long, with_env(), value_name = "HOST:PORT")]
         pub console_address: Option<String>,
-        /// Language of pages and emails if none of the user's languages is supported: en, de, es,
-        /// fr or pt [default: en]
+        /// Fallback language for pages and emails, used if none of the user's languages is
+        /// supported: en, de, es, fr or pt [default: en]
         #[arg(long, with_env(), value_name = "TAG")]
         pub language: Option<String>,
-        /// Raft timeout preset, by round-trip time between servers: `lan` up to 30 ms, `busy` up to
-        /// 150 ms or for overloaded hosts, `wan` up to 375 ms [default: lan]
+        /// Raft timeout preset. Choose by the round-trip time between servers: `lan` up to 30 ms,
+        /// `busy` up to 150 ms or for overloaded hosts, `wan` up to 375 ms [default: lan]
         #[arg(long, with_env(), value_enum)]
         pub timing: Option<RaftTimingPreset>,
         /// Interval between the leader's heartbeats, in ms [default: set by --timing]

@@ -34,8 +34,8 @@ pub(crate) struct CreateAccountArgs {
     /// Username of the new account; must be unique, ignoring case
     #[arg(value_name = "USERNAME")]
     login_name: String,
-    /// The user's full name [default: your own full name on this host, or the new username if you
-    /// run the command as an admin or with --user]
+    /// The user's full name [default: the full name of your operating system account; if you run
+    /// the command as an admin or with --user, the new username]
     #[arg(value_name = "FULL_NAME")]
     real_name: Option<String>,
     /// Create a service account, which has no full name

@@ -28,7 +28,8 @@ use crate::shared::{
 
 /// Advice for a key that is shown once.
 pub(crate) const KEY_ADVICE: &str =
-    "save it off this host now: no server has it, and backups cannot be decrypted without it";
+    "save this key now, somewhere other than this host: no server has a copy, and backups cannot \
+     be decrypted without it";
 /// Interval at which `now` asks for the result. The servers cache their reports as long.
 const ASK_EVERY: Duration = Duration::from_secs(1);
 /// Time after which `now` stops waiting.
@@ -61,7 +62,7 @@ pub(crate) enum BackupsCommand {
     /// Shows each location's last backup and latest recovery point
     #[command(after_help = SHOW_EXAMPLES)]
     Show(ClientArgs<NoArgs>),
-    /// Sets the schedule, the key or the S3 bucket
+    /// Sets the backup schedule, encryption key or S3 bucket
     #[command(after_help = SET_EXAMPLES)]
     Set(Box<ClientArgs<SetArgs>>),
     /// Creates a backup in each location, and waits until it is done
@@ -271,7 +272,7 @@ async fn now(context: &Context) -> CommandResult {
         if is_open || places(&site).iter().any(|place| place.revision < due) {
             return Err(CommandFailure::check_failed(
                 Cause::CheckFailed,
-                "the backup was not created in every location",
+                "the backup failed in at least one location",
             ));
         }
         return Ok(());

@@ -28,7 +28,7 @@ pub(crate) struct ReceiptArgs {
     /// --timeout
     #[arg(long)]
     wait: bool,
-    /// Also fail if an app that has no SCIM target or webhook has not been marked as done
+    /// Also fail if an app without a SCIM target or webhook is not yet marked as done
     #[arg(long)]
     strict: bool,
 }
@@ -121,7 +121,8 @@ impl Receipt {
         lines.extend(self.by_hand.iter().map(describe));
         if self.by_hand.iter().any(is_open) {
             lines.push(format!(
-                "when an app is done: quorid provisioning mark-done {} APP",
+                "after you complete an app's manual step, run: quorid provisioning mark-done {} \
+                 APP",
                 escape(&self.login_name)
             ));
         }

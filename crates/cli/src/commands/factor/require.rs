@@ -42,7 +42,8 @@ pub(crate) struct RequirementOptions {
     /// The requirement applies to all users, including future ones
     #[arg(long, conflicts_with = "fresh_login")]
     everybody: bool,
-    /// The requirement is to re-authenticate before opening an app, rather than to use MFA
+    /// The requirement is for re-authentication (logging in again before opening an app) instead of
+    /// MFA
     #[arg(long = "reauthenticate", alias = "fresh-login")]
     fresh_login: bool,
     /// Change nothing, and print what would be done

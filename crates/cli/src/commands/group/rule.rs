@@ -19,7 +19,7 @@ Once the rule is set, memberships are updated whenever a user changes. `quorid g
 pub(crate) struct RuleArgs {
     /// The group's name or UUID
     group_name: String,
-    /// Condition that users must match; it may use only attributes that users cannot edit
+    /// Condition that users must match to be members. It cannot use attributes that users can edit
     /// themselves
     #[arg(required_unless_present = "clear")]
     rule: Option<String>,

@@ -84,7 +84,7 @@ pub(crate) struct KeycloakArgs {
     #[arg(long, value_name = "HOST")]
     keycloak_host: Option<String>,
     /// Import email addresses that Keycloak has not verified; use only if users could not choose
-    /// their own. Users who were required to verify theirs stay disabled
+    /// their own address. Users whom Keycloak required to verify their address stay disabled
     #[arg(long = "trust-emails", alias = "trust-addresses")]
     trust_addresses: bool,
     /// Skip this identity provider and its links, for example if it no longer responds; may be
@@ -140,8 +140,8 @@ pub(crate) async fn run(args: KeycloakArgs, context: &Context) -> CommandResult 
     drop(survey);
     if let Some(other) = planner.other_realm().filter(|_| !args.merge_realms) {
         let why = format!(
-            "another realm was already migrated, `{other}`; the users of each realm would have access to the apps of \
-             both"
+            "another realm, `{other}`, was already migrated; users from either realm would have \
+             access to the apps of both"
         );
         return Err(CommandFailure::input(why)
             .hint("use a separate cluster for each realm, or --merge-realms"));
@@ -339,12 +339,13 @@ async fn feature_level(schema: &Schema, context: &Context) -> CommandResult<Feat
         (
             INTROSPECTS_OWN_AUDIENCE,
             "true",
-            "clients get no named levels, web origins, SAML logout or audience check at introspection",
+            "clients are migrated without named authentication levels, web origins, SAML logout or \
+             the audience check on token introspection",
         ),
         (
             TOKEN_FORMAT,
             KEYCLOAK,
-            "clients get neither Keycloak's claims nor most of its restrictions",
+            "clients are migrated without Keycloak's claims and most of its restrictions",
         ),
     ] {
         let sample = NewAccount {
@@ -363,7 +364,8 @@ async fn feature_level(schema: &Schema, context: &Context) -> CommandResult<Feat
             Err(error) => return Err(error.into()),
         }
         context.out.warn(&format!(
-            "below feature level {}, {lost}; repeat the migration after: quorid cluster raise-level",
+            "below feature level {}, {lost}; run `quorid cluster raise-level`, then repeat the \
+             migration",
             level.0
         ));
         level = FeatureLevel(level.0 - 1);
@@ -433,7 +435,7 @@ async fn add_attributes(
         }
         let verb = if dry_run { "would add" } else { "adding" };
         context.out.note(&format!(
-            "{verb} the attribute {name}, for the claims of `{source}`"
+            "{verb} the attribute {name}, for the claims that use `{source}`"
         ));
         let attribute = AttributeDefinition {
             name: name.clone(),

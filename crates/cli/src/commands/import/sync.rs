@@ -29,7 +29,8 @@ pub(crate) struct SyncOptions {
     #[arg(long, value_name = "SOURCE", value_parser = source_name)]
     pub(super) sync: Option<String>,
     /// With --sync, allow up to this many users to be disabled or removed from a group. Required if
-    /// more than two users and more than 10% are affected, or if anyone would lose a role
+    /// the sync affects more than two users and more than 10% of users, or if anyone would lose a
+    /// role
     #[arg(long, value_name = "NUMBER", requires = "sync")]
     approve: Option<usize>,
     /// With --sync, allow rows to take over existing accounts that have credentials. Also allows an

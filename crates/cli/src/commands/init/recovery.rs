@@ -42,8 +42,8 @@ use crate::{
 #[command(next_help_heading = "Backups")]
 pub(super) struct RecoveryOptions {
     /// Restore the users, apps, keys, mail server and public URL from this backup file, bucket or
-    /// directory. The CA and the ACME settings are kept; if the backup does not use ACME,
-    /// --behind-proxy is the default
+    /// directory. The CA and the ACME settings are also restored. If the backup has no ACME
+    /// settings, --behind-proxy is the default
     #[arg(long, value_name = "FILE")]
     from_backup: Option<PathBuf>,
     #[command(flatten)]
@@ -57,7 +57,8 @@ pub(super) struct RecoveryOptions {
         requires = "from_backup"
     )]
     end_sessions: bool,
-    /// Restore a copy for testing, which opens no outgoing connections and says so on every page
+    /// Restore a test copy, which opens no outgoing connections and shows a drill banner on every
+    /// page
     #[arg(long, requires = "from_backup", conflicts_with_all = ["acme", "floating_ip"])]
     pub(super) drill: bool,
     /// Create a new CA and backup key instead of keeping those in the backup, for example if either
@@ -116,10 +117,10 @@ impl RecoveryOptions {
             }
             if self.archive.are_given() {
                 return Err(CommandFailure::usage(
-                    "--until, --cluster and the options for a bucket need --from-backup",
+                    "--until, --cluster and the bucket options need --from-backup",
                 )
                 .hint(
-                    "quorid backup set --bucket URL, to send the backups of a new cluster there",
+                    "quorid backup set --bucket URL, to send a new cluster's backups to a bucket",
                 ));
             }
             return Ok(None);
@@ -241,7 +242,7 @@ impl Source<'_> {
             Ok(None) => "no --identity key can decrypt it".to_owned(),
             Err(failure) => failure.message,
         };
-        out.warn(&format!("the CA in the backup is not kept: {why}"));
+        out.warn(&format!("cannot reuse the CA in the backup: {why}"));
         None
     }
 
@@ -294,8 +295,8 @@ impl Source<'_> {
         out.note("this is a new cluster: permanently stop the old cluster's servers, and add new ones with `quorid \
             cluster invite`");
         out.note(if keeps_authority && self.supports_certificates() {
-            "the CA is the same: the old server certificates are revoked, but admin certificates still work; revoke \
-             a stolen one with `quorid cluster revoke`"
+            "the CA is the same: the old server certificates are revoked, but admin certificates \
+             still work; if one was stolen, revoke it with `quorid cluster revoke`"
         } else if keeps_authority {
             "the old server and admin certificates still work: if a host was stolen, revoke its certificates with \
              `quorid cluster revoke`"

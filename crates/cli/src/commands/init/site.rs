@@ -23,8 +23,8 @@ pub(super) struct PublicNameOptions {
     /// this URL. Requires --acme, --behind-proxy or --public-cert
     #[arg(long, value_parser = url, requires = "way_in", help_heading = PUBLIC_NAME_HEADING)]
     url: Option<GivenUrl>,
-    /// Run behind a reverse proxy on this host that has the certificate for --url; prints the
-    /// configuration for Caddy and nginx
+    /// Run behind a reverse proxy on this host, and print the configuration for Caddy and nginx.
+    /// The proxy must have the certificate for --url
     #[arg(long, help_heading = PUBLIC_NAME_HEADING)]
     pub(super) behind_proxy: bool,
     /// Name of your organization, for the login page and emails

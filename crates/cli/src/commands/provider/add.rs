@@ -84,8 +84,8 @@ pub(crate) struct AddArgs {
     /// users cannot choose their own username at the identity provider
     #[arg(long, help_heading = ACCOUNTS)]
     confirm_names: bool,
-    /// Link a login to an existing user if CLAIM equals the external ID that the SCIM client CLIENT
-    /// has assigned
+    /// Link a login to the existing user whose external ID equals the value of CLAIM. CLIENT is the
+    /// SCIM client that assigned the external IDs
     #[arg(long, value_name = "CLAIM=CLIENT", help_heading = ACCOUNTS)]
     link_by: Option<String>,
     /// Value of the amr claim that satisfies MFA in Quorid, such as mfa; may be given more than
@@ -134,7 +134,7 @@ impl AddArgs {
     /// Returns the stored settings with the given ones in their place.
     fn over(self, stored: ProviderSettings, preset: Preset) -> CommandResult<ProviderSettings> {
         if self.tenant.is_some() && preset != Preset::Entra {
-            return Err(CommandFailure::usage("only Entra ID has a tenant").hint("--preset entra"));
+            return Err(CommandFailure::usage("only Entra ID uses --tenant").hint("--preset entra"));
         }
         let domains = self.domains.iter().map(|it| preset.domain(it));
         let mut admits: Vec<_> = domains
@@ -273,7 +273,7 @@ pub(super) async fn add(
         .filter(|it| it.links > 0 && former_issuer != output.settings().issuer)
     {
         context.out.warn(&format!(
-            "{} account links work only with the previous issuer, {}",
+            "{} linked accounts work only with the previous issuer, {}",
             before.links,
             escape(&former_issuer)
         ));

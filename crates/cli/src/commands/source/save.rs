@@ -86,7 +86,7 @@ struct SourceOptions {
     #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true)]
     #[arg(default_missing_value = "true")]
     without_tls: Option<bool>,
-    /// Search base; '' for the one that the LDAP server reports
+    /// Search base; '' for the base DN that the LDAP server reports
     #[arg(long, value_name = "DN")]
     base: Option<String>,
     /// LDAP filter for users; '' for the default
