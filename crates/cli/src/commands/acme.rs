@@ -193,7 +193,7 @@ fn ask_for_consent(directory: &str) -> CommandResult {
         LETS_ENCRYPT => {
             "the terms of Let's Encrypt (https://letsencrypt.org/repository/)".to_owned()
         }
-        _ => format!("the terms of service that {directory} links to"),
+        _ => format!("the terms of service of the ACME CA at {directory}"),
     };
     if password::can_ask() && ask_yes_no(&format!("Do you accept {terms}?")) {
         return Ok(());
@@ -246,7 +246,8 @@ pub(crate) async fn wait(
                 format!("no new certificate: {cause}"),
             )
             .hint(format!(
-                "fix that, then: quorid acme renew; otherwise the servers retry at {next}"
+                "fix the problem, then run `quorid acme renew` or wait for the servers to retry at \
+                 {next}"
             )));
         }
         if !acme.error.is_empty() && acme.error != reported {

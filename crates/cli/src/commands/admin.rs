@@ -97,7 +97,8 @@ fn recover(args: &RecoverArgs, out: CliOutputWriter) -> CommandResult {
     if sealed.is_empty() {
         return Err(
             CommandFailure::usage("this server has no encrypted copy of the CA key")
-                .hint("another server; or quorid cert manage, on the host that has ca.key"),
+                .hint("run this on another server, or run `quorid cert manage` on the host that \
+                    has ca.key"),
         );
     }
     let authority = ca_key::recover(sealed.iter().map(Vec::as_slice), &args.keys, &config.tls.ca)?;

@@ -193,7 +193,7 @@ fn authority_hint(tried: &Path, own: Option<&Path>) -> String {
     }
     let Some(own) = own else {
         let hint = "--ca DIR, with the directory of your cluster's ca.crt and ca.key";
-        return format!("{hint}; or, for a new cluster only, quorid cert ca");
+        return format!("{hint}; or, only if you are setting up a new cluster, quorid cert ca");
     };
     format!(
         "the same command without --ca: your CA is in {}",

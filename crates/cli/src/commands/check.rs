@@ -56,7 +56,8 @@ fn to_text(report: &DataDirectoryCheckReport) -> String {
         let torn = match log.torn {
             0 => String::new(),
             bytes => format!(
-                "; {bytes} bytes at its end were torn by a power failure, and will be set aside at the next start"
+                "; the last {bytes} bytes are an incomplete write from a power failure, and will \
+                 be set aside at the next start"
             ),
         };
         lines.push(format!(

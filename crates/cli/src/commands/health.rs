@@ -49,8 +49,8 @@ pub(crate) async fn wait_for_entrance(config: &Path, needs_keepalived: bool) -> 
         let failure = match ask(config, Probe::Browsers(None)).await {
             Ok(is_checked) if is_checked || !needs_keepalived => return Ok(()),
             Ok(_) => {
-                let why = "keepalived is not checking the server; keepalived only runs a binary whose path is \
-                    writable by root alone";
+                let why = "keepalived is not checking the server; keepalived runs a binary only if \
+                    no user other than root can write to its path";
                 CommandFailure::check_failed(Cause::CheckFailed, why)
                     .hint("journalctl -u keepalived")
             }

@@ -58,7 +58,7 @@ pub(crate) fn run(args: &KeepalivedArgs, out: CliOutputWriter) -> CommandResult 
     out.result(
         &json,
         format!(
-            "started keepalived for {}; once it is running on all hosts: quorid doctor",
+            "started keepalived for {}; once it is running on all hosts, run: quorid doctor",
             args.address
         ),
     )

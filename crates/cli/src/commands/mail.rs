@@ -143,7 +143,7 @@ async fn set(args: SetArgs, context: &Context) -> CommandResult {
     };
     if mail.server.is_empty() || mail.from.is_empty() {
         return Err(
-            CommandFailure::usage("the mail server or the sender is missing")
+            CommandFailure::usage("the mail server or the sender address is missing")
                 .hint("--host HOST:PORT --from ADDRESS"),
         );
     }
@@ -212,7 +212,8 @@ async fn test(args: TestMailArgs, context: &Context) -> CommandResult {
                 )
             }
             Err(_) => {
-                _ = hints.insert("quorid cluster status, for the servers that are not responding")
+                _ = hints.insert("quorid cluster status, to check the servers that are not \
+                    responding")
             }
         }
         let (mail_server, error) = match answer {
@@ -233,7 +234,7 @@ async fn test(args: TestMailArgs, context: &Context) -> CommandResult {
     if failed.is_empty() {
         return Ok(());
     }
-    let why = format!("no email was sent by {}", failed.join(", "));
+    let why = format!("the test email could not be sent by {}", failed.join(", "));
     Err(CommandFailure::check_failed(Cause::CheckFailed, why).hints(hints))
 }
 

@@ -146,7 +146,7 @@ pub(crate) async fn ldap(args: LdapMigrationArgs, context: &Context) -> Result<(
     for why in referrals {
         if args.delete && !args.ignore_referrals {
             return Err(CommandFailure::usage(format!(
-                "{why}, so the users to delete cannot be determined"
+                "{why}, so Quorid cannot determine which users to delete"
             ))
             .hint("--ignore-referrals, if none of your users are behind the referral"));
         }
@@ -159,14 +159,16 @@ pub(crate) async fn ldap(args: LdapMigrationArgs, context: &Context) -> Result<(
         found.delete_others().map_err(|error| match error {
             LdifLoginNamesError::Nameless(entry) => {
                 let why = format!(
-                    "entry {entry} of {name} has no username, so the users to delete cannot be determined"
+                    "entry {entry} of {name} has no username, so Quorid cannot determine which \
+                     users to delete"
                 );
                 CommandFailure::usage(why).hint("run the same command without --delete to see what is wrong with the \
                     entry")
             }
             LdifLoginNamesError::Empty => {
                 let why = format!("{name} returned no users under `{base}`, so --delete would delete all users");
-                CommandFailure::usage(why).hint("check --user-filter, --base and the permissions of --bind")
+                CommandFailure::usage(why).hint("check --user-filter, --base and the permissions \
+                    of the --bind user")
             }
             LdifLoginNamesError::Unreadable(error) => CommandFailure::input(format!("{name}: {error}")),
         })?;

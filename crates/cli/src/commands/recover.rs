@@ -112,10 +112,10 @@ fn warning(survivor: &SurvivingServerSummary, ends_sessions: bool) -> String {
         others => others.join(", "),
     };
     let mut lines = vec![format!(
-        "This creates a new cluster from the data of {}, server {} of {cluster}. Other servers of the old cluster: \
-         {others}.\n- Kept: everything up to entry {} of term {}. Entries up to {committed} are known to have \
-         reached a majority. Some later entries may never have been acknowledged; all are kept, because others \
-         among them were.",
+        "This creates a new cluster from the data of {}, server {} of {cluster}. Other servers of \
+         the old cluster: {others}.\n- Kept: everything up to entry {} of term {}. Entries up to \
+         {committed} are known to have reached a majority. Some later entries may never have been \
+         acknowledged, but others were, so all are kept.",
         survivor.server.name, survivor.server_id, last.index, last.term,
     )];
     if let Some(loss) = &survivor.loss {
@@ -133,9 +133,10 @@ fn warning(survivor: &SurvivingServerSummary, ends_sessions: bool) -> String {
     }
     if !survivor.others.is_empty() {
         lines.push(
-            "- Missing: changes that the lost servers acknowledged and this one never received. There is no way to \
-             tell whether there are any.\n- The other servers of the old cluster can never come back with their \
-             data. Move their data directories aside before they join the new cluster."
+            "- Missing: changes that the lost servers acknowledged and this one never received. \
+             There is no way to tell whether there are any.\n- The other servers of the old \
+             cluster can never rejoin with their existing data. Move their data directories aside \
+             before they join the new cluster."
                 .to_owned(),
         );
     }
@@ -164,7 +165,7 @@ fn confirm(is_alone: bool) -> CommandResult {
     } else {
         (
             CONFIRMATION,
-            "the lost servers cannot come back with their data after this",
+            "the lost servers will not be able to rejoin with their existing data",
         )
     };
     let confirms = |answer: String| {

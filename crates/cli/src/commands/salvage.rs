@@ -76,7 +76,8 @@ pub(crate) async fn run(args: SalvageChangesArgs, context: &Context) -> CommandR
     let cluster_id = client.cluster().await?.cluster_id;
     if difference.last_common.is_none() && copy.cluster_id != Some(cluster_id) {
         return Err(CommandFailure::usage(
-            "this data has no change in common with the cluster, so it may belong to another cluster",
+            "this data has no history in common with the cluster, so it may belong to another \
+             cluster",
         ));
     }
     for change in &difference.lost {

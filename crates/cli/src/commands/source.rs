@@ -115,7 +115,8 @@ async fn remove(args: NameArgs, context: &Context) -> CommandResult {
     context.report("removed", name, escape(&text).into_owned())?;
     if list.unstored_count > 0 {
         context.out.warn(&format!(
-            "users who now need a password reset: {}; alternatively, add the source again to let them log in",
+            "users who now need a password reset: {}; to let them log in without a reset, add the \
+             source again",
             show::unstored(&list)
         ));
     }

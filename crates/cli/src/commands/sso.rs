@@ -276,8 +276,8 @@ fn show(sso: &SsoConfiguration, context: &Context) -> CommandResult {
     let (issuer, url) = (&sso.issuer, &sso.server_url);
     if !issuer.is_empty() && !url.is_empty() && issuer != url {
         context.out.warn(&format!(
-            "links use the servers' setting url = {url:?}, but passkeys and apps work only at {issuer}; make them \
-             match"
+            "links use the servers' `url` setting ({url:?}), but passkeys and apps work only at \
+             {issuer}; make them match"
         ));
     }
     if context.out.is_json() {

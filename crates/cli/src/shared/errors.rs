@@ -385,7 +385,7 @@ impl From<LabError> for CommandFailure {
             LabError::LogNotPurged { .. } => Self::unavailable(Cause::LogNotCut, message),
             LabError::ChecksFailed { .. } => Self::check_failed(Cause::CheckFailed, message),
             LabError::TourFailed { error, directory } => Self::from(*error).hint(format!(
-                "the server logs, which were kept: {}/s1.log and so on",
+                "check the server logs, which were kept: {}/s1.log and so on",
                 directory.display()
             )),
         }

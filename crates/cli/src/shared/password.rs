@@ -200,7 +200,7 @@ fn not_empty(password: String, source: &str) -> Result<Password, CommandFailure>
     if password.is_empty() {
         return Err(
             CommandFailure::usage(format!("the password from {source} is empty"))
-                .hint("omit the option for an account without a password"),
+                .hint("omit the option if the account has no password"),
         );
     }
     Ok(Password::from(password))

@@ -245,7 +245,7 @@ pub(crate) fn parse_config(path: &Path, text: &str) -> CommandResult<ClientConfi
             path.display(),
             describe_toml_error(&error)
         ))
-        .hint("the keys described in docs/reference/command-line.md")
+        .hint("see docs/reference/command-line.md for the valid keys")
     })
 }
 

@@ -21,7 +21,7 @@ pub(crate) fn real_name(login_name: &str, known: bool) -> CommandResult<String> 
         Some(user) if !known || user.login.eq_ignore_ascii_case(login_name) => Ok(user.full_name),
         Some(_) | None if known => Ok(login_name.to_owned()),
         Some(_) | None => Err(CommandFailure::usage(format!(
-            "the operating system has no name for user {uid}, so a full name is required"
+            "cannot find a name for user {uid} on this system, so a full name is required"
         ))
         .hint("quorid user create USERNAME FULL_NAME")),
     }

@@ -91,8 +91,8 @@ async fn warn_of_factors(user: &AccountName, context: &Context) {
     {
         let name = listed.login_name;
         context.out.note(&format!(
-            "{name} still needs MFA after using this link; if the MFA method is lost: quorid \
-            mfa reset {name} --link"
+            "{name} still needs MFA after using this link; if the MFA method is lost, run: quorid \
+             mfa reset {name} --link"
         ));
     }
 }

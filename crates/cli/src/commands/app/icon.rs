@@ -69,6 +69,6 @@ fn read(path: &Path) -> CommandResult<Vec<u8>> {
             "`{shown}` is larger than {} KiB",
             BYTES_MAX / 1024
         ))
-        .hint("an SVG file, or 128 by 128 pixels")),
+        .hint("use an SVG file, or resize the image to 128 by 128 pixels")),
     }
 }

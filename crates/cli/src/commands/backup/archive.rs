@@ -201,12 +201,13 @@ impl Chosen {
         ));
         out.note(&if point.revision < end.revision {
             format!(
-                "lost: all changes after {}, although the archive continues to {end}",
+                "changes after {} were not restored, although the archive continues to {end}",
                 point.time
             )
         } else {
             format!(
-                "lost: any changes after {}, where the archive ends; an idle cluster archives nothing",
+                "the archive ends at {}, so any later changes are lost; if the cluster was idle, \
+                 there were none",
                 point.time
             )
         });
@@ -223,8 +224,8 @@ impl Chosen {
                 .any(|key| !recipients.contains(&key.to_string()))
         {
             out.warn(&format!(
-                "new backups are encrypted to the key that was in use at the restored point, {}; if that key has \
-                 since been replaced, run: quorid backup set --new-key",
+                "new backups are encrypted to the key that was in use at the restore point ({}); \
+                 if that key has since been replaced, run: quorid backup set --new-key",
                 recipients.join(", ")
             ));
         }

@@ -125,7 +125,7 @@ fn read_place(place: &str, options: &BucketOptions, out: CliOutputWriter) -> Com
             .filter(|(_, last)| last.revision < lineage.end().revision)
         {
             out.warn(&format!(
-                "the log of cluster {cluster} has a gap after {last}; after the gap, it continues to {}",
+                "the log of cluster {cluster} has a gap after {last}, and then continues to {}",
                 lineage.end()
             ));
         }

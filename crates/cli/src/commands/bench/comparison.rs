@@ -89,9 +89,9 @@ fn to_text(pair: ComparisonKind, compared: &ComparisonBenchmarkResult) -> String
 
 fn bound_text(bound: BenchmarkRelativeCostLimit) -> String {
     match bound {
-        BenchmarkRelativeCostLimit::Ratio(most) => format!("a ratio of {most:.1} at most"),
+        BenchmarkRelativeCostLimit::Ratio(most) => format!("a ratio of at most {most:.1}"),
         BenchmarkRelativeCostLimit::Extra(most) => {
-            format!("{} ms longer at most", most.as_millis())
+            format!("at most {} ms longer", most.as_millis())
         }
     }
 }
@@ -130,10 +130,10 @@ mod tests {
              add a member       333         6.00    6.00\n\
              ratio   1.50 (median; 1.40 to 1.80)\n\
              longer  2.00 ms (median)\n\
-             bound   a ratio of 2.0 at most: held"
+             bound   a ratio of at most 2.0: held"
         );
         assert!(
-            to_text(ComparisonKind::Groups, &compared()).ends_with("1 ms longer at most: NOT HELD")
+            to_text(ComparisonKind::Groups, &compared()).ends_with("at most 1 ms longer: NOT HELD")
         );
     }
 

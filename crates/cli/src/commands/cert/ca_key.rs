@@ -74,7 +74,7 @@ pub(crate) fn recover<'a>(
     trusted: &Path,
 ) -> CommandResult<Authority> {
     let keys = keys.keys_or_ask()?.ok_or_else(|| {
-        CommandFailure::usage("this needs the backup key, which decrypts the CA key")
+        CommandFailure::usage("this command needs the backup key to decrypt the CA key")
             .hint("--identity FILE")
     })?;
     let authority = open(sealed, &keys)?.ok_or_else(|| {

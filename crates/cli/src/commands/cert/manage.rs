@@ -97,7 +97,7 @@ pub(super) async fn run(args: ManageArgs, context: &Context) -> CommandResult {
         .find(|member| !servers.contains(&member.name.as_str()))
     {
         let why = format!(
-            "{} is not responding, so it received no renewals",
+            "{} is not responding, so it did not receive its certificate renewals",
             missing.name
         );
         return Err(CommandFailure::partly_done(Cause::Certificate, why)

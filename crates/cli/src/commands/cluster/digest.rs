@@ -158,7 +158,8 @@ impl DirectoryDigestsByServer {
     pub(super) fn to_text(&self) -> String {
         let mut text = if self.are_sums {
             format!(
-                "sums at revision {}, because the directory changed during the comparison:",
+                "checksums at revision {} (used instead of digests because the directory changed \
+                 during the comparison):",
                 self.revision
             )
         } else {
@@ -172,7 +173,7 @@ impl DirectoryDigestsByServer {
         }
         text.push_str(match (self.equal(), self.missing.is_empty()) {
             (true, true) => "\nall equal",
-            (true, false) => "\nequal, as far as they could be compared",
+            (true, false) => "\nequal on all servers that could be compared",
             (false, _) => "\nNOT EQUAL",
         });
         text
@@ -241,7 +242,7 @@ mod tests {
         };
         for (applied, shown) in [
             ([7, 7], "digests at revision 7:\n  s1  all at 7"),
-            ([7, 9], "sums at revision 7"),
+            ([7, 9], "checksums at revision 7"),
         ] {
             let members = [(1, applied[0]), (2, applied[1])];
             let members = members.map(|(id, applied)| member(id, Ok(status(applied))));

@@ -105,7 +105,7 @@ impl LeaderCommandOutputLine {
                 LeaderInformationSource::Asked => "asked".to_owned(),
                 LeaderInformationSource::Pushed => "pushed".to_owned(),
                 LeaderInformationSource::AfterLossOf(name) => {
-                    format!("asked after {name} fell silent")
+                    format!("asked after {name} stopped responding")
                 }
             },
         }

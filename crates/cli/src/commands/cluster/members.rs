@@ -132,7 +132,7 @@ pub(super) async fn remove(args: RemoveServerArgs, context: &Context) -> Command
     let cost = view.cost_of_removal(&args.name);
     if let Some(cost) = &cost {
         context.out.warn(&format!(
-            "{cost}. To replace it with another server: quorid cluster replace {}",
+            "{cost}. To replace the server instead, run: quorid cluster replace {}",
             args.name
         ));
     }

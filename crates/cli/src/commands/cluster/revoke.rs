@@ -137,7 +137,7 @@ fn show(revoked: &[Revocation], context: &Context) -> CommandResult {
     if revoked.is_empty() {
         return context.out.line("no certificates have been revoked");
     }
-    let mut table = TextTable::new(&["role", "name", "rejected if issued until"]);
+    let mut table = TextTable::new(&["role", "name", "rejected if issued up to"]);
     for (role, name, until) in rows {
         table.row([role, name, &until]);
     }

@@ -162,7 +162,7 @@ pub(super) fn explain_missing_leader(
             view.term
         );
         let failure = CommandFailure::unavailable(Cause::NoLeader, message);
-        return Some(failure.hint("quorid cluster leader --watch shows when a leader is elected"));
+        return Some(failure.hint("quorid cluster leader --watch, to see when a leader is elected"));
     }
     let message = format!(
         "no leader is known: {} of {} voters are not responding ({}); changes and linearizable reads need a majority",
@@ -308,8 +308,9 @@ fn lease_line(members: &[ClusterMemberStatus]) -> Option<String> {
         statuses().filter(|status| status.level >= quorid_directory::FeatureLevel::LIFECYCLE.0);
     let apart_ms = able.filter_map(|status| status.round_trip_ms).max()?;
     (apart_ms >= FAR_APART_MS).then(|| format!(
-        "the servers are up to {apart_ms} ms apart; read leases let each server answer reads locally, but make \
-         changes take longer; to enable them: quorid cluster settings --set read_lease=2s"
+        "round trips between the servers take up to {apart_ms} ms; read leases let each server \
+         answer reads locally, but make changes take longer; to enable them: quorid cluster \
+         settings --set read_lease=2s"
     ))
 }
 
@@ -318,8 +319,8 @@ fn timing_warning(members: &[ClusterMemberStatus]) -> Option<String> {
     let advising = answers(members).filter(|(_, it)| !it.advised_timing.is_empty());
     let (server, status) = advising.max_by_key(|(_, it)| it.round_trip_ms)?;
     Some(format!(
-        "a round trip from {} to another server takes {} ms, too long for its timeouts, which can cause unnecessary \
-         elections; set timing = \"{}\" on all servers",
+        "a round trip from {} to another server takes {} ms; this is too long for the configured \
+         timeouts and can cause unnecessary elections; set timing = \"{}\" on all servers",
         escape(&server.name),
         status.round_trip_ms(),
         escape(&status.advised_timing),
@@ -386,9 +387,9 @@ fn expiry_warnings(members: &[ClusterMemberStatus], authority_dir: &Path) -> Vec
             (String::new(), "")
         };
         warnings.push(format!(
-            "the certificate of {name} expires at {at}, after which nobody can connect to {name}; create a new one \
-             on the host that has the CA key, and copy it to {name}: quorid cert server {name}{hosts} --ca {} \
-             --force{others}",
+            "the certificate of {name} expires at {at}, after which nobody can connect to {name}; \
+             create a new certificate on the host that has the CA key, and copy it to {name}: \
+             quorid cert server {name}{hosts} --ca {} --force{others}",
             escape(&authority_dir.display().to_string())
         ));
     }

@@ -99,7 +99,7 @@ impl Secret {
         }
         let Receiver { app, protocol, .. } = &receiver;
         context.out.note(&format!(
-            "{} verifies the webhooks with this secret, which is shown only once:",
+            "configure {} to verify webhooks with this secret, which is shown only once:",
             escape(app)
         ));
         context.show(

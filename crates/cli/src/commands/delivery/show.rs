@@ -57,7 +57,8 @@ fn describe(receiver: &Receiver) -> String {
         rows.push(
             "existing",
             &format!(
-                "{} users have an account in the app that Quorid does not manage: {advice}",
+                "{} users have an account in the app, but Quorid does not manage those accounts; \
+                 to list them: {advice}",
                 receiver.existing
             ),
         );

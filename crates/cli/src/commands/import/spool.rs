@@ -69,7 +69,8 @@ impl ImportBlockStorage for EncryptedSpool {
     }
 
     fn read(&mut self, number: usize) -> io::Result<Vec<u8>> {
-        let failed = |why: String| io::Error::other(format!("the import's temporary file: {why}"));
+        let failed = |why: String| io::Error::other(format!("cannot read the import's temporary \
+            file: {why}"));
         let mut block = match &self.blocks[number] {
             EncryptedBlock::InMemory(block) => block.clone(),
             EncryptedBlock::InFile { offset, bytes } => {

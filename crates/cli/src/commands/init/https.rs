@@ -111,7 +111,7 @@ impl HttpsOptions {
             return Err(CommandFailure::usage(format!(
                 "this host already has the address {address}"
             ))
-            .hint("a free address in its subnet"));
+            .hint("an unused IP address in the same subnet"));
         }
         let floating = FloatingIp::new(address, None)?;
         floating.check_installable()?;
@@ -124,14 +124,15 @@ pub(super) async fn take_floating_ip(floating: &FloatingIp, config: &Path, out: 
     let address = floating.address;
     if let Err(failure) = floating.install(config) {
         return out.warn(&format!(
-            "{}; fix that, then: quorid keepalived {address} --install",
+            "{}; fix the problem, then run: quorid keepalived {address} --install",
             failure.message
         ));
     }
     let until = Instant::now() + FLOATING_IP_TIMEOUT;
     while !is_local(address) {
         if Instant::now() >= until {
-            return out.warn(&format!("keepalived has not taken {address}; see its log, and check that no other host has the address"));
+            return out.warn(&format!("keepalived has not assigned {address} to this host; see the \
+                keepalived log, and check that no other host has the address"));
         }
         sleep(Duration::from_millis(100)).await;
     }

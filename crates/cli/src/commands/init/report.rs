@@ -25,8 +25,8 @@ use crate::{
     },
 };
 
-const DRILL_NEXT: &str = "check the data with `quorid user list`; to log in, leave DNS alone and point the domain to this host in your \
-     hosts file";
+const DRILL_NEXT: &str = "check the data with `quorid user list`; to log in, point the domain to \
+    this host in your hosts file, and do not change DNS";
 
 pub(super) struct Report<'a> {
     pub(super) cluster_id: String,

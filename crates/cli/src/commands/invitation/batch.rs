@@ -153,7 +153,7 @@ impl Skipped {
             return Ok(());
         }
         let has = |obstacle: InvitationObstacle| self.0.contains_key(obstacle.as_str());
-        let message = format!("{} of the named accounts skipped", self.count());
+        let message = format!("skipped {} of the specified accounts", self.count());
         if has(InvitationObstacle::NotFound) {
             return Err(CommandFailure::not_found(Reason::AccountNotFound, message));
         }

@@ -87,7 +87,7 @@ pub(super) async fn run(
     let is_known = recipients.iter().all(|key| known.contains(key));
     if !is_known && !known.is_empty() {
         let note = if known.iter().any(|key| recipients.contains(key)) {
-            "backups are also encrypted to a key that is not specified here"
+            "backups are also encrypted to a key that was not passed to this command"
         } else {
             "the stored backup key is outdated, and does not decrypt new backups"
         };

@@ -135,7 +135,7 @@ impl Output {
             if settings.creates {
                 "get an account"
             } else {
-                "link their account in My account, or via an invitation"
+                "link their account on the My account page, or via an invitation"
             },
         );
         for (label, is_set, text) in [

@@ -258,7 +258,8 @@ impl<'a> LostChangeWriter<'a> {
         for attribute in conflicts {
             self.warn(
                 effect,
-                &format!("{attribute} keeps its value in the cluster"),
+                &format!("{attribute} keeps its value in the cluster; the salvaged value is not \
+                    applied"),
             );
         }
         let mut password = PasswordChange::Keep;
@@ -266,8 +267,8 @@ impl<'a> LostChangeWriter<'a> {
             if self.later(id).is_some_and(|it| it.has_new_password) {
                 self.warn(
                     effect,
-                    "its password is unchanged, because it has since been set in the cluster by a person or an \
-                     earlier run",
+                    "its password is unchanged, because it has since been set in the cluster by a \
+                     user or by an earlier run of this command",
                 );
             } else {
                 let hash = self.password_hash(effect)?;
@@ -414,7 +415,8 @@ impl<'a> LostChangeWriter<'a> {
                     let name = &member.display_name;
                     self.warn(
                         effect,
-                        &format!("the membership of {name} stays as it is in the cluster"),
+                        &format!("the membership of {name} is left unchanged, because it has since \
+                            been changed in the cluster"),
                     );
                 }
                 continue;

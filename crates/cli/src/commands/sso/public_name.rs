@@ -141,7 +141,7 @@ pub(super) async fn reinvite(args: ReinviteArgs, context: &Context) -> CommandRe
     if left > 0 {
         let failure =
             CommandFailure::partly_done(Cause::CheckFailed, format!("{left} could not be invited"));
-        return Err(failure.hint("quorid mfa reset NAME --link, and give the link to the user"));
+        return Err(failure.hint("quorid mfa reset NAME --link, then give the link to the user"));
     }
     Ok(())
 }

@@ -36,7 +36,8 @@ pub(crate) fn snippet(
     let mut form = "-d grant_type=client_credentials".to_owned();
     if !values(machine, WORKLOAD).is_empty() {
         notes.push(format!(
-            "$ASSERTION is a JWT from the workload's identity provider. Its only aud must be {}.",
+            "$ASSERTION is a JWT from the workload's identity provider. Its aud claim must contain \
+             only {}.",
             issuer.url
         ));
         form += &format!(" -d client_id={name}{ASSERTION}");
@@ -44,8 +45,8 @@ pub(crate) fn snippet(
         curl += &format!(" -u {name}:{}", if_empty(secret, HIDDEN_SECRET));
     } else {
         notes.push(format!(
-            "$ASSERTION is a JWT signed with the private key. Its iss and sub are {name}, its aud is {}, its jti is \
-             unique, and its exp is less than an hour away.",
+            "$ASSERTION is a JWT signed with the private key. Set iss and sub to {name}, aud to \
+             {}, jti to a unique value, and exp to less than an hour from now.",
             issuer.url
         ));
         form += ASSERTION;
@@ -69,7 +70,7 @@ fn joins(machine: &str, api: &Account, access: &AppGroups) -> Vec<String> {
     let name = &api.login_name;
     let opener = access.groups_of(&api.id).next();
     let opener =
-        opener.map(|group| format!("For any token of {name}: {}", join(&group.group_name)));
+        opener.map(|group| format!("To get any token for {name}: {}", join(&group.group_name)));
     let scopes = Grants::read(api, access)
         .api_scopes
         .into_iter()

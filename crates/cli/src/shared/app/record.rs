@@ -267,7 +267,7 @@ impl SsoAppCliOutput {
 /// Describes who may open an app with these groups.
 pub(crate) fn open_to(everybody: bool, groups: &[String], needs_scope: bool) -> String {
     match groups {
-        [] if !everybody => "nobody: it has no group".to_owned(),
+        [] if !everybody => "nobody: no group is assigned".to_owned(),
         [] if needs_scope => "everybody with a scope".to_owned(),
         [] => "everybody".to_owned(),
         groups => groups.join(", "),

@@ -252,9 +252,9 @@ impl SsoAppSettingsOutput {
         match (self.public, self.client_secret.as_str()) {
             (true, _) => "none: the app is public".to_owned(),
             (false, "") if self.has_workload => {
-                "none needed: it presents a token from its identity provider".to_owned()
+                "none needed: the app presents a token from its identity provider".to_owned()
             }
-            (false, "") if self.has_key => "none needed: it has a client key".to_owned(),
+            (false, "") if self.has_key => "none needed: the app has a client key".to_owned(),
             (false, "") => format!("exists; `quorid app secret {}` adds another one", self.name),
             (false, secret) => secret.to_owned(),
         }

@@ -5,7 +5,7 @@ use quorid_node::secrets::ADVICE;
 
 const REACH: &str =
     "check that the servers are running and that --servers lists their client addresses";
-const STATUS: &str = "quorid cluster status shows which servers are responding";
+const STATUS: &str = "quorid cluster status, to see which servers are responding";
 pub(crate) const STALE: &str =
     "--consistency stale, for read commands: a single server then responds from its local copy";
 pub(crate) const LOOK: &str = "check whether the change was made before you rerun the command";
@@ -28,7 +28,7 @@ pub(crate) fn of_refusal(rejected: &Rejected) -> Option<String> {
     let detail = |key| rejected.metadata.get(key).map(String::as_str);
     let hint = match rejected.reason {
         Reason::PasswordNeeded => {
-            "--password prompts for the password; --password-stdin and --password-file read it"
+            "--password to be prompted for the password, or --password-stdin or --password-file"
         }
         Reason::LoginNeeded => "again with --user USERNAME, or with an admin's --cert and --key",
         Reason::OperatorNeeded => {
@@ -40,8 +40,9 @@ pub(crate) fn of_refusal(rejected: &Rejected) -> Option<String> {
         Reason::NotPermitted if detail("visible_attributes").is_some() => {
             let needed = detail("visible_attributes")?;
             &format!(
-                "again with --user USERNAME of a service account or a user with a role; or, as an admin, make the \
-                 attribute visible to everyone: quorid cluster settings --set visible_attributes={needed}"
+                "again with --user USERNAME, using a service account or a user who has a role; or, \
+                 as an admin, make the attribute visible to everyone: quorid cluster settings \
+                 --set visible_attributes={needed}"
             )
         }
         Reason::NotPermitted if detail("unconfirmed").is_some() => {
@@ -51,7 +52,8 @@ pub(crate) fn of_refusal(rejected: &Rejected) -> Option<String> {
         // The message says what to do.
         Reason::NotPermitted if detail("rule").is_some() => return None,
         Reason::NotPermitted => {
-            "again with an admin's --cert and --key, or with --user USERNAME of an account that has the required role"
+            "again with an admin's --cert and --key, or with --user USERNAME, using an account \
+             that has the required role"
         }
         Reason::SecretMissing => {
             &format!("--without-secret, to back up everything else now; then {ADVICE}")
@@ -67,8 +69,8 @@ pub(crate) fn of_refusal(rejected: &Rejected) -> Option<String> {
             "quorid token create --scope write, for a token that allows changes"
         }
         Reason::InsufficientStorage => {
-            "quorid cluster status shows disk usage; free up space or enlarge the disks. Deleting and purging still \
-             work"
+            "quorid cluster status to check disk usage, then free up space or enlarge the disks. \
+             Deleting and purging still work"
         }
         Reason::FeatureLevel => "quorid cluster raise-level, as an admin",
         Reason::ServerNotFound | Reason::ServerExists | Reason::LevelTooLow => {
@@ -77,11 +79,12 @@ pub(crate) fn of_refusal(rejected: &Rejected) -> Option<String> {
         Reason::LoginNameTaken | Reason::ValueTaken => match (detail("held"), detail("account_id"))
         {
             (Some("deleted"), _) => {
-                "quorid get deleted; quorid restore restores the deleted object, quorid purge erases it"
+                "quorid get deleted to find the deleted object, then quorid restore to restore it \
+                 or quorid purge to erase it"
             }
             (Some(_), _) => {
-                "quorid get reserved shows when the reservation expires; an admin can release it now with quorid \
-                 free-name"
+                "quorid get reserved, to see when the reservation expires; an admin can release \
+                 the name now with quorid free-name"
             }
             (None, Some(holder)) => &format!("quorid reverse-lookup {holder}"),
             (None, None) => "quorid get groups --output json",
@@ -94,14 +97,14 @@ pub(crate) fn of_refusal(rejected: &Rejected) -> Option<String> {
             let id = detail("account_id").or(detail("group_id"))?;
             &format!("quorid history {id}")
         }
-        Reason::DeletedNotFound => "quorid get deleted lists what can be restored",
-        Reason::NotReserved => "quorid get reserved lists the names",
-        Reason::ChangeNotFound => "quorid changes lists the changes",
-        Reason::AccountNotFound | Reason::ReferenceInvalid => "quorid user list shows all users",
-        Reason::GroupNotFound => "quorid get groups lists the groups",
+        Reason::DeletedNotFound => "quorid get deleted, to see what can be restored",
+        Reason::NotReserved => "quorid get reserved, to list the reserved names",
+        Reason::ChangeNotFound => "quorid changes, to list the changes",
+        Reason::AccountNotFound | Reason::ReferenceInvalid => "quorid user list, to see all users",
+        Reason::GroupNotFound => "quorid get groups, to list the groups",
         Reason::UnknownAttribute | Reason::AttributeExists => "quorid schema list",
         _ if rejected.code == quorid_api::Code::Unimplemented => {
-            "upgrade all servers to this version, then: quorid cluster raise-level"
+            "upgrade all servers to this version, then run: quorid cluster raise-level"
         }
         _ => return None,
     };

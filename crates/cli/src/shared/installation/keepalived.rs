@@ -31,7 +31,8 @@ impl FloatingIp {
         let routes = || fs::read_to_string("/proc/net/route").unwrap_or_default();
         let interface = interface.or_else(|| interface_of(address, &routes())).ok_or_else(|| {
             CommandFailure::usage(format!("{address} is not in any subnet of this host"))
-                .hint(format!("another address; or later: quorid keepalived {address} --interface NAME --install"))
+                .hint(format!("another address, or set it up later with: quorid keepalived \
+                    {address} --interface NAME --install"))
         })?;
         Ok(Self { address, interface })
     }

@@ -48,7 +48,8 @@ impl ClientDirOption {
                 config.display()
             );
             return Err(CommandFailure::usage(why)
-                .hint("another --client-dir, and then --config DIR/client.toml"));
+                .hint("--client-dir DIR with another directory, then pass --config DIR/client.toml \
+                    to later commands"));
         }
         Ok(OperatorCredentialsFolder { dir, replaces })
     }

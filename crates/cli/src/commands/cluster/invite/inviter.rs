@@ -127,7 +127,8 @@ impl<'a> InviterSession<'a> {
             Invited::Operator(_) => "on the new admin's computer",
         };
         self.context.out.note(&format!(
-            "run the next line {whose}: it works once, until {expires}, and only while this command is running"
+            "run the next line {whose}: it works once and expires at {expires}; keep this command \
+             running in the meantime"
         ));
         self.context.out.line(format!("quorid join {token}"))
     }
@@ -257,7 +258,7 @@ impl<'a> InviterSession<'a> {
             }
             Some(Invitee { from, .. }) => {
                 let why = format!(
-                    "{invited} has a certificate, but `quorid join` did not finish at {from}"
+                    "{invited} has a certificate, but `quorid join` did not finish on {from}"
                 );
                 CommandFailure::check_failed(Cause::Invitation, why).hint(format!(
                     "{}, and then create a new invitation",

@@ -108,7 +108,7 @@ fn time_outs_that_are_too_short_are_shown_with_the_preset_for_the_longest_round_
         };
         member(id, Ok(status))
     });
-    let advice = "a round trip from s2 to another server takes 200 ms, too long for its timeouts, which can cause unnecessary elections; set timing = \"wan\" on all servers";
+    let advice = "a round trip from s2 to another server takes 200 ms; this is too long for the configured timeouts and can cause unnecessary elections; set timing = \"wan\" on all servers";
     assert_eq!(to_text(&view, &members).lines().last(), Some(advice));
     assert!(!to_text(&view, &members[..1]).contains("round trip"));
 }
@@ -157,7 +157,7 @@ fn certificates_that_expire_soon_are_shown_with_the_command_that_renews_them() {
     }
     let of_public = "the public certificate of s2 expires at 1970-01-12T00:00:00Z, after which browsers will reject it; \
                      renew it with its issuer, and copy it to the server";
-    let own = "the certificate of s2 expires at 1970-01-13T00:00:00Z, after which nobody can connect to s2; create a new one on the host that has the CA key, and copy it to s2: quorid cert server s2 --ca certs \
+    let own = "the certificate of s2 expires at 1970-01-13T00:00:00Z, after which nobody can connect to s2; create a new certificate on the host that has the CA key, and copy it to s2: quorid cert server s2 --ca certs \
                    --force";
     let authority = "the cluster's CA expires at 1970-01-21T00:00:00Z, and no certificate that it \
                          signs is valid after that; to replace it, start with: quorid cert ca --out new-certs";

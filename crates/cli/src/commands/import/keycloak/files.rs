@@ -60,7 +60,7 @@ impl Export {
                         "{first} and {} contain the same realm",
                         shown(&file)
                     ))
-                    .hint("a directory with one export"));
+                    .hint("a directory that contains only one export"));
                 }
             }
         }
@@ -141,7 +141,7 @@ fn choose(
         None => None,
     };
     found.ok_or_else(|| match names.as_str() {
-        "" => CommandFailure::input("it has no realm").hint(WHOLE_EXPORT),
+        "" => CommandFailure::input("it does not contain a realm").hint(WHOLE_EXPORT),
         _ => CommandFailure::usage(format!("its realms are: {names}"))
             .hint("select one with --realm"),
     })
@@ -174,7 +174,8 @@ fn files(path: &Path) -> CommandResult<Vec<PathBuf>> {
     }
     if !metadata.is_dir() {
         return Err(CommandFailure::input(format!(
-            "{doing} several times, which the migration requires; save the export as a file"
+            "{doing} more than once, and the migration needs several passes; save the export as a \
+             file"
         )));
     }
     let entries = fs::read_dir(path).and_then(|it| {
