@@ -454,7 +454,7 @@ impl Client {
         match self.read(Read::Linearizable, request).await {
             Ok(ValidateResponse { result }) => result
                 .and_then(R::validated)
-                .ok_or_else(|| unimplemented("the server validated another type of change")),
+                .ok_or_else(|| unimplemented("the server validated a different type of change")),
             Err(Error::Rejected(why)) if why.code == Code::Unimplemented => Err(unimplemented(
                 "this server runs an older version that cannot validate changes; upgrade it first",
             )),

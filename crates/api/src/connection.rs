@@ -96,7 +96,7 @@ impl From<TlsError> for ServerConnectError {
 
 /// Error when a connection breaks before the response to a request arrives.
 #[derive(Debug, thiserror::Error)]
-#[error("the connection to {server} broke")]
+#[error("the connection to {server} was lost")]
 pub(crate) struct RequestSendError {
     server: Endpoint,
     /// Whether the server may have received the request.

@@ -26,8 +26,9 @@ impl ClusterView {
                     after => after.to_string(),
                 };
                 format!(
-                    "{left} servers remain, and the number that may fail drops from {before} to {after}: if more fail, changes and \
-                     linearizable reads stop"
+                    "{left} servers remain, and the number of servers that may fail drops from \
+                     {before} to {after}; if more than that fail, changes and linearizable reads \
+                     stop"
                 )
             }
         };
@@ -60,13 +61,15 @@ mod tests {
             (
                 5,
                 "s1",
-                Some("4 servers remain, and the number that may fail drops from 2 to 1"),
+                Some("4 servers remain, and the number of servers that may fail drops from 2 to 1"),
             ),
             (4, "s1", None),
             (
                 3,
                 "s1",
-                Some("2 servers remain, and the number that may fail drops from 1 to none"),
+                Some(
+                    "2 servers remain, and the number of servers that may fail drops from 1 to none",
+                ),
             ),
             (2, "s1", Some("only s2 will store the directory")),
             (1, "s1", None),

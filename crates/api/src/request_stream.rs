@@ -215,7 +215,7 @@ impl SharedRequestStreamState {
                         let _ = waiting.responder.send(Ok(answer));
                     }
                 }
-                Ok(None) => return Status::unavailable("the server ended the stream of requests"),
+                Ok(None) => return Status::unavailable("the server closed the request stream"),
                 Err(status) => return status,
             }
         }

@@ -76,7 +76,8 @@ impl Client {
         // secret, so revoke that token.
         self.revoke_tokens(&TokenName::Id(token.id), None).await?;
         Err(unimplemented(
-            "this server runs an earlier version without single sign-on; upgrade it first",
+            "this server runs an older version that does not support single sign-on; upgrade it \
+             first",
         ))
     }
 

@@ -46,7 +46,7 @@ pub(crate) async fn watch_elections(finder: Arc<LeaderFinder>, initial_timeout: 
             Ok(opened) => opened,
             Err(_) => {
                 has_timed_out = true;
-                Err(format!("no view of the cluster within {timeout:?}"))
+                Err(format!("no cluster status was received within {timeout:?}"))
             }
         };
         match opened {
@@ -104,7 +104,7 @@ async fn open(
         .into_inner();
     match views.message().await {
         Ok(Some(first)) => Ok((first, views)),
-        Ok(None) => Err("the stream ended before the first view".to_owned()),
+        Ok(None) => Err("the stream ended before any cluster status was received".to_owned()),
         Err(status) => Err(status.message().to_owned()),
     }
 }

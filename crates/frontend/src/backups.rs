@@ -140,7 +140,8 @@ fn gap(places: &[BackupPlace], now: Time) -> Option<&'static str> {
         )
     } else if servers.len() == 1 && !complete.iter().any(|place| place.is_remote) {
         Some(
-            "the complete backups are stored on one server's host, and would be lost if that host fails",
+            "the backups that include the keys are all stored on one server's host, and would be \
+             lost if that host fails",
         )
     } else {
         None

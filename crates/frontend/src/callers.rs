@@ -44,7 +44,7 @@ pub fn caller_of(
 ) -> Result<Caller, ServiceError> {
     let remote = extensions
         .get::<Remote>()
-        .ok_or_else(|| Fault::new("reading a request", "it came without its connection"))?;
+        .ok_or_else(|| Fault::new("reading a request", "its connection details are missing"))?;
     let login = match headers.get("authorization") {
         Some(header) => {
             let header = header.to_str().map_err(|_| AccessDenied::MalformedLogin)?;

@@ -238,7 +238,7 @@ impl Frontend {
         {
             return Err(invalid(
                 "ca_key",
-                "this is the key of a CA that the servers do not trust",
+                "this key belongs to a CA that the servers do not trust",
             ));
         }
         let recipients = self
@@ -265,7 +265,7 @@ impl Frontend {
         let wrong = || {
             invalid(
                 "renewals",
-                "these are not renewals of one server certificate",
+                "the certificates must all be renewals of the same server certificate",
             )
         };
         let first = new.certificates.first().ok_or_else(wrong)?;

@@ -253,7 +253,8 @@ impl Metrics {
             connections: gauge("quorid_connections", "Open client connections"),
             connections_refused: counter(
                 "quorid_connections_refused_total",
-                "Client connections rejected: no TLS, a bad certificate, too many",
+                "Client connections rejected because of missing TLS, a bad certificate or a \
+                 connection limit",
             ),
             overload_refusals: counter(
                 "quorid_overload_refusals_total",
@@ -261,11 +262,11 @@ impl Metrics {
             ),
             backup_time: gauge(
                 "quorid_backup_timestamp_seconds",
-                "When this server made its last scheduled backup, Unix time; 0 if it has none",
+                "When this server made its last scheduled backup (Unix time); 0 if it has none",
             ),
             backup_bytes: gauge(
                 "quorid_backup_bytes",
-                "Size of the last scheduled backup of this server",
+                "Size of this server's last scheduled backup",
             ),
             backups_failed: counter(
                 "quorid_backup_failures_total",
@@ -273,19 +274,21 @@ impl Metrics {
             ),
             complete_backup_time: gauge(
                 "quorid_backup_complete_timestamp_seconds",
-                "Time of this server's last scheduled backup that includes the keys, Unix time; 0 if it has none",
+                "Time of this server's last scheduled backup that includes the keys (Unix time); 0 \
+                 if it has none",
             ),
             remote_backup_time: gauge(
                 "quorid_backup_remote_timestamp_seconds",
-                "Time of this server's last scheduled backup that includes the keys and is in a bucket or on a \
-                 network share, Unix time; 0 if it has none",
+                "Time of this server's last scheduled backup that includes the keys and is in a \
+                 bucket or on a network share (Unix time); 0 if it has none",
             ),
             recoverable_time: register(
                 described,
                 IntGaugeVec::new(
                     Opts::new(
                         "quorid_backup_recoverable_timestamp_seconds",
-                        "Time up to which this server's log archive has every change, Unix time; 0 if unknown",
+                        "Time up to which this server's log archive is complete (Unix time); 0 if \
+                         unknown",
                     ),
                     &["place"],
                 ),
@@ -304,23 +307,25 @@ impl Metrics {
                 "quorid_traces_lost_total",
                 "Request traces that did not reach the collector",
             ),
-            elections: counter("quorid_elections_total", "New terms seen since startup"),
+            elections: counter("quorid_elections_total", "New Raft terms seen since startup"),
             leader_changes: counter(
                 "quorid_leader_changes_total",
                 "Leader changes seen since startup",
             ),
             leader_probes: counter(
                 "quorid_leader_probes_total",
-                "Times that a connection from the leader closed and its port was probed",
+                "Times this server probed the leader's port after a connection from the leader \
+                 closed",
             ),
             leader_deaths: counter(
                 "quorid_leader_deaths_total",
-                "Probes whose connection was refused: the leader's process was gone",
+                "Probes of the leader's port that were refused, meaning that the leader's process \
+                 was no longer running",
             ),
             forwarded,
             slow_searches: counter(
                 "quorid_slow_searches_total",
-                "Searches that read at least 10,000 entries that did not match",
+                "Searches that read at least 10,000 non-matching entries",
             ),
             search_index_bytes: gauge(
                 "quorid_search_index_bytes",
@@ -332,7 +337,7 @@ impl Metrics {
             ),
             comparisons: counter(
                 "quorid_state_comparisons_total",
-                "Times that the state was compared with another server's",
+                "Times this server compared its state with another server's",
             ),
             damaged_log_files: counter(
                 "quorid_log_damaged_files_total",
@@ -344,7 +349,7 @@ impl Metrics {
             ),
             clock_ahead_ms: gauge(
                 "quorid_clock_ahead_milliseconds",
-                "Median of how far this server's clock is ahead of the other voters' clocks",
+                "How far this server's clock is ahead of the other voters' clocks (median)",
             ),
             clock_is_wrong: gauge(
                 "quorid_clock_is_wrong",
@@ -360,63 +365,67 @@ impl Metrics {
             ),
             disk_free_bytes: gauge(
                 "quorid_disk_free_bytes",
-                "Bytes available to the server on the disk of its data directory",
+                "Bytes available to the server on the disk that holds its data directory",
             ),
             disk_reserve_bytes: gauge(
                 "quorid_disk_reserve_bytes",
-                "Free bytes below which the server is low on disk space (the disk_reserve_bytes setting)",
+                "Threshold in free bytes below which the server is considered low on disk space \
+                 (the disk_reserve_bytes setting)",
             ),
             disk_is_low: gauge(
                 "quorid_disk_is_low",
-                "1 if the server is low on disk space, until free space exceeds the reserve by a quarter",
+                "1 if the server is low on disk space; returns to 0 when free space exceeds the \
+                 reserve by 25%",
             ),
             creates_refused: gauge(
                 "quorid_creates_refused",
-                "1 if no majority of the servers has enough disk space, so new accounts, groups and members are \
-                 rejected",
+                "1 if new accounts, groups and members are rejected because fewer than a majority \
+                 of the servers have enough disk space",
             ),
             certificate_expires: gauge(
                 "quorid_certificate_expires_timestamp_seconds",
-                "When this server's certificate or the CA certificate expires, whichever is earlier, Unix time",
+                "When this server's certificate or the CA certificate expires, whichever is \
+                 earlier (Unix time)",
             ),
             public_certificate_expires: gauge(
                 "quorid_public_certificate_expires_timestamp_seconds",
-                "When the publicly trusted certificate expires, Unix time; 0 if the server has none",
+                "When the publicly trusted certificate expires (Unix time); 0 if the server has \
+                 none",
             ),
             term: gauge("quorid_term", "Current term"),
             is_leader: gauge(
                 "quorid_is_leader",
                 "1 on the leader while a majority responds to it, 0 elsewhere",
             ),
-            last_log: gauge("quorid_log_last_index", "Last entry of the log"),
+            last_log: gauge("quorid_log_last_index", "Index of the last log entry"),
             committed: gauge(
                 "quorid_log_committed_index",
-                "Last entry known to be committed",
+                "Index of the last log entry known to be committed",
             ),
             applied: gauge(
                 "quorid_log_applied_index",
-                "Last entry applied: the revision",
+                "Index of the last applied log entry, which is the current revision",
             ),
             checkpoint: gauge(
                 "quorid_checkpoint_index",
-                "Last entry in a checkpoint on disk",
+                "Index of the last log entry included in a checkpoint on disk",
             ),
             purged: gauge(
                 "quorid_log_purged_index",
-                "Last entry that is no longer in the log",
+                "Index of the last entry purged from the log",
             ),
-            lag: gauge("quorid_apply_lag", "Entries committed, but not applied yet"),
+            lag: gauge("quorid_apply_lag", "Log entries that are committed but not yet applied"),
             lag_ms: gauge(
                 "quorid_apply_lag_milliseconds",
                 "How long the oldest committed entry has been waiting to be applied",
             ),
             write_delay_ms: gauge(
                 "quorid_write_delay_milliseconds",
-                "Delay of each bulk write while all followers are behind",
+                "Delay added to each bulk write while all followers are behind",
             ),
             ready: gauge(
                 "quorid_ready",
-                "1 if this server has a leader and keeps up with it",
+                "1 if this server has a leader and is keeping up with it",
             ),
             accounts: gauge("quorid_accounts", "Accounts in the directory"),
             groups: gauge("quorid_groups", "Groups in the directory"),
@@ -449,7 +458,7 @@ impl Metrics {
             ),
             passwords: gauge(
                 "quorid_passwords_in_flight",
-                "Passwords being hashed, or waiting",
+                "Passwords being hashed or waiting to be hashed",
             ),
             logins_failed: counter(
                 "quorid_logins_failed_total",

@@ -101,8 +101,8 @@ impl Frontend {
             };
             let kept = stored.filter(|stored| login(stored) == login(&mail));
             let found = self.secret(&request.mail_secret, kept.map(|kept| kept.secret))?;
-            let why = "the password for the mail server is missing; the stored one is kept only if the server and \
-                user stay the same";
+            let why = "the password for the mail server is missing; enter it again when you change \
+                the server or the user";
             (secret, mail.secret) = found.ok_or_else(|| invalid("mail.secret", why))?;
         }
         let failed = |why: String| {
@@ -261,7 +261,7 @@ fn role(wanted: &BackupSettings) -> Result<Option<BucketRole>, SsoUpdateError> {
     if !wanted.access_key.is_empty() {
         return Err(invalid(
             ROLE,
-            "the bucket takes an access key or a role, not both",
+            "specify either an access key or a role for the bucket, not both",
         ));
     }
     let role = BucketRole::named(&wanted.role);

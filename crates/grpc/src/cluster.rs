@@ -338,7 +338,7 @@ fn settings(values: &[quorid_service::SettingValue]) -> Settings {
 
 fn setting_changes(changes: &[proto::SettingChange]) -> Result<Vec<SettingChange>, RequestError> {
     if changes.is_empty() {
-        let why = "changes is empty; specify a setting and its value".to_owned();
+        let why = "`changes` is empty; specify a setting and its value".to_owned();
         return Err(RequestError::Edit(why));
     }
     let change = |it: &proto::SettingChange| {

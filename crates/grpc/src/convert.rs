@@ -127,7 +127,7 @@ fn named_values<'s>(
 
 fn without_values(attribute: &str) -> RequestError {
     RequestError::Edit(format!(
-        "the edit of {attribute} has no values; provide at least one, or clear the attribute"
+        "the edit to {attribute} has no values; provide at least one, or clear the attribute"
     ))
 }
 
@@ -215,7 +215,7 @@ fn edit(schema: &Schema, asked: &proto::AttributeEdit) -> Result<AttributeEdit, 
     let action = match action {
         Action::Unspecified => {
             return Err(RequestError::Edit(format!(
-                "the edit of {name} has the action {}; use ACTION_ADD (1), ACTION_REMOVE (2), \
+                "the edit to {name} has the action {}; use ACTION_ADD (1), ACTION_REMOVE (2), \
                  ACTION_REPLACE (3), ACTION_CLEAR (4) or ACTION_ASSIGN (5)",
                 asked.action
             )));
@@ -224,8 +224,8 @@ fn edit(schema: &Schema, asked: &proto::AttributeEdit) -> Result<AttributeEdit, 
         Action::Assign if values.is_empty() => EditAction::Assign,
         Action::Clear | Action::Assign => {
             return Err(RequestError::Edit(format!(
-                "the edit of {name} clears or assigns the attribute, but also has values; omit the values, or use \
-                 the remove action"
+                "the edit to {name} clears or assigns the attribute, but also has values; omit the \
+                 values, or use the remove action"
             )));
         }
         Action::Add | Action::Remove | Action::Replace if values.is_empty() => {
@@ -334,7 +334,8 @@ pub(super) fn expected_version(etag: &str) -> Result<Option<Revision>, RequestEr
         .map(|version| Some(Revision(version)))
         .ok_or_else(|| {
             RequestError::Etag(format!(
-                "`{}` is not an etag of this directory; send the etag exactly as it was returned with the account",
+                "`{}` is not a valid etag for this directory; send the etag exactly as it was \
+                 returned with the account",
                 shown(etag)
             ))
         })
@@ -412,8 +413,8 @@ fn update(
             }
             unknown => {
                 return Err(RequestError::FieldMask(format!(
-                    "update_mask has `{}`; only login_name, real_name and password can be changed, and each must be \
-                     listed by name",
+                    "update_mask contains `{}`; only login_name, real_name and password can be \
+                     changed, and each must be listed by name",
                     shown(unknown)
                 )));
             }

@@ -335,7 +335,8 @@ pub fn starting() -> Status {
 /// Creates the gRPC error for a call that exceeded its time limit.
 pub(crate) fn deadline_exceeded(deadline: Duration) -> Status {
     let message = format!(
-        "no answer within {} ms; the change may still be applied: retry the request with the same request id",
+        "no response within {} ms; the change may still be applied: retry the request with the \
+         same request id",
         deadline.as_millis()
     );
     info(Code::DeadlineExceeded, Reason::DeadlineExceeded).status(message)

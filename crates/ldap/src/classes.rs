@@ -103,8 +103,9 @@ pub(super) fn check_changes(
         .or(wanted.is_empty().then_some(&"top"))
     {
         Some(class) => violation(format!(
-            "the class {class} is derived from the entry's kind and attributes; to remove a POSIX class or \
-             {SSH_KEYS}, also delete the uidNumber, gidNumber or sshPublicKey that it is derived from"
+            "the class {class} is derived from the entry's kind and attributes; to remove a POSIX \
+             class or {SSH_KEYS}, also delete the corresponding attribute (uidNumber, gidNumber or \
+             sshPublicKey)"
         )),
         None => Ok(()),
     }

@@ -312,7 +312,8 @@ impl<'a> LdapEntryDraft<'a> {
         match group_number {
             Some(mut other) if other != number => {
                 if had_number || number.is_empty() && !assigns || other.is_empty() {
-                    let why = "the gidNumber of an account is its uidNumber; add the account to the group instead";
+                    let why = "an account's gidNumber always equals its uidNumber; add the account \
+                        to the group instead";
                     return Err(LdapError::new(LdapResultCode::ConstraintViolation, why));
                 }
                 self.changes.primary_group = other.pop();

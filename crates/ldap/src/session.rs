@@ -440,8 +440,8 @@ impl LdapServerSession {
                 };
                 let name = CommonName::of_certificate(name);
                 if !self.names_operator(&asked.credentials, &name) {
-                    let why = "EXTERNAL can only act as the admin named in the certificate: do not send a different \
-                        authorization identity";
+                    let why = "EXTERNAL can only authenticate you as the admin named in the \
+                        certificate: do not send a different authorization identity";
                     return Err(LdapError::new(LdapResultCode::InvalidCredentials, why).into());
                 }
                 self.identity = LdapBindIdentity::Operator(name);

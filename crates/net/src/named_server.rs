@@ -69,7 +69,8 @@ pub enum NamedServerError {
     Address(#[from] InvalidServer),
     /// The address is only valid for listening, not for connecting, as `0.0.0.0:7400` is.
     #[error(
-        "`{0}` is not an address that others can connect to; specify the address that they use"
+        "`{0}` is not an address that others can connect to; specify the address that other hosts \
+         use to reach this server"
     )]
     Unspecified(Endpoint),
 }

@@ -455,7 +455,7 @@ struct ClientCertificateVerifier {
 enum WrongHolder {
     #[error("the certificate belongs to admin `{0}`; this port is for servers only")]
     Operator(String),
-    #[error("the certificate isn't a server's; this port is for servers only")]
+    #[error("the certificate isn't a server certificate; this port is for servers only")]
     Other,
 }
 

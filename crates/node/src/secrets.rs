@@ -7,10 +7,11 @@ pub(crate) mod share_secrets;
 use quorid_oidc::ClusterSecret;
 
 /// The ways to get a missing cluster secret back, the harmless ones first.
-pub const ADVICE: &str = "start a server that has the secret; or copy the cluster-secrets file from such a server, \
-    or from an encrypted backup restored elsewhere, into the data directory as cluster-secrets.copy, readable by \
-    the server; only if no copy is left, run `quorid sso rekey`, which permanently invalidates all authenticator \
-    apps, and then re-enter the secrets for email, the bucket, identity providers, SCIM targets and webhooks";
+pub const ADVICE: &str = "start a server that has the secret. Alternatively, take the \
+    cluster-secrets file from that server or from an encrypted backup restored elsewhere, and put \
+    it in the data directory as cluster-secrets.copy, readable by the server. Only if no copy is \
+    left, run `quorid sso rekey`, which permanently invalidates all authenticator apps. You must \
+    then re-enter the secrets for email, the bucket, identity providers, SCIM targets and webhooks";
 
 /// Finds the secret with this fingerprint.
 pub fn find(candidates: Vec<[u8; 32]>, fingerprint: [u8; 16]) -> Option<ClusterSecret> {

@@ -57,14 +57,14 @@ impl SnapshotReceiver {
     ) -> Result<Self, Status> {
         if !ROW_FORMATS.read(head.format_version) {
             return Err(Status::failed_precondition(format!(
-                "the snapshot has format version {}, and this server reads {ROW_FORMATS}",
+                "the snapshot has format version {}, but this server reads {ROW_FORMATS}",
                 head.format_version
             )));
         }
         if head.level > supports.0 {
             return Err(Status::failed_precondition(format!(
-                "the directory is at feature level {}, and this server supports {supports} at most; \
-                 install a newer version of quorid",
+                "the directory is at feature level {}, but this server supports {supports} at \
+                 most; install a newer version of quorid",
                 head.level
             )));
         }
@@ -109,7 +109,7 @@ impl SnapshotReceiver {
         let loaded = self.loader.finish(totals).or_internal()?;
         let (last_log_id, last_membership) = position(loaded.position()).or_internal()?;
         if last_log_id != self.meta.last_log_id || last_membership != self.meta.last_membership {
-            return Err(Status::data_loss("the snapshot is not what its head says"));
+            return Err(Status::data_loss("the snapshot does not match its header"));
         }
         let snapshot = RaftSnapshot {
             meta: self.meta,

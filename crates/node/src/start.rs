@@ -71,7 +71,8 @@ pub enum ServerStartError {
     /// The feature level of the directory is higher than the highest one that this version of the
     /// server supports.
     #[error(
-        "the directory is at feature level {level}, and this version of quorid supports {supports} at most"
+        "the directory is at feature level {level}, but this version of quorid supports {supports} \
+         at most"
     )]
     Level {
         /// Feature level of the directory, which this version of the server does not support.
@@ -82,8 +83,8 @@ pub enum ServerStartError {
     /// The server's state is damaged or missing, its log is too short to restore the state, and the server knows no
     /// other member.
     #[error(
-        "the state of this server is damaged or missing, its log begins after entry {purged}, and it knows of no \
-         other server that could have the state"
+        "this server's state is damaged or missing, its log begins after entry {purged}, and it \
+         knows of no other server that could have the state"
     )]
     StateGone {
         /// Log index of the last entry that was removed from the beginning of the log.
@@ -259,7 +260,7 @@ impl StartingClusterNode {
         }
         fetch_state::cut_off_replaced(&*log, &store)
             .await
-            .or_fault("cutting the log off")?;
+            .or_fault("truncating the log")?;
         fetch_state::raise_vote(&*log, &store, identity.server_id)
             .await
             .or_fault("saving a vote")?;

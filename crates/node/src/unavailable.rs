@@ -16,7 +16,7 @@ pub enum ServerUnavailable {
         Some(leader) => format!("; the leader is {} at {}, in term {term}", leader.server.name, leader.server.client_address),
         // Without a known leader, the server cannot tell whether an election is running or the
         // majority is lost.
-        None => ", and knows of no leader".to_owned(),
+        None => ", and no leader is known".to_owned(),
     })]
     NotLeader {
         /// The leader of the cluster, if this server knows it.

@@ -44,11 +44,11 @@ const PROXY_CALLBACK: &[&str] = &["{url}/.quorid/callback"];
 
 const AT_ONCE: &str = "is denied at the next request; open WebSockets stay open";
 const WITH_ID_TOKEN: &str =
-    "stays logged in until the ID token expires, for up to {id_token_lifetime}";
-const UNTIL_BLOCKED: &str = "cannot log in again, but keeps their sessions, tokens and keys in the app until you \
-    disable them there too";
-const BY_NOTICE: &str = "is logged out within seconds via back-channel logout, but keeps app passwords and API keys \
-    until you disable them there too";
+    "stays logged in until the ID token expires (up to {id_token_lifetime})";
+const UNTIL_BLOCKED: &str = "cannot log in again, but keeps their sessions, tokens and keys until \
+    you disable the user in the app too";
+const BY_NOTICE: &str = "is logged out within seconds via back-channel logout, but keeps app \
+    passwords and API keys until disabled in the app too";
 
 /// Values of the fields that a preset leaves out.
 const DEFAULTS: SsoAppPreset = SsoAppPreset {
@@ -101,7 +101,7 @@ OIDCCryptoPassphrase \"exec:/usr/bin/openssl rand -hex 32\"
         name: "argocd",
         title: "Argo CD",
         redirect_uris: &["{url}/auth/callback"],
-        place: "Run the command to store the secret, then add the remaining lines to the argocd-cm ConfigMap",
+        place: "Run the command to store the secret, then add the rest to the argocd-cm ConfigMap",
         settings: "\
 kubectl -n argocd patch secret argocd-secret -p '{\"stringData\":{\"oidc.quorid.clientSecret\":\"{client_secret}\"}}'
 
@@ -139,7 +139,7 @@ oidc.config: |
         name: "gitea",
         title: "Gitea",
         redirect_uris: &["{url}/user/oauth2/quorid/callback"],
-        place: "On the Gitea host, as the user that runs Gitea",
+        place: "Run this on the Gitea host, as the user that runs Gitea",
         settings: "\
 gitea admin auth add-oauth --name quorid --provider openidConnect \\
   --key {client_id} --secret {client_secret} \\
@@ -152,7 +152,7 @@ gitea admin auth add-oauth --name quorid --provider openidConnect \\
         name: "gitlab",
         title: "GitLab",
         redirect_uris: &["{url}/users/auth/openid_connect/callback"],
-        place: "In /etc/gitlab/gitlab.rb, then run `gitlab-ctl reconfigure`",
+        place: "Add this to /etc/gitlab/gitlab.rb, then run `gitlab-ctl reconfigure`",
         settings: "\
 gitlab_rails['omniauth_allow_single_sign_on'] = ['openid_connect']
 gitlab_rails['omniauth_block_auto_created_users'] = false
@@ -203,7 +203,7 @@ name_attribute_path = name
 groups_attribute_path = groups
 use_pkce = true
 use_refresh_token = true",
-        disabled: "stays logged in until the access token expires, for up to 10m",
+        disabled: "stays logged in until the access token expires (up to 10m)",
         ..DEFAULTS
     },
     SsoAppPreset {
@@ -214,7 +214,7 @@ use_refresh_token = true",
             "{url}/user-settings",
             "app.immich:///oauth-callback",
         ],
-        place: "In Immich, under Administration, Settings, OAuth",
+        place: "In Immich, under Administration > Settings > OAuth",
         settings: "\
 Issuer URL:     {issuer}
 Client ID:      {client_id}
@@ -222,8 +222,9 @@ Client secret:  {client_secret}
 Scope:          openid email profile",
         logout_notice: "{url}/api/oauth/backchannel-logout",
         disabled: BY_NOTICE,
-        note: "In Immich versions without back-channel logout, the session stays active too. Log in as the Immich \
-            admin first: Immich links an existing account to the first user who logs in with its email address.",
+        note: "If your Immich version has no back-channel logout, sessions stay active too. Log in \
+            as the Immich admin first: Immich links an existing account to the first user who logs \
+            in with its email address.",
         ..DEFAULTS
     },
     SsoAppPreset {
@@ -231,7 +232,7 @@ Scope:          openid email profile",
         title: "Kubernetes",
         redirect_uris: &["http://localhost:8000", "http://localhost:18000"],
         is_public: true,
-        place: "On the API server, then on each user's computer",
+        place: "Add the flags to the API server, then run kubectl on each user's computer",
         settings: "\
 kube-apiserver --oidc-issuer-url={issuer} --oidc-client-id={client_id} \\
   --oidc-username-claim=sub --oidc-groups-claim=groups --oidc-groups-prefix=quorid:
@@ -242,8 +243,8 @@ kubectl config set-credentials quorid --exec-api-version=client.authentication.k
   --exec-arg=--oidc-extra-scope=profile --exec-arg=--oidc-extra-scope=groups",
         disabled: WITH_ID_TOKEN,
         by_name: "`--oidc-username-claim=preferred_username`",
-        note: "In role bindings, the group engineers appears as quorid:engineers. Add that name to existing bindings \
-            first.",
+        note: "In role bindings, group names have the prefix `quorid:`. Add the prefixed names to \
+            existing bindings first.",
         ..DEFAULTS
     },
     SsoAppPreset {
@@ -251,7 +252,7 @@ kubectl config set-credentials quorid --exec-api-version=client.authentication.k
         title: "MinIO",
         redirect_uris: &["{url}/oauth_callback"],
         id_token_lifetime: "8h",
-        place: "In MinIO's environment; users get the policies with the same names as their groups",
+        place: "In MinIO's environment (users get the policies named after their groups)",
         settings: "\
 MINIO_BROWSER_REDIRECT_URL={url}
 MINIO_IDENTITY_OPENID_CONFIG_URL={issuer}/.well-known/openid-configuration
@@ -272,7 +273,7 @@ MINIO_STS_DURATION=8h",
             "{url}/index.php/apps/user_oidc/code",
         ],
         logout_uris: &["{url}/"],
-        place: "On the Nextcloud host, in the Nextcloud directory, as the user that runs Nextcloud",
+        place: "Run this in the Nextcloud directory, as the user that runs Nextcloud",
         settings: "\
 php occ app:install user_oidc
 php occ user_oidc:provider quorid --clientid={client_id} --clientsecret={client_secret} \\
@@ -291,8 +292,8 @@ php occ user_oidc:provider quorid --clientid={client_id} --clientsecret={client_
         place: "In the nginx server block (no client secret needed)",
         settings: include_str!("catalog/nginx.conf"),
         disabled: AT_ONCE,
-        note: "On the nginx host, proxy_ssl_trusted_certificate must include the CA that issued the certificate for \
-            {issuer}.",
+        note: "On the nginx host, proxy_ssl_trusted_certificate must include the CA certificate \
+            for {issuer}.",
         ..DEFAULTS
     },
     SsoAppPreset {
@@ -315,7 +316,7 @@ oauth2-proxy --provider=oidc --oidc-issuer-url={issuer} \\
         name: "proxmox",
         title: "Proxmox VE",
         redirect_uris: &["{url}"],
-        place: "On a Proxmox node, as root; users can log in only at the URLs above",
+        place: "Run this as root on a Proxmox node (logins work only at the URLs above)",
         settings: "\
 pveum realm add quorid --type openid --issuer-url {issuer} \\
   --client-id {client_id} --client-key {client_secret} \\
@@ -331,8 +332,8 @@ pveum realm add quorid --type openid --issuer-url {issuer} \\
         place: "In Traefik's dynamic configuration, as a router middleware (no client secret needed)",
         settings: include_str!("catalog/traefik.yaml"),
         disabled: AT_ONCE,
-        note: "The router needs `middlewares: [quorid-{client_id}]`. If {issuer} is behind another Traefik, add this \
-            one's IP address to forwardedHeaders.trustedIPs on that entry point.",
+        note: "Add `middlewares: [quorid-{client_id}]` to the router. If {issuer} is behind \
+            another Traefik, add this proxy's IP address to forwardedHeaders.trustedIPs there.",
         ..DEFAULTS
     },
     SsoAppPreset {
@@ -342,7 +343,7 @@ pveum realm add quorid --type openid --issuer-url {issuer} \\
             "{url}/ui/vault/auth/oidc/oidc/callback",
             "http://localhost:8250/oidc/callback",
         ],
-        place: "With a token that has permission to configure Vault",
+        place: "Run this with a token that can configure Vault",
         settings: "\
 vault auth enable oidc
 vault write auth/oidc/config oidc_discovery_url={issuer} \\
@@ -351,7 +352,7 @@ vault write auth/oidc/role/default user_claim=sub groups_claim=groups \\
   oidc_scopes=profile,email,groups token_policies=default token_max_ttl=8h \\
   allowed_redirect_uris={url}/ui/vault/auth/oidc/oidc/callback \\
   allowed_redirect_uris=http://localhost:8250/oidc/callback",
-        disabled: "stays logged in until the Vault token expires, for up to 8h",
+        disabled: "stays logged in until the Vault token expires (up to 8h)",
         ..DEFAULTS
     },
 ];

@@ -31,10 +31,11 @@ pub const SAML_PRESETS: &[SamlPreset] = &[
             "https://aws.amazon.com/SAML/Attributes/Role=arn:aws:iam::{tenant}:role/{roles},arn:aws:iam::{tenant}:saml-provider/quorid",
             "https://aws.amazon.com/SAML/Attributes/RoleSessionName={preferred_username}",
         ],
-        steps: "In IAM, create a SAML identity provider named quorid from the metadata, and roles that trust it. To \
-            give a group's members one of these roles, grant it to the group as an app role (CLI: --role \
-            ROLE=GROUP). For IAM Identity Center, skip this preset: add a SAML app from its metadata, with the \
-            email address as the subject (CLI: --metadata and --subject mail).",
+        steps: "In IAM, create a SAML identity provider named quorid from the metadata, then \
+            create roles that trust it. To let a group use an IAM role, grant it to the group as \
+            an app role (CLI: --role ROLE=GROUP). For IAM Identity Center, skip this preset: add a \
+            SAML app from its metadata, with the email address as the subject (CLI: --metadata and \
+            --subject mail).",
     },
     SamlPreset {
         name: "github",
@@ -43,8 +44,8 @@ pub const SAML_PRESETS: &[SamlPreset] = &[
         entity_id: "https://github.com/orgs/{tenant}",
         consumer: "https://github.com/orgs/{tenant}/saml/consume",
         attributes: &["full_name={name}", "emails={email}"],
-        steps: "Enable SAML in the organization's settings, and enter the login URL, the entity ID as the issuer, \
-            and the certificate.",
+        steps: "Enable SAML in the organization's settings, and enter Quorid's login URL, entity \
+            ID (as the issuer) and certificate.",
     },
     SamlPreset {
         name: "sentry",

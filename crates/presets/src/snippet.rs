@@ -87,13 +87,13 @@ fn notes(preset: &SsoAppPreset, app: &SnippetValues<'_>) -> Vec<String> {
         ));
     }
     if !preset.logout_notice.is_empty() {
-        notes.push("With back-channel logout, users are logged out of the app when the session_lifetime setting is \
-            reached, even on phones.".to_owned());
+        notes.push("With back-channel logout, users are logged out of the app, even on phones, \
+            once session_lifetime has elapsed.".to_owned());
     }
     if !preset.by_name.is_empty() {
         notes.push(format!(
-            "If the app already runs with {}, keep that setting: otherwise users lose their accounts and permissions \
-             in the app.",
+            "If the app already uses {}, keep that setting, or users will lose their accounts and \
+             permissions in the app.",
             preset.by_name
         ));
     }

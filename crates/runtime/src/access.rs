@@ -79,7 +79,7 @@ pub enum AccessDenied {
         needed: quorid_directory::VisibleAttributes,
     },
     /// The client's certificate was revoked after the client had connected with it.
-    #[error("the certificate of this connection was revoked")]
+    #[error("the certificate used for this connection was revoked")]
     CertificateRevoked,
     /// The account has a password, and the request to change or delete it did not include that
     /// password.
@@ -97,8 +97,8 @@ pub enum AccessDenied {
     SecondFactorNeeded,
     /// The password is right, but the person has a second factor, without which this action is refused.
     #[error(
-        "this account has MFA enabled, so its password alone is not enough for this; use the web console, or create \
-         a token there and use it instead of the password"
+        "this account has MFA enabled, so its password alone is not enough for this action; use \
+         the web console, or create a token there and use it instead of the password"
     )]
     BarePassword,
     /// The API token does not exist, has expired, was revoked or belongs to another account, or the

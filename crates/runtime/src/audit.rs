@@ -212,7 +212,7 @@ impl AuditLineQueue {
         };
         if self.waiting.try_send(waiting).is_err() {
             self.health.lost.inc();
-            let why = format!("more than {WAITING_MAX} lines wait");
+            let why = format!("more than {WAITING_MAX} lines are waiting to be written");
             self.health.fails(&self.to, &why);
         }
     }

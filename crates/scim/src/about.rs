@@ -36,7 +36,7 @@ pub(super) fn config(base: &str) -> Json {
             {
                 "type": "oauthbearertoken",
                 "name": "Bearer token",
-                "description": "An account's token, created with `quorid token create`.",
+                "description": "An account token, created with `quorid token create`.",
                 "specUri": "https://www.rfc-editor.org/info/rfc6750",
                 "primary": true,
             },

@@ -123,7 +123,8 @@ impl ScimError {
 
     pub(super) fn too_late(deadline: Duration) -> Self {
         let why = format!(
-            "no answer within {} s; the change may still be applied: check before you send it again",
+            "no response within {} s; the change may still be applied, so check the resource \
+             before you retry",
             deadline.as_secs()
         );
         Self::new(StatusCode::GATEWAY_TIMEOUT, why)

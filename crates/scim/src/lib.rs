@@ -263,7 +263,8 @@ async fn dispatch(
         // A client must not take the whole list for the result of its filter (RFC 7644, 4).
         ScimEndpoint::About(_) if parameters.get("filter").is_some() => {
             let why =
-                "schemas and resource types cannot be filtered: request all, or one by its id";
+                "schemas and resource types cannot be filtered: request the full list, or a single \
+                 item by its id";
             return Err(ScimError::new(StatusCode::FORBIDDEN, why));
         }
         ScimEndpoint::About(what) => return about(frontend, what, id, &base),
@@ -272,7 +273,7 @@ async fn dispatch(
     let remote = remote.ok_or_else(|| {
         ServiceError::from(Fault::new(
             "reading a request",
-            "it came without its connection",
+            "its connection details are missing",
         ))
     })?;
     let asked = ScimRequest {

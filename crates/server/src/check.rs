@@ -177,7 +177,7 @@ fn check_start(
     if state.log_coverage(last, purged) == LogCoverage::StateBehind {
         let [purged, applied] = [purged, state.applied].map(|at| at.map_or(0, |at| at.index));
         let what =
-            format!("the log begins after entry {purged}, and the state ends at entry {applied}");
+            format!("the log begins after entry {purged}, but the state ends at entry {applied}");
         let advice = state_advice(Some(log), identity.is_alone(), true);
         return Err(DataDirectoryProblem::new(what, advice));
     }

@@ -82,7 +82,7 @@ fn filter(variable: impl Fn(&str) -> Option<String>, verbose: bool) -> anyhow::R
         if let Some(directives) = variable(name) {
             let filter = EnvFilter::try_new(with_moved_targets(&directives)).map_err(|error| {
                 anyhow::anyhow!(
-                    "{name} is `{directives}`: {error}; write it like quorid=debug,warn"
+                    "{name} is `{directives}`: {error}; use a value such as quorid=debug,warn"
                 )
             })?;
             return Ok(filter.add_directive(NO_PASSWORDS.parse()?));

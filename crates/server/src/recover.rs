@@ -91,7 +91,7 @@ pub enum ClusterRecoveryError {
     Loss(String),
     /// The directory has a higher feature level than this version of the program supports.
     #[error(
-        "the directory is at feature level {level}, and this version of quorid supports {} at most",
+        "the directory is at feature level {level}, but this version of quorid supports {} at most",
         FeatureLevel::SUPPORTED
     )]
     Level {
@@ -110,14 +110,17 @@ impl ClusterRecoveryError {
         match self {
             Self::Directory(error) => Some(error.hint()),
             Self::Nobody(_) | Self::NoAddress(_) => {
-                Some("the data directory of another survivor, or a backup: quorid restore")
+                Some("use another surviving server's data directory, or restore a backup: quorid \
+                    restore")
             }
             Self::Loss(_) => Some(
-                "the data directory of another survivor; or --accept-loss, which keeps all changes before the damage",
+                "use another surviving server's data directory; or add --accept-loss, which keeps \
+                 all changes before the damage",
             ),
             Self::Level { .. } => Some("the version of quorid that the servers ran"),
             Self::Fault(_) => Some(
-                "the data directory of another survivor, or a backup: quorid restore; nothing was changed in this one",
+                "use another surviving server's data directory, or restore a backup: quorid \
+                 restore; this data directory was not changed",
             ),
         }
     }
@@ -243,7 +246,7 @@ fn survey(
     if coverage == LogCoverage::StateBehind {
         let purged = index(log.purged);
         let why = format!(
-            "entries are missing: the log begins after entry {purged}, and the state ends earlier"
+            "entries are missing: the log begins after entry {purged}, but the state ends earlier"
         );
         return Err(Fault::new(READING, why).into());
     }
@@ -253,9 +256,9 @@ fn survey(
     let loss = tail.gap.as_ref().map(|gap| {
         let (kept, last) = (index(tail.last()), index(log.last));
         if last > kept {
-            format!("the log had entries up to {last}, and is usable up to {kept}: {gap}")
+            format!("the log had entries up to {last}, but is only usable up to {kept}: {gap}")
         } else {
-            format!("the log is usable up to entry {kept}, and may have had more: {gap}")
+            format!("the log is usable up to entry {kept}, but may have had more entries: {gap}")
         }
     });
     if let Some(loss) = &loss

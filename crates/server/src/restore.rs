@@ -139,7 +139,7 @@ pub enum BackupRestoreError {
     #[error(transparent)]
     Directory(#[from] DataDirError),
     /// The disk has too little free space for the restored state.
-    #[error("the restore needs {needed} bytes, but the disk of {path} has room for {free}")]
+    #[error("the restore needs {needed} bytes, but the disk that holds {path} has room for {free}")]
     Room {
         /// Path of the data directory on the full disk.
         path: String,
@@ -160,10 +160,11 @@ impl BackupRestoreError {
         match self {
             Self::Backup { error, .. } => error.hint(),
             Self::Taken { .. } => Some(
-                "another --data-dir; or move this one elsewhere, if its server is no longer needed",
+                "use another --data-dir; or move this data directory elsewhere if its server is no \
+                 longer needed",
             ),
             Self::Directory(error) => Some(error.hint()),
-            Self::Room { .. } => Some("another disk, or free up space on this one"),
+            Self::Room { .. } => Some("use another disk, or free up space on this one"),
             Self::Server(_) | Self::File { .. } | Self::Fault(_) => None,
         }
     }
@@ -343,7 +344,7 @@ fn open(path: &Path) -> io::Result<File> {
     File::open(path)
 }
 
-const LOOKING: &str = "looking at the data directory";
+const LOOKING: &str = "checking the data directory";
 
 /// Returns an error if the data directory belongs to a server.
 fn check_no_server(

@@ -222,7 +222,7 @@ fn serves(service: &DirectoryService) -> String {
             shortage.servers()
         );
     } else if service.cluster().is_disk_low() {
-        text += "the disk of this server has too little free space\n";
+        text += "this server has too little free disk space\n";
     }
     text
 }

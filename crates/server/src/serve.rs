@@ -51,7 +51,7 @@ const FULL_BELOW_BYTES: u64 = 4 << 20;
 
 /// Explains an error of a server that stopped because its disk is full.
 #[derive(Debug, thiserror::Error)]
-#[error("the disk of the data directory {directory} is full, with {free_bytes} bytes free")]
+#[error("the disk that holds the data directory {directory} is full, with {free_bytes} bytes free")]
 struct DiskFullError {
     directory: PathBuf,
     free_bytes: u64,
@@ -60,7 +60,7 @@ struct DiskFullError {
 /// Error of a server whose own certificate was revoked. No other server or client accepts it any
 /// more.
 #[derive(Debug, thiserror::Error)]
-#[error("the certificate of this server was revoked")]
+#[error("this server's certificate was revoked")]
 struct RevokedError {
     /// Instructions for creating a new certificate for this server.
     remedy: String,
@@ -112,7 +112,7 @@ pub fn run(args: ServeArgs) -> anyhow::Result<()> {
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
         .build()
-        .context("cannot start the threads of the server")?;
+        .context("cannot start the server's threads")?;
     let ended = runtime.block_on(serve(config, tls, args.exit_on_stdin_close));
     if ended.is_err() {
         // The process ends now, and its threads with it. Shutting down the tokio runtime first
@@ -210,7 +210,7 @@ async fn serve(
     let hangup = listen(SignalKind::hangup())?;
     // Requests read the state, so they never share the thread of consensus.
     let threads = SystemThreadExecutor::start((config.server_threads - 1).max(1))
-        .context("cannot start the threads of the server")?;
+        .context("cannot start the server's threads")?;
     let data_dir = config.data_dir.clone();
     let disk: Arc<dyn Disk> = Arc::new(DataDirectory::open(&data_dir)?);
     let outside = Seams {
@@ -287,7 +287,8 @@ async fn serve(
             ended
         }
         signal = signals.next() => {
-            anyhow::bail!("a second {signal}; stopped at once, acknowledged changes are safe in the log")
+            anyhow::bail!("received a second {signal} and stopped immediately; acknowledged \
+                changes are safe in the log")
         }
     }
 }

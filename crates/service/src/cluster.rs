@@ -189,7 +189,7 @@ impl Cluster<'_> {
     ) -> Result<StateBackupReader, ServiceError> {
         // The client is authorized by this server's own state, because any server can make a
         // backup.
-        let what = "making a backup of the directory";
+        let what = "backing up the directory";
         let principal = self
             .service
             .permissions()
@@ -314,7 +314,7 @@ impl Cluster<'_> {
         changes: Vec<SettingChange>,
         request: Option<RequestId>,
     ) -> Result<AtRevision<Vec<SettingValue>>, ServiceError> {
-        let what = "changing settings of the directory";
+        let what = "changing the directory settings";
         let principal = self
             .service
             .permissions()

@@ -46,8 +46,9 @@ pub enum ServiceError {
     Membership(#[from] MembershipError),
     /// The requested changes have been deleted from the change history.
     #[error(
-        "changes after revision {since} were requested, but those up to revision {floor} are no longer kept; read \
-         the current directory, then request the changes after its revision"
+        "changes after revision {since} were requested, but those up to revision {floor} are no \
+         longer kept; read the directory again, then request the changes after the revision that \
+         the read returns"
     )]
     ChangesGone {
         /// Revision after which the client wants to read changes.

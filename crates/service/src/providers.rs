@@ -64,7 +64,8 @@ pub enum Error {
     Refused(Refusal),
     /// Another account has the name or the address of a new one.
     #[error(
-        "another account has the {0}; its owner must log in with another method and link the two accounts"
+        "another account has the {0}; that account's owner must log in with another method and \
+         link the two accounts"
     )]
     NameTaken(String),
     /// The account at the provider is linked to another person.

@@ -176,7 +176,7 @@ impl<'a> Sources<'a> {
             let _turn = state
                 .binds
                 .try_acquire()
-                .map_err(|_| "too many password checks are waiting for it")?;
+                .map_err(|_| "too many password checks are already waiting for this source")?;
             let client = state.client.get().ok_or("this server has no LDAP client")?;
             let secret = self.bind_password(ldap)?;
             client

@@ -160,9 +160,11 @@ stored! {
 
     CommonName as String: |it| it.as_str().to_owned(), |field| Ok(Self::of_certificate(&field));
     LoginName as String:
-        |it| it.as_str().to_owned(), |field| Self::from_stored(field).or_fault("reading a stored login name");
+        |it| it.as_str().to_owned(), |field| Self::from_stored(field).or_fault("reading a stored \
+            username");
     GroupName as String:
-        |it| it.as_str().to_owned(), |field| Self::from_stored(field).or_fault("reading a stored name of a group");
+        |it| it.as_str().to_owned(), |field| Self::from_stored(field).or_fault("reading a stored \
+            group name");
     ClientAddress as String:
         |it| it.as_str().to_owned(), |field| Self::parse(&field).or_fault("reading a stored client address");
     StoredHash as String:

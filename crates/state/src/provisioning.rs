@@ -32,7 +32,8 @@ use super::{
 pub(super) const TABLE: StateTable = table(37, "receivers", |batch, key, value| {
     let id = decode_receiver(value)?.id;
     if key != receiver_key(&id) || !object::is_there(batch, &id.app)? {
-        return invalid_row("a receiver belongs to no app, or is stored under another id");
+        return invalid_row("a SCIM target or webhook belongs to no app, or is stored under another \
+            id");
     }
     Ok(())
 });
@@ -199,7 +200,7 @@ fn check_due(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<()
         .is_none_or(|due| due.0.to_be_bytes() != key[8..16])
         || !value.is_empty()
     {
-        return invalid_row("a copy is listed under a time at which it is not due");
+        return invalid_row("a provisioned object is indexed under the wrong retry time");
     }
     Ok(())
 }
@@ -213,7 +214,7 @@ fn check_whole(view: &StateReadView) -> Result<(), Fault> {
     })?;
     if due != listed {
         return inconsistent(format!(
-            "{due} copies are sent again, but {listed} are listed"
+            "{due} provisioned objects are due to be sent again, but {listed} are indexed"
         ));
     }
     Ok(())

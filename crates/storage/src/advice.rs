@@ -10,8 +10,8 @@ use crate::damage::is_wrong_data;
 #[must_use]
 pub fn damage_advice(is_alone: bool) -> &'static str {
     if is_alone {
-        "keep the data directory, because no other server has a copy; to recover its data, with a warning first if \
-         anything is lost, run: quorid recover DATA_DIR"
+        "keep the data directory, because no other server has a copy; to recover its data (you are \
+         warned first if any would be lost), run: quorid recover DATA_DIR"
     } else {
         "keep the data directory; if the other servers cannot form a majority again, run: quorid recover DATA_DIR; \
          if the others have a leader, move the directory aside, start this server with --join, and then run: quorid \

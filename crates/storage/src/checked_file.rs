@@ -98,7 +98,7 @@ impl ChecksummedFile {
         file: Box<dyn RandomAccessStateFile>,
         damage: DamageReporter,
     ) -> io::Result<Self> {
-        let damaged = |why: &str| damage.found(format!("the state's file: {why}"));
+        let damaged = |why: &str| damage.found(format!("the state file: {why}"));
         let size = file.size()?;
         let (mut head, is_doubtful) = if size == 0 {
             (ChecksummedFileFirstBlock::empty(), false)
@@ -115,7 +115,8 @@ impl ChecksummedFile {
             })?;
             if found < head.blocks {
                 let expected = size_of_blocks(head.blocks);
-                let why = format!("it is cut off: it has {size} bytes, and had {expected}");
+                let why = format!("it is truncated: it has {size} bytes, but should have \
+                    {expected}");
                 return Err(damaged(&why));
             }
             head.blocks = found;
@@ -187,7 +188,7 @@ impl ChecksummedFile {
             if !same && !is_planted(PlantedStorageBug::ChecksumNotCompared) {
                 let place = block_offset(block);
                 let why = format!(
-                    "the state's file: the data at byte {place} is not what was written there"
+                    "the state file: the data at byte {place} is not what was written there"
                 );
                 return Err(self.damage.found(why));
             }
@@ -201,7 +202,7 @@ impl ChecksummedFile {
             return error;
         }
         let place = block_offset(block);
-        let why = format!("the state's file: the data at byte {place} cannot be read: {error}");
+        let why = format!("the state file: the data at byte {place} cannot be read: {error}");
         self.damage.found(why)
     }
 
@@ -426,7 +427,7 @@ fn read_head(
     size: u64,
 ) -> io::Result<Result<(ChecksummedFileFirstBlock, bool), &'static str>> {
     if size < HEADS * BLOCK as u64 {
-        return Ok(Err("it is cut off within its first blocks"));
+        return Ok(Err("it is truncated within its first blocks"));
     }
     let mut last: Option<ChecksummedFileFirstBlock> = None;
     let mut whole = [false; PAIRS];
@@ -552,7 +553,7 @@ fn blocks_of(size: u64) -> Option<u64> {
 fn beyond_the_end() -> io::Error {
     io::Error::new(
         io::ErrorKind::UnexpectedEof,
-        "beyond the end of the state's file",
+        "beyond the end of the state file",
     )
 }
 

@@ -83,7 +83,8 @@ pub(super) fn storage_error(fault: &Fault) -> Option<&StorageError> {
 /// Error for applied changes that were lost from the state. The log still contains them.
 #[derive(Debug, thiserror::Error)]
 #[error(
-    "changes were lost when a later one failed{}; the log has them, and the next start applies them",
+    "changes were lost from the state when a later change failed{}; they are still in the log, and \
+     will be applied at the next start",
     cause.as_ref().map_or_else(String::new, |fault| format!(" ({fault})"))
 )]
 pub(super) struct StateChangesLostError {

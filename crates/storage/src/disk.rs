@@ -299,8 +299,8 @@ pub(super) const LOCK: &str = "lock";
 const ACCESS_ADVICE: &str = "check that the directory belongs to the user who runs the server and that its disk has \
     free space";
 /// Advice for the operator when the disk of the data directory is full.
-pub const FULL_DISK_ADVICE: &str = "free space on that disk, or make it larger, and start the server again; do not \
-    remove anything from the data directory";
+pub const FULL_DISK_ADVICE: &str = "free up space on that disk or enlarge it, and start the server \
+    again; do not remove anything from the data directory";
 pub(super) const LOG: &str = "log";
 
 impl DataDirectory {

@@ -117,7 +117,7 @@ fn check_version(path: &Path) -> Result<(), DataDirError> {
         VERSION => Ok(()),
         found => {
             let why = format!(
-                "it has format version {found}, and only version {VERSION} can be restored"
+                "it has format version {found}, but only version {VERSION} can be restored"
             );
             let remedy =
                 "start a server with it, then take a backup and restore that: quorid backup FILE";
@@ -200,7 +200,7 @@ fn check_log(path: &Path, state: &StateReadView) -> Result<RaftLogPosition, Data
     };
     if log.last < Some(applied) || log.purged > Some(applied) {
         let why =
-            "its log does not connect to its state: log files are missing, or date from a different time"
+            "its log does not match its state: log files are missing, or date from a different time"
                 .to_owned();
         return refused(why, OTHER_COPY);
     }

@@ -35,7 +35,7 @@ impl StateRowHashSum {
     /// Decodes a checksum over all rows from its 16 bytes.
     pub fn from_bytes(bytes: &[u8]) -> Result<Self, Fault> {
         let bytes: Result<[u8; 16], _> = bytes.try_into();
-        let bytes = bytes.or_fault("reading a sum over rows")?;
+        let bytes = bytes.or_fault("reading a row checksum")?;
         Ok(Self(u128::from_be_bytes(bytes)))
     }
 }

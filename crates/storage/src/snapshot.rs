@@ -229,7 +229,7 @@ impl ChunkChecker {
         if found != expected {
             return Err(Fault::new(
                 "receiving a snapshot",
-                format!("{} rows arrived, {} were sent", found.rows, expected.rows),
+                format!("{} rows arrived, but {} were sent", found.rows, expected.rows),
             ));
         }
         Ok(())
@@ -389,7 +389,7 @@ impl IncomingSnapshotWriter {
         let view = StateReadView::of(&self.database, self.tables)?;
         let sum = row_sum::stored(&view)?;
         if sum != self.sum {
-            let why = format!("its rows have the sum {}, not {sum}", self.sum);
+            let why = format!("its rows have the checksum {}, not {sum}", self.sum);
             return Err(Fault::new("receiving a snapshot", why));
         }
         view.check()?;

@@ -173,7 +173,8 @@ impl StateDigestBuilder {
         }
         let sum = self.sum;
         if sum != kept {
-            let why = format!("the rows have the sum {sum}, and {kept} was kept of them");
+            let why = format!("the rows have the checksum {sum}, but the stored checksum is \
+                {kept}");
             let why = io::Error::new(io::ErrorKind::InvalidData, why);
             return Err(Fault::new("reading the state", why));
         }

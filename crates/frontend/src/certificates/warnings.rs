@@ -42,7 +42,7 @@ pub async fn send_warnings(frontend: &Frontend) -> Result<(), SsoUpdateError> {
     let subject = format!("{site}: certificates or secrets expire soon");
     let mut email = Email::new(Language::ENGLISH, &subject)
         .paragraph(&format!(
-            "These certificates or secrets of {site} need your attention."
+            "The following certificates or secrets for {site} need your attention."
         ))
         .note(
             "You are receiving this email because you are an admin. `quorid doctor` shows the current state.",

@@ -154,7 +154,7 @@ pub(super) fn judge(facts: &Facts) -> Vec<Check> {
             step(
                 facts.has_apps,
                 "an app is registered",
-                "there is no app yet",
+                "there are no apps yet",
                 "quorid app create NAME",
             ),
         ),
@@ -179,8 +179,8 @@ pub(super) fn judge(facts: &Facts) -> Vec<Check> {
                     "admins without a working recovery method: {}",
                     list(facts.admins_without_recovery.iter())
                 ),
-                "have each of them set up either two passkeys, or a password with MFA and recovery codes, in the \
-                 console",
+                "have each of them use the console to set up either two passkeys, or a password \
+                 with MFA and recovery codes",
             ),
         ),
     ];
@@ -238,7 +238,7 @@ fn quorum(facts: &Facts) -> Finding {
         return problem(Status::Warning, summary, "quorid cluster invite NAME");
     }
     Ok(format!(
-        "{voters} voters are reachable, and any {} of them can be lost",
+        "{voters} voters are reachable, and the cluster can tolerate losing any {} of them",
         up - majority
     ))
 }
@@ -307,7 +307,7 @@ fn failover(facts: &Facts) -> Finding {
     if facts.servers.len() == 1 {
         return problem(
             Status::Warning,
-            "browsers depend on the only server",
+            "browser logins depend on a single server",
             format!("add servers, and see {FAILOVER_PAGE}"),
         );
     }
@@ -342,7 +342,7 @@ fn failover(facts: &Facts) -> Finding {
         return problem(
             Status::Unknown,
             format!("the servers cannot resolve {host}"),
-            "stop each host in turn, and log in",
+            "stop one host at a time, and check that you can still log in",
         );
     }
     let is_named = |server: &Server| {
@@ -364,7 +364,8 @@ fn failover(facts: &Facts) -> Finding {
         0 => problem(
             Status::Unknown,
             format!("the domain {host} points to {dns}, which may be a load balancer or NAT"),
-            "check that it fails over: stop each host in turn, and log in",
+            "check that it fails over: stop one host at a time, and check that you can still log \
+             in",
         ),
         1 => problem(
             Status::Warning,
@@ -440,7 +441,8 @@ fn ca_recovery(facts: &Facts) -> Finding {
     if !facts.has_ca_key {
         problem(
             Status::Warning,
-            "the cluster does not keep the CA key, so losing the host that has ca.key means losing the key",
+            "the CA key is not stored in the cluster, so it will be lost if the host that has \
+             ca.key is lost",
             facts.manage_command(),
         )
     } else if !facts.backup_key_opens_ca {
@@ -450,7 +452,7 @@ fn ca_recovery(facts: &Facts) -> Finding {
             "with ca.key or the earlier backup key, run: quorid cert manage",
         )
     } else {
-        Ok("the backup key can recover admin access on any server".to_owned())
+        Ok("the backup key can be used to recover admin access on any server".to_owned())
     }
 }
 
@@ -538,7 +540,7 @@ fn disks(facts: &Facts) -> Finding {
         })
         .as_str()
     {
-        "" => Ok("every reachable server has its reserve of free space".to_owned()),
+        "" => Ok("every reachable server has enough free disk space".to_owned()),
         names => problem(
             Status::Warning,
             format!("the disk is nearly full on {names}"),

@@ -9,7 +9,8 @@ type Gauge = (&'static str, &'static str, fn(&Status) -> u64);
 const GAUGES: [Gauge; 6] = [
     (
         "quorid_delivery_lag_seconds",
-        "Age of the oldest change not yet sent to a SCIM target or webhook, or how long its requests have been failing",
+        "Age of the oldest change not yet sent to a SCIM target or webhook, or how long requests \
+         to it have been failing",
         |it| it.lag_ms / 1_000,
     ),
     (
@@ -29,7 +30,7 @@ const GAUGES: [Gauge; 6] = [
     ),
     (
         "quorid_delivery_existing_users",
-        "Users with an active account at a SCIM target that Quorid does not manage",
+        "Users whose account at a SCIM target is active but not managed by Quorid",
         |status| status.namesakes,
     ),
     (

@@ -18,11 +18,12 @@ impl Sources {
         Self {
             last_success: gauge(
                 "quorid_source_last_success_timestamp_seconds",
-                "End of the last successful sync of a source, Unix time; 0 if there was none",
+                "When a source last finished a successful sync (Unix time); 0 if it never has",
             ),
             overdue: gauge(
                 "quorid_source_overdue",
-                "1 if a source is not paused, and no sync has succeeded for two intervals and five minutes",
+                "1 if a source is not paused and has not synced successfully for two sync \
+                 intervals plus five minutes",
             ),
             failing: gauge(
                 "quorid_source_failing",

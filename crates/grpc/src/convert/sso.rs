@@ -37,7 +37,7 @@ pub(crate) fn sso_change(request: proto::ChangeSsoRequest) -> Result<SsoUpdate, 
 }
 
 fn app_icon(icon: proto::AppIcon) -> Result<AppIconChange, RequestError> {
-    let not_an_id = |_| RequestError::AccountName("app_id is not the id of an account".to_owned());
+    let not_an_id = |_| RequestError::AccountName("app_id is not an account ID".to_owned());
     let app = icon.app_id.parse().map_err(not_an_id)?;
     Ok(AppIconChange::parse(app, icon.image)?)
 }

@@ -8,7 +8,7 @@ use quorid_api::pem::PemError;
 #[derive(Debug, thiserror::Error)]
 pub enum CertError {
     /// The certificate that a server uses is not one that this CA has issued to it.
-    #[error("this CA did not issue the certificate of server `{0}`")]
+    #[error("this CA did not issue the certificate for server `{0}`")]
     NotIssued(String),
     /// A certificate or key file already exists and must not be overwritten.
     #[error("`{path}` already exists and was not overwritten{remedy}")]

@@ -186,7 +186,7 @@ async fn serve(
     let leaving = async {
         tokio::select! {
             () = ShutdownPhase::Closing.reached(&mut phase) => {}
-            () = idle(requests.clone()) => debug!("closing the idle connection of {address}"),
+            () = idle(requests.clone()) => debug!("closing the idle connection from {address}"),
         }
     };
     let serving = async {
@@ -199,7 +199,7 @@ async fn serve(
     let ended = tokio::select! {
         ended = serving => ended,
         () = untaken.given_up() => {
-            debug!("{address} does not read its responses from the {port} port");
+            debug!("{address} is not reading its responses from the {port} port");
             return;
         }
     };

@@ -354,12 +354,13 @@ impl ListeningPortSharedState {
                     Holder::Operator(_) | Holder::Other => REVOKED_TIMEOUT,
                 };
                 drop(timeout(patience, served).await);
-                debug!("{address}: the certificate of its connection was revoked");
+                debug!("{address}: the certificate used for this connection was revoked");
             }
             () = place.lost() => {
                 closing.send_replace(ShutdownPhase::Closing);
                 drop(timeout(LEAVING_TIMEOUT, served).await);
-                debug!("closed one of many connections of {address}, because an address with fewer needed the slot");
+                debug!("closed one of many connections from {address} to make room for an address \
+                    with fewer connections");
             }
         }
         if certificate.flooded.load(Ordering::Relaxed) {

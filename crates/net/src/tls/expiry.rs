@@ -161,7 +161,8 @@ impl CertificateExpiryMonitor {
         }
         let remedy = self.loaded.borrow().remedy(own);
         Some(format!(
-            "the certificate of this server expires at {at}, after which nothing can connect to it; try: {remedy}"
+            "this server's certificate expires at {at}, after which clients and other servers \
+             cannot connect; try: {remedy}"
         ))
     }
 }

@@ -15,7 +15,7 @@ pub fn handshake_failure(error: &io::Error) -> String {
         }
         Some(Error::InvalidCertificate(E::Revoked)) => "its certificate was revoked",
         Some(Error::InvalidCertificate(E::UnknownIssuer | E::BadSignature)) => {
-            "its certificate wasn't issued by the CA of this cluster"
+            "its certificate wasn't issued by this cluster's CA"
         }
         Some(Error::NoCertificatesPresented) => "it presented no certificate",
         Some(Error::AlertReceived(Alert::CertificateRevoked)) => {
@@ -23,7 +23,8 @@ pub fn handshake_failure(error: &io::Error) -> String {
         }
         Some(Error::AlertReceived(
             Alert::UnknownCA | Alert::BadCertificate | Alert::CertificateUnknown,
-        )) => "it doesn't trust this server's certificate; does it have the CA of this cluster?",
+        )) => "it doesn't trust this server's certificate; does it have this cluster's CA \
+            certificate?",
         Some(_) | None => return format!("TLS handshake: {error}"),
     };
     reason.to_owned()

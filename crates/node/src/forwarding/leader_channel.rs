@@ -289,7 +289,7 @@ impl RequestToLeaderForwarder {
             // long after the path works again. So the next request opens a new connection.
             self.open.lock().take_if(|(id, _)| *id == leader.id);
             return Err(Status::deadline_exceeded(
-                "it does not answer, or is no longer the leader",
+                "it is not responding, or is no longer the leader",
             ));
         };
         answered.map(Response::into_inner)

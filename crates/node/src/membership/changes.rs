@@ -192,7 +192,7 @@ impl RaftNode {
         if id == old.id {
             return Err(not_ready(
                 &new.name,
-                "it is a member that has not lost its data; there is nothing to replace",
+                "it is a member and still has its data, so there is nothing to replace",
             ));
         }
         if old.voter {
@@ -280,7 +280,7 @@ impl RaftNode {
         } else {
             Err(not_ready(
                 &target.server.name,
-                "it did not take over in time; see its log",
+                "it did not become the leader in time; see its log",
             ))
         }
     }
@@ -547,8 +547,8 @@ fn compare(
             return Err(not_ready(
                 &asked.name,
                 format!(
-                    "its own configuration says that {what} at {its}, not at {asked_for}; use that address, or \
-                     change its configuration and restart it"
+                    "according to its own configuration, {what} at {its}, not at {asked_for}; use \
+                     that address, or change its configuration and restart it"
                 ),
             ));
         }

@@ -405,7 +405,7 @@ impl RaftNetworkV2<TypeConfig> for RaftPeerClient {
         _option: RPCOption,
     ) -> Result<RaftStreamAppendResult, RaftRpcError> {
         let Some(heartbeats) = &mut self.heartbeats else {
-            let what = "entries are sent as a stream, over a connection of their own";
+            let what = "entries are sent as a stream over a separate connection";
             return Err(RPCError::Network(NetworkError::from_string(what)));
         };
         self.peers.told.note(&rpc);
@@ -512,7 +512,7 @@ impl RaftNetworkV2<TypeConfig> for RaftPeerClient {
         _option: RPCOption,
     ) -> Result<SnapshotResponse<TypeConfig>, StreamingError<TypeConfig>> {
         let RaftSnapshotData::Outgoing(reader) = snapshot.snapshot else {
-            let what = "the engine sent a snapshot that was not made to be sent";
+            let what = "the engine sent a snapshot that was not prepared for sending";
             return Err(StreamingError::Network(NetworkError::from_string(what)));
         };
         let head =

@@ -171,7 +171,7 @@ impl PeerService {
     fn node_for<T>(&self, request: &Request<T>) -> Result<RaftNode, Status> {
         self.engine(request)?;
         let node = self.inner.node.get().and_then(WeakRaftNodeHandle::upgrade);
-        node.ok_or_else(|| Status::failed_precondition("this server does not lead"))
+        node.ok_or_else(|| Status::failed_precondition("this server is not the leader"))
     }
 
     /// Checks that a call about cluster secrets comes from a known member, and returns the node
@@ -243,7 +243,7 @@ impl PeerService {
             running.ok_or_else(|| Status::unavailable("this server is still starting"))?;
         let who = introduction(request.metadata())?;
         let PeerCertificateName(name) = request.extensions().get().ok_or_else(|| {
-            Status::permission_denied("only servers with a certificate are answered")
+            Status::permission_denied("a server certificate is required")
         })?;
         let admitted = self.inner.roll.admit(&who, name);
         admitted.map_err(|why| Status::failed_precondition(why.to_string()))?;
@@ -256,7 +256,7 @@ pub(crate) fn introduction(metadata: &MetadataMap) -> Result<proto::Introduction
     let header = metadata.get_bin(INTRODUCTION_HEADER);
     let bytes = header.and_then(|value| value.to_bytes().ok());
     let bytes = bytes.ok_or_else(|| {
-        Status::invalid_argument("the call has no valid header quorid-introduction-bin")
+        Status::invalid_argument("the call has no valid quorid-introduction-bin header")
     })?;
     proto::Introduction::decode(bytes).or_invalid()
 }

@@ -57,7 +57,7 @@ impl RaftNode {
                 }
                 Ok(Err(status)) => Err(status_text(&status)),
                 Err(_) => Err(format!(
-                    "no answer within {} ms",
+                    "no response within {} ms",
                     ANSWER_TIMEOUT.as_millis()
                 )),
             };

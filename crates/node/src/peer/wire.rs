@@ -54,7 +54,7 @@ impl From<MalformedPeerMessage> for tonic::Status {
 
 impl From<MalformedPeerMessage> for Fault {
     fn from(malformed: MalformedPeerMessage) -> Self {
-        Self::new("reading what was stored", malformed)
+        Self::new("reading stored data", malformed)
     }
 }
 

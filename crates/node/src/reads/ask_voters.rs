@@ -199,7 +199,7 @@ impl LeadershipCheckTask {
                 Err(StreamError::Broken(status)) => status_text(&status),
                 Err(StreamError::Silent) => {
                     client = connect();
-                    "it does not answer".to_owned()
+                    "it is not responding".to_owned()
                 }
             };
             let name = &self.name;

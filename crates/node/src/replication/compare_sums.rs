@@ -112,7 +112,7 @@ pub(crate) async fn compare(
             ),
             Verdict::Wrong(names) => {
                 let why = format!(
-                    "the state at revision {index} is not that of the majority, {}",
+                    "the state at revision {index} is not that of the majority ({})",
                     names.join(", ")
                 );
                 match StateStore::rename_differing_state(&*disk) {
@@ -124,13 +124,14 @@ pub(crate) async fn compare(
                              next start; to list changes that only this file has: quorid salvage \
                              DATA_DIR/{DIFFERING_STATE}"
                         );
-                        let end = Fault::new("comparing the state with the other servers'", why);
+                        let end = Fault::new("comparing the state with the other servers", why);
                         fault.send_replace(Some(end));
                     }
                     // Either the server's own log leads to the other state, or nobody has looked at the earlier one.
                     Ok(false) => {
                         let what = format!(
-                            "{why}, and {DIFFERING_STATE} has an earlier state that differed too"
+                            "{why}, and {DIFFERING_STATE} already holds a state from an earlier \
+                             mismatch"
                         );
                         error!(event = "state_differs", revision = index, "{what}");
                         peers.roll().end(StartRefusal::Diverged { what });

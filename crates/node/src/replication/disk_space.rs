@@ -44,13 +44,13 @@ pub struct FreeDiskSpaceStatus {
     pub is_low: bool,
 }
 
-/// Formats the free and the needed disk space, as in `12 MiB free in /var/lib/quorid, and needs 320 MiB`.
+/// Formats the free and the needed disk space, as in `12 MiB free in /var/lib/quorid, but needs 320 MiB`.
 impl fmt::Display for FreeDiskSpaceStatus {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let mebibytes = |bytes: u64| bytes >> 20;
         write!(
             f,
-            "{} MiB free in {}, and needs {} MiB",
+            "{} MiB free in {}, but needs {} MiB",
             mebibytes(self.free_bytes),
             self.data_dir,
             mebibytes(required_bytes(self.is_low, self.reserve_bytes))
@@ -379,7 +379,7 @@ mod tests {
         let shortage = judge(voters.into()).expect("no majority has room");
         assert_eq!(
             shortage.to_string(),
-            "n1 has 12 MiB free in /data, and needs 320 MiB; n2 does not answer"
+            "n1 has 12 MiB free in /data, but needs 320 MiB; n2 does not answer"
         );
         assert_eq!(shortage.servers(), "n1");
     }

@@ -52,7 +52,7 @@ impl DivergenceDetector {
             && committed.term == leader.term
         {
             return Err(self.stop(format!(
-                "entry {} of term {} is committed here, and that term has got a second leader",
+                "entry {} of term {} is committed here, but that term now has a second leader",
                 committed.index, committed.term
             )));
         }
@@ -61,7 +61,7 @@ impl DivergenceDetector {
         match theirs.find(|theirs| !fit_in_one_log(*theirs, committed)) {
             None => Ok(()),
             Some(theirs) => Err(self.stop(format!(
-                "entry {} of term {} is committed here, and the leader has entry {} of term {}",
+                "entry {} of term {} is committed here, but the leader has entry {} of term {}",
                 committed.index, committed.term, theirs.index, theirs.term
             ))),
         }
@@ -76,7 +76,7 @@ impl DivergenceDetector {
         match self.store.last_change_missing_in(loaded).or_internal()? {
             None => Ok(()),
             Some(revision) => Err(self.stop(format!(
-                "the leader's snapshot lacks the change of revision {revision}"
+                "the leader's snapshot lacks the change at revision {revision}"
             ))),
         }
     }

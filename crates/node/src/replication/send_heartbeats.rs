@@ -53,7 +53,7 @@ impl HeartbeatSender {
         write_delay: Duration,
     ) -> Result<(RaftStreamAppendResult, Option<Lag>), RaftRpcError> {
         if !request.entries.is_empty() {
-            let what = "a heartbeat has no entries";
+            let what = "a heartbeat must not contain entries";
             return Err(RPCError::Network(NetworkError::from_string(what)));
         }
         self.last_id += 1;
@@ -65,7 +65,7 @@ impl HeartbeatSender {
         let response = stream.responses.message().await;
         let response = response
             .map_err(Unreachable::from_string)?
-            .ok_or_else(|| Unreachable::from_string("the server ended the stream of heartbeats"))?;
+            .ok_or_else(|| Unreachable::from_string("the server closed the heartbeat stream"))?;
         let lag = response.lag.map(wire::lag_from);
         let outcome = outcome(&message, response)?;
         self.stream = Some(stream);
@@ -101,7 +101,7 @@ fn outcome(
         "the server answered a heartbeat that was not sent"
     } else if request.prev_log_id.is_none() && matches!(outcome, Err(AppendError::Conflict { .. }))
     {
-        "the server has a conflict with the beginning of the log"
+        "the server reported a conflict at the beginning of the log"
     } else {
         return Ok(outcome);
     };

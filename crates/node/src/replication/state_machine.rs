@@ -224,8 +224,8 @@ impl Applier {
         let supports = self.supports;
         if level > supports && !is_planted(PlantedBug::FieldIgnored) {
             let why = format!(
-                "the directory was raised to feature level {level}, and this version of quorid supports \
-                 {supports} at most; install the version that the other servers run"
+                "the directory was raised to feature level {level}, but this version of quorid \
+                 supports {supports} at most; install the version that the other servers run"
             );
             return Err(Fault::new("applying the log", why));
         }

@@ -92,7 +92,7 @@ pub(crate) async fn store(
     request: proto::StoreSecretRequest,
 ) -> Result<proto::StoreSecretResponse, Status> {
     let secret = secret_from(&request.secret)
-        .ok_or_else(|| Status::invalid_argument("a cluster secret has 32 bytes"))?;
+        .ok_or_else(|| Status::invalid_argument("a cluster secret must be 32 bytes"))?;
     node.inner.secrets.add(secret).await.or_internal()?;
     Ok(proto::StoreSecretResponse {})
 }
@@ -104,7 +104,7 @@ pub(crate) fn fetch(
 ) -> Result<proto::FetchSecretResponse, Status> {
     let fingerprint = request.fingerprint.as_slice().try_into();
     let fingerprint = fingerprint.map_err(|_| {
-        Status::invalid_argument("the fingerprint of a cluster secret has 16 bytes")
+        Status::invalid_argument("a cluster secret fingerprint must be 16 bytes")
     })?;
     let secret = node.secret(fingerprint);
     Ok(proto::FetchSecretResponse {

@@ -34,7 +34,7 @@ pub(crate) async fn receive(
     parts: Streaming<proto::SnapshotPart>,
 ) -> Result<SnapshotResponse<TypeConfig>, Status> {
     let one = Arc::clone(receiving).lock_owned().await;
-    let why = "the leader's log no longer has what this server lacks";
+    let why = "the leader's log no longer has the entries that this server is missing";
     let (vote, snapshot) = load(store, threads, supports, parts, (0, why)).await?;
     let check = move || check(&vote, &snapshot).map(|()| snapshot);
     let snapshot = threads.run_in_pool(check).await.or_internal()??;
@@ -61,7 +61,7 @@ pub(crate) async fn load(
     (revision, why): (u64, &str),
 ) -> Result<(RaftVote, RaftSnapshot), Status> {
     let Some(Part::Head(head)) = next_part(&mut parts).await? else {
-        return Err(Status::invalid_argument("a snapshot begins with its head"));
+        return Err(Status::invalid_argument("a snapshot must begin with its header"));
     };
     let store = Arc::clone(store);
     let begin = move || SnapshotReceiver::begin(&store, supports, head);
@@ -69,7 +69,7 @@ pub(crate) async fn load(
     if receiver.revision() < revision {
         let has = receiver.revision();
         return Err(Status::failed_precondition(format!(
-            "it is behind: it has revision {has}, and {revision} is needed"
+            "it is behind: it is at revision {has}, but revision {revision} is required"
         )));
     }
     info!(
@@ -85,7 +85,7 @@ pub(crate) async fn load(
             }
             Some(Part::Tail(tail)) => break tail,
             Some(Part::Head(_)) | None => {
-                return Err(Status::data_loss("the snapshot ended before its tail"));
+                return Err(Status::data_loss("the snapshot ended before its final part"));
             }
         }
     };

@@ -267,7 +267,7 @@ pub(crate) fn check(
         // it is asked again later.
         if former_id.is_none() && answer.leader_id == 0 {
             return Ok(PeerState::Pending(
-                "it is a member of a cluster, and looks for the others",
+                "it is a member of a cluster and is looking for the other members",
             ));
         }
         return Ok(PeerState::Member(FormedCluster {
@@ -277,7 +277,7 @@ pub(crate) fn check(
     }
     if answer.found_formed {
         return Ok(PeerState::Pending(
-            "it waits to be added to an existing cluster",
+            "it is waiting to be added to an existing cluster",
         ));
     }
     if answer.initial_servers != config.initial_messages() {

@@ -176,7 +176,7 @@ async fn fetch(
     let request = proto::FetchSnapshotRequest {};
     let parts = client.fetch_snapshot(request).await?.into_inner();
     let (threads, supports): (_, FeatureLevel) = (peers.threads(), config.supports);
-    let why = "this server's own state was damaged or is gone";
+    let why = "this server's own state is damaged or missing";
     let (_, snapshot) =
         receive_snapshot::load(store, &**threads, supports, parts, (revision, why)).await?;
     match snapshot.snapshot {

@@ -32,9 +32,9 @@ pub enum StartRefusal {
     IdentityGone,
     /// The server's log ends before its state does, so the log has lost entries.
     #[error(
-        "the log of this server, {name}, member {server_id} of cluster {cluster_id}, ends at entry {last_log}, but \
-         its checkpoint includes entry {checkpoint}: the log lost changes, and possibly votes, that this server \
-         acknowledged"
+        "the log of this server ({name}, member {server_id} of cluster {cluster_id}) ends at entry \
+         {last_log}, but its checkpoint includes entry {checkpoint}: the log lost changes, and \
+         possibly votes, that this server acknowledged"
     )]
     LogBehind {
         /// UUID of the cluster to which the server with the incomplete log belongs.
@@ -53,8 +53,9 @@ pub enum StartRefusal {
     /// Other members know that this server acknowledged more log entries or votes than its disk
     /// has.
     #[error(
-        "this server, {name}, member {server_id} of cluster {cluster_id}, has less on its disk than it acknowledged: \
-         {what}; its data directory is an older copy, or another server is running with a copy of it"
+        "this server ({name}, member {server_id} of cluster {cluster_id}) has less on its disk \
+         than it acknowledged: {what}; its data directory is an older copy, or another server is \
+         running with a copy of it"
     )]
     Forgot {
         /// UUID of the cluster to which the server with the missing data belongs.
@@ -78,8 +79,8 @@ pub enum StartRefusal {
     /// Another server runs with the same server id at the address that the cluster knows. One of
     /// the two has a copied data directory.
     #[error(
-        "another server is running as {name}, member {server_id} of cluster {cluster_id}, at {address}: this data \
-         directory is a copy of that server's"
+        "another server is running as {name}, member {server_id} of cluster {cluster_id}, at \
+         {address}: this data directory was copied from that server"
     )]
     Copied {
         /// UUID of the cluster to which both servers with the same id belong.
@@ -133,7 +134,7 @@ pub enum StartRefusal {
         why: String,
     },
     /// Another server uses a data format that this version of the server cannot read.
-    #[error("{other} sends data of format version {theirs}, and this server reads {ours}")]
+    #[error("{other} sends data in format version {theirs}, but this server reads {ours}")]
     Format {
         /// Name of the other server, whose data format cannot be read.
         other: String,
@@ -247,8 +248,8 @@ impl StartRefusal {
                     .to_owned()
             }
             Self::Copied { name, .. } => format!(
-                "stop one of the two permanently; if you stop the other one, restart this one and run: quorid \
-                 cluster move {name}"
+                "stop one of the two servers permanently; if you stop the other server, restart \
+                 this one and run: quorid cluster move {name}"
             ),
             Self::Removed { .. } => {
                 "to add it again, move its data directory aside, start it with --join, and run: quorid cluster add"
@@ -273,9 +274,10 @@ impl StartRefusal {
             Self::OtherName { .. } => "correct --name or --data-dir".to_owned(),
             Self::NotListed { .. } => "add it to the list, or correct --name".to_owned(),
             Self::Alone { name, .. } => format!(
-                "if other members have the data, replace `initial_servers` with `join = true`, start it, and \
-                 run: quorid cluster replace {name}; if it had the only copy, point it at its data directory, or \
-                 restore a backup: quorid restore; to form a new cluster of one server, start it with --form-alone, once"
+                "if other members have the data, replace `initial_servers` with `join = true`, \
+                 start this server, and run: quorid cluster replace {name}; if this server had the \
+                 only copy, point it at its data directory, or restore a backup: quorid restore; \
+                 to form a new single-server cluster, start it once with --form-alone"
             ),
             Self::Identity(_) => return None,
         })

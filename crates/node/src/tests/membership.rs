@@ -346,7 +346,7 @@ async fn a_new_server_is_added_only_at_the_addresses_in_its_configuration() {
     };
     let why = refusal(&leader, &mistaken).await;
     assert!(
-        why.contains("its own configuration says that clients reach it at"),
+        why.contains("its own configuration, clients reach it at"),
         "{why}"
     );
     assert_eq!(leader.state().servers.len(), 3);

@@ -43,7 +43,7 @@ pub enum BackupFileError {
     #[error("it is damaged: {0}")]
     Damaged(String),
     /// This version of the program does not support the format of the backup.
-    #[error("it has format version {found}, and this version of quorid restores {ROW_FORMATS}")]
+    #[error("it has format version {found}, but this version of quorid restores {ROW_FORMATS}")]
     Format {
         /// Format version of the backup file, which this version of the program cannot read.
         found: u32,
@@ -51,7 +51,7 @@ pub enum BackupFileError {
     /// The directory in the backup has a higher feature level than this version of the program
     /// supports.
     #[error(
-        "its directory is at feature level {found}, and this version of quorid supports {} at most",
+        "its directory is at feature level {found}, but this version of quorid supports {} at most",
         FeatureLevel::SUPPORTED
     )]
     Level {
@@ -230,7 +230,7 @@ pub(super) fn expect_end(content: &mut Content<'_>) -> Result<(), BackupFileErro
     let behind = |from: &mut dyn Read| match from.read(&mut [0]) {
         Ok(0) => Ok(()),
         Ok(_) => Err(BackupFileError::Damaged(
-            "there is data after its end".to_owned(),
+            "it has unexpected data at the end".to_owned(),
         )),
         Err(error) => Err(BackupFileError::of(error)),
     };

@@ -10,7 +10,8 @@ use super::DataDirectoryProblem;
 const START: &str =
     "start the server: it finds the secret, rewrites the file and keeps any damaged copy";
 const RENAME: &str =
-    "rename the file to cluster-secrets.old: the server still searches it if it needs a secret";
+    "rename the file to cluster-secrets.old: the server will still look there when it needs a \
+     secret";
 
 /// Reports a file that is unreadable, or lacks the secret with the fingerprint that the state names.
 pub(super) fn check(

@@ -118,8 +118,8 @@ pub(super) fn check_initial_servers(
         return Err(invalid(
             KEY,
             format!(
-                "{} servers are too many to form a cluster; at most {INITIAL_SERVERS_MAX}, and \
-                 more can be added as learners later",
+                "{} servers are too many to form a cluster; list at most {INITIAL_SERVERS_MAX}, \
+                 and add the rest later as learners",
                 servers.len()
             ),
         ));
@@ -259,7 +259,8 @@ pub(super) fn http(
     let proxies = proxies.unwrap_or_else(|| LOOPBACK.map(str::to_owned).into());
     if proxies.is_empty() {
         let reason =
-            "the list is empty, so nothing could connect; omit it for proxies on this host";
+            "the list is empty, so nothing could connect; omit the setting to allow proxies on \
+             this host";
         return Err(invalid(PROXIES, reason));
     }
     Ok(Some(ReverseProxyPortSettings {

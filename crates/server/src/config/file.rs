@@ -126,7 +126,8 @@ fn misplaced(key: &str) -> Option<String> {
     }
     let tables = TABLES.iter().filter(|(_, keys)| keys.contains(&key));
     let headings: Vec<_> = tables.map(|(name, _)| format!("`[{name}]`")).collect();
-    (!headings.is_empty()).then(|| format!("it belongs below a line {}", headings.join(" or ")))
+    (!headings.is_empty()).then(|| format!("it belongs under the table header \
+        {}", headings.join(" or ")))
 }
 
 /// Returns the valid key that is most similar to an unknown one, if the user probably meant it.
@@ -289,7 +290,7 @@ mod tests {
                 "[tls]\nurl = \"https://id.example.org\"",
                 "`tls.url`; move its line up, above `[tls]`",
             ),
-            ("[tls]\nfrom = \"a\"", "it belongs below a line `[mail]`"),
+            ("[tls]\nfrom = \"a\"", "it belongs under the table header `[mail]`"),
             (
                 "zzz = 5",
                 "unknown key `zzz`; valid keys here: name, data_dir",

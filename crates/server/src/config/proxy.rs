@@ -53,7 +53,7 @@ impl ProxyVariables {
         {
             match entry.parse() {
                 Ok(exception) => exceptions.push(exception),
-                Err(why) => warnings.push(format!("an entry of NO_PROXY is ignored: {why}")),
+                Err(why) => warnings.push(format!("an entry in NO_PROXY is ignored: {why}")),
             }
         }
         exceptions
@@ -151,7 +151,7 @@ mod tests {
                     "",
                     &[("HTTPS_PROXY", "ana:violet@a:1"), ("NO_PROXY", "10.*,b")],
                 ),
-                "http://...@a:1 [b]; an entry of NO_PROXY is ignored: `10.*`",
+                "http://...@a:1 [b]; an entry in NO_PROXY is ignored: `10.*`",
             ),
             (
                 resolved(&format!("outgoing_proxy = '{socks}'"), &[]),

@@ -62,7 +62,7 @@ pub enum Progress<'a> {
 #[derive(Debug, thiserror::Error)]
 pub enum RebuildError {
     /// The target is before the oldest backup.
-    #[error("{0} is before the oldest backup, which has {1}")]
+    #[error("{0} is before the oldest backup, which is at {1}")]
     TooEarly(Until, Point),
     /// The target is after the last segment.
     #[error("{0} is after the end of the archive; the last good point is {1}")]
@@ -310,7 +310,7 @@ impl Rebuild<'_> {
                 }
                 Ok(segment) => return Ok(Some(segment)),
                 Err(BackupFileError::Foreign) => {
-                    "it is not a log segment of this version".to_owned()
+                    "it is not a log segment that this version can read".to_owned()
                 }
                 Err(error) => error.to_string(),
             };
@@ -470,7 +470,8 @@ impl RebuildError {
     /// The next steps for the admin, the best one first.
     #[must_use]
     pub fn hints(&self) -> Vec<String> {
-        const IDLE: &str = "omit --until for the latest point; the archive of an idle cluster ends at its last change";
+        const IDLE: &str = "omit --until to restore to the latest point; the archive of an idle \
+            cluster ends at its last change";
         const KEY: &str = "a second --identity, with the backup key that replaced this one";
         match self {
             Self::TooEarly(_, start) => vec![format!("--until {}", start.revision)],

@@ -55,7 +55,7 @@ fn status(cluster: &ObservedCluster) -> String {
     match cluster.leader_member() {
         Some(_) if cluster.leads() => format!("leads in term {term}"),
         Some(leader) => format!("follows {} in term {term}", leader.server.name),
-        None => format!("knows no leader in term {term}"),
+        None => format!("no leader known in term {term}"),
     }
 }
 

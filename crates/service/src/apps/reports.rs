@@ -174,8 +174,8 @@ impl Reports<'_> {
         request: Request,
     ) -> Result<AtRevision<Page<Entry>>, Error> {
         if request.query.unused_since.is_some() && request.time.is_some() {
-            let why = "only the last day on which an app was used is stored, so unused access cannot be reported for \
-                a past time";
+            let why = "unused access cannot be reported for a past time, because Quorid stores \
+                only the last day on which an app was used";
             return Err(Error::Invalid(why.to_owned()));
         }
         self.page(caller, request, None, |report, account| {

@@ -436,7 +436,7 @@ impl History<'_> {
             // The server reported newer changes as applied, but they are missing in the state that
             // was read. Another wait would return immediately, so the subscription would loop
             // forever.
-            let why = "the state does not show what was applied";
+            let why = "the applied change is missing from the state";
             return Err(Fault::new("reading the changes", why).into());
         }
         // The client's right is checked for each message, so that the subscription ends when the

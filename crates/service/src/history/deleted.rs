@@ -12,7 +12,7 @@ use crate::{
     VisibleObject,
 };
 
-const READING: &str = "reading what was deleted";
+const READING: &str = "reading deleted objects";
 
 /// Deleted account or group, reduced to the parts that the client may see.
 #[derive(Debug)]
@@ -92,7 +92,7 @@ impl History<'_> {
             Err(_) => Action::ReadHistory(None),
         };
         let is_open = self.service.access.anonymous_can_write();
-        let what = "restoring what was deleted";
+        let what = "restoring a deleted object";
         let authorized = self
             .service
             .permissions()
@@ -116,7 +116,7 @@ impl History<'_> {
         target: ObjectSelector,
         request: Option<RequestId>,
     ) -> Result<AtRevision<Option<ObjectKind>>, ServiceError> {
-        let what = "erasing what was deleted";
+        let what = "purging a deleted object";
         let principal = self
             .service
             .permissions()

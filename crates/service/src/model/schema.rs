@@ -56,7 +56,7 @@ impl Objects<'_> {
             .service
             .propose_any(caller, principal, request, operation);
         let added = proposed.await?;
-        let unknown = || Fault::new(what, "the schema does not have it afterwards");
+        let unknown = || Fault::new(what, "it is missing from the schema after the change");
         match added.effect {
             Effect::Directory => {}
             Effect::Object(_) => return Err(unknown().into()),

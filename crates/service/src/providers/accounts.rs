@@ -127,7 +127,8 @@ impl Providers<'_> {
         };
         match identity.text(claim) {
             "" => invalid(format!(
-                "the identity provider sent no claim `{claim}`, which provider_links_by requires"
+                "the identity provider did not send the claim `{claim}`, which provider_links_by \
+                 requires"
             )),
             id => {
                 let step = Step::Adopt {
@@ -284,8 +285,8 @@ fn new_person(settings: &Settings, identity: &Identity) -> Result<Vec<AttributeE
         &Vec::from_iter(names.into_iter().filter(is_free)),
     ) else {
         return invalid(
-            "the identity provider sent neither a preferred_username nor a verified email address that yields a \
-             valid username for a user",
+            "the identity provider sent neither a preferred_username nor a verified email address \
+             from which a valid username can be derived",
         );
     };
     let (given, family) = (identity.text("given_name"), identity.text("family_name"));

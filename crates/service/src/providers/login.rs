@@ -285,7 +285,8 @@ impl Providers<'_> {
             .and_then(|secret| std::str::from_utf8(secret).ok())
         else {
             return invalid(
-                "no key of this cluster decrypts the identity provider's secret; set it again",
+                "none of this cluster's keys can decrypt the identity provider's secret; set it \
+                 again",
             );
         };
         let request = login.token_request(

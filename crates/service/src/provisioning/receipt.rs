@@ -29,8 +29,8 @@ const PAUSE: Duration = Duration::from_millis(1);
 /// Maximum number of apps that are searched for those that are open to everybody.
 const APPS_MAX: usize = 1_000;
 const NO_ANSWER: &str = "it has not responded yet";
-const HIDDEN: &str = "it has reported an existing account for this user, but does not return that account; \
-    deactivate the account there, and mark the app as done";
+const HIDDEN: &str = "it has reported an existing account for this user, but does not return that \
+    account; deactivate the account in the app, and mark the app as done";
 
 /// The state of an account in all apps that it concerns.
 #[derive(Debug)]

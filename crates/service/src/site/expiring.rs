@@ -70,7 +70,7 @@ impl ClusterCertificates<'_> {
             let app = quorid_directory::ObjectView::object(&view, &client.app.id)?;
             let name = app.as_ref().map_or("", DirectoryObject::login_name);
             all.push(Expiring {
-                item: format!("the client secret of {name}"),
+                item: format!("the client secret for {name}"),
                 begins: last.created.time,
                 expires: last.end(),
                 fix: format!("quorid app secret {name}, and give the app the new secret"),

@@ -136,7 +136,7 @@ fn check_indexed(
 ) -> Result<(), Fault> {
     let invitation = find(batch, &object_id(key)?)?;
     if invitation.is_none_or(|it| it.state.stage() != stage) || !value.is_empty() {
-        return invalid_row("an invitation is listed in a stage that it does not have");
+        return invalid_row("an invitation is indexed under the wrong stage");
     }
     Ok(())
 }
@@ -150,7 +150,7 @@ fn check_whole(view: &StateReadView) -> Result<(), Fault> {
     })?;
     if unanswered != indexed {
         return inconsistent(format!(
-            "{unanswered} invitations have no answer, but {indexed} are listed"
+            "{unanswered} invitations are pending, but {indexed} are indexed"
         ));
     }
     Ok(())

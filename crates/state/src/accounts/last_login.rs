@@ -23,7 +23,7 @@ fn check_row(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<()
     if object::is_there(batch, &object_id(key)?)? {
         Ok(())
     } else {
-        invalid_row("a last login of an account that does not exist")
+        invalid_row("a last login is stored for an account that does not exist")
     }
 }
 

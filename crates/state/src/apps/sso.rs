@@ -32,11 +32,11 @@ pub(crate) const NOTICES: StateTable = table(20, "logout_notices", |_, key, valu
 });
 
 const KEY: &[u8] = b"configuration";
-const READING: &str = "reading the configuration of single sign-on";
+const READING: &str = "reading the single sign-on configuration";
 
 fn check_configuration(_: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<(), Fault> {
     if key != KEY {
-        let why = "the table has a row that no server writes";
+        let why = "the table has an unexpected row";
         return Err(Fault::new(READING, why));
     }
     decode(value).map(drop)

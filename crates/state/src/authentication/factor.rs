@@ -13,7 +13,7 @@ use crate::{
     proto,
 };
 
-const READING: &str = "reading a stored second factor";
+const READING: &str = "reading a stored MFA method";
 
 impl ProtobufFieldCodec<i32> for LoginMethod {
     fn store(&self) -> i32 {

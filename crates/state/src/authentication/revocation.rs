@@ -19,7 +19,7 @@ pub(crate) const TABLE: StateTable = StateTable {
     ..table(16, "revoked", |_, key, value| decode(key, value).map(drop))
 };
 
-const READING: &str = "reading which certificates were revoked";
+const READING: &str = "reading the revoked certificates";
 
 fn key(holder: &HolderName) -> String {
     match holder {
@@ -36,7 +36,7 @@ fn decode(key: &[u8], value: &[u8]) -> Result<(HolderName, Time), Fault> {
         Some(_) | None => {
             return Err(Fault::new(
                 READING,
-                format!("`{key}` names no certificate holder"),
+                format!("`{key}` does not name a certificate holder"),
             ));
         }
     };

@@ -148,7 +148,7 @@ fn check_grant(purpose: TokenPurpose, grant: Option<&OauthAppGrant>) -> Result<(
     match grant {
         None if is_of_app => Err(missing("token.grant")),
         Some(grant) if !is_of_app || grant.scopes.len() > OauthAppGrant::SCOPES_BYTES_MAX => {
-            let why = "its grant does not fit its purpose, or is too long";
+            let why = "its grant does not match its purpose, or is too long";
             Err(Fault::new(READING, why))
         }
         None | Some(_) => Ok(()),

@@ -25,7 +25,7 @@ fn check_row(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<()
     decode(value)?;
     let account = object::find(batch, &object_id(key)?)?;
     if account.is_none_or(|account| account.password_version.is_none()) {
-        return invalid_row("a verifier of an account without a password");
+        return invalid_row("a password verifier is stored for an account without a password");
     }
     Ok(())
 }

@@ -179,7 +179,8 @@ stored_struct! { GroupMemberEdits as MemberEdits, required as "members" { add, r
 stored! {
     SettingChange as proto::SettingChange:
         |it| proto::SettingChange { setting: it.setting().store(), value: it.value() },
-        |field| Self::new(load(field.setting)?, field.value).or_fault("reading a stored change of settings");
+        |field| Self::new(load(field.setting)?, field.value).or_fault("reading a stored settings \
+            change");
 }
 
 impl ProtobufFieldCodec<Option<proto::VerifierChange>> for HashChange {

@@ -155,7 +155,7 @@ fn check_row(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<()
         | DueTask::ScheduleSessions(_) => true,
     };
     if !fits || !value.is_empty() {
-        return invalid_row("a deadline is not the end of its membership");
+        return invalid_row("a deadline does not match its membership's expiry time");
     }
     Ok(())
 }
@@ -169,7 +169,7 @@ fn check_whole(view: &StateReadView) -> Result<(), Fault> {
     })?;
     if deadlines != ends {
         return inconsistent(format!(
-            "{ends} memberships end, but {deadlines} have a deadline"
+            "{ends} memberships have an expiry time, but {deadlines} have a deadline"
         ));
     }
     Ok(())

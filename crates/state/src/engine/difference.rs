@@ -63,7 +63,7 @@ impl ReadView {
         for id in model.objects().keys().chain(model.tombstones().keys()) {
             let Ok(requests) = model.membership_requests(id);
             if self.membership_requests(id)? != requests {
-                return Ok(Some("the requests for membership differ"));
+                return Ok(Some("the membership requests differ"));
             }
         }
         if self.schema() != model.schema() {
@@ -71,7 +71,7 @@ impl ReadView {
         }
         let Ok(next) = model.next_number();
         if self.next_number()? != next {
-            return Ok(Some("the counter of numbers differs"));
+            return Ok(Some("the POSIX ID counter differs"));
         }
         for setting in DirectorySetting::ALL {
             let Ok(value) = model.setting(setting);
@@ -96,7 +96,7 @@ impl ReadView {
         }
         for ((since, item), copy) in model.copies() {
             if self.copies_of(*since, &item.object)?.get(item) != Some(copy) {
-                return Ok(Some("a copy at a receiver differs"));
+                return Ok(Some("the record of an object provisioned to a SCIM target differs"));
             }
         }
         for (id, token) in model.tokens() {
@@ -106,7 +106,7 @@ impl ReadView {
             if Ok(self.tokens_at(&token.account, token.app())?)
                 != model.tokens_at(&token.account, token.app())
             {
-                return Ok(Some("the tokens at an app differ"));
+                return Ok(Some("the tokens for an app differ"));
             }
         }
         for (account, checklist) in model.checklists() {
@@ -122,14 +122,14 @@ impl ReadView {
         let Ok(sso) = model.sso_configuration();
         let Ok(epoch) = model.login_epoch();
         if self.sso_configuration()? != sso || self.login_epoch()? != epoch {
-            return Ok(Some("the configuration of single sign-on differs"));
+            return Ok(Some("the single sign-on configuration differs"));
         }
         if !self
             .logout_notices(None, usize::MAX)?
             .iter()
             .eq(model.logout_notices())
         {
-            return Ok(Some("the notices about ended sessions differ"));
+            return Ok(Some("the back-channel logout notifications differ"));
         }
         let assertions = crate::apps::assertion::list(self.rows(), None, usize::MAX)?;
         if !assertions.iter().eq(model.assertions()) {
@@ -174,7 +174,7 @@ impl ReadView {
             for key in object.index_keys(model.schema()) {
                 indexed += 1;
                 if !self.indexed(&key)?.contains(id) {
-                    return Ok(Some("the index lacks an object"));
+                    return Ok(Some("an object is missing from the index"));
                 }
             }
         }
@@ -213,7 +213,7 @@ impl ReadView {
         }
         for (reserved, until) in model.reserved() {
             if self.reserved_until(reserved)? != Some(*until) {
-                return Ok(Some("the end of a reservation differs"));
+                return Ok(Some("the expiry time of a reservation differs"));
             }
         }
         let expirations = self.next_expirations(usize::MAX)?;

@@ -124,7 +124,7 @@ fn check_whole(view: &StateReadView) -> Result<(), Fault> {
         Ok(next) if next <= DirectoryLimit::Numbers.max() + 1 => Ok(()),
         Ok(_) | Err(_) => Err(Fault::new(
             "reading the state",
-            format!("the counter of numbers is at {next}, above its maximum"),
+            format!("the POSIX ID counter is at {next}, above its maximum"),
         )),
     }
 }

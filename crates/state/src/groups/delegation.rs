@@ -26,7 +26,7 @@ pub(crate) const REQUESTS: StateTable = table(42, "membership_requests", |_, key
     if key == by_account(&request.key) || is_open && key == by_group(&request.key) {
         return Ok(());
     }
-    invalid_row("a request for membership has the key of another")
+    invalid_row("a membership request is stored under another request's key")
 });
 
 /// Queue of mails. Key: kind of the notice (1 byte) and its subject. Value: empty.
@@ -100,7 +100,7 @@ fn decode_notice(key: &[u8]) -> Result<Notice, Fault> {
 fn decode(bytes: &[u8]) -> Result<Request, Fault> {
     load(
         proto::MembershipRequest::decode(bytes)
-            .or_fault("reading a stored request for membership")?,
+            .or_fault("reading a stored membership request")?,
     )
 }
 

@@ -37,7 +37,7 @@ fn check_row(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<()
         .iter()
         .any(|it| it.group == change.group && it.id != change.id);
     if kind != Some(ObjectKind::Group) || has_other {
-        invalid_row("the group of a committed change does not exist, or has two such changes")
+        invalid_row("the group of a committed change does not exist, or has two committed changes")
     } else {
         Ok(())
     }

@@ -47,7 +47,7 @@ fn check_reserved(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Resu
         keys.any(|(key, _)| key == reserved.key)
     });
     if !holds || has {
-        let why = "a reserved value does not lead to its last owner, or is in use";
+        let why = "a reserved value does not point to its last owner, or is in use";
         return invalid_row(why);
     }
     Ok(())
@@ -63,7 +63,7 @@ fn check_row(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<()
     };
     if ends != Some(due.time) || !value.is_empty() {
         return invalid_row(
-            "a row of the expiry index has no tombstone or reservation that expires then",
+            "a row in the expiry index has no tombstone or reservation with that expiry time",
         );
     }
     Ok(())

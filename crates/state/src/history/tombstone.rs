@@ -53,7 +53,7 @@ fn check_row(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<()
     }
     for (key, _) in object.unique_keys(&schema) {
         if unique::find(batch, &key)? != Some(object.id) {
-            return wrong("is deleted, and one of its unique values does not lead to it");
+            return wrong("is deleted, and one of its unique values does not point to it");
         }
     }
     Ok(())

@@ -35,7 +35,7 @@ pub(crate) const TABLE: StateTable = StateTable {
 fn check_row(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<(), Fault> {
     let object = decode(value)?;
     if object.id.as_bytes().as_slice() != key {
-        return invalid_row("an object is stored under the id of another one");
+        return invalid_row("an object is stored under another object's id");
     }
     let schema = schema::of(batch, &object)?;
     match object.violation(&schema) {

@@ -23,7 +23,7 @@ pub(crate) const TABLE: StateTable = StateTable {
     ..table(2, "schema", check_row)
 };
 
-const READING: &str = "reading a stored attribute of the site";
+const READING: &str = "reading a stored custom attribute";
 
 fn check_row(_: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<(), Fault> {
     decode(key, value).map(drop)
@@ -36,7 +36,7 @@ pub(crate) fn read(rows: &impl StateTableReader) -> Result<Schema, Fault> {
     rows.scan(&TABLE, None, |key, value| {
         let row = decode(key, value)?;
         if schema.name_holder(&row.name).is_some() {
-            wrong = Some("two attributes have one name");
+            wrong = Some("two attributes have the same name");
         } else if schema.site_attributes().len() == DirectoryLimit::SiteAttributes.max() {
             wrong = Some("there are too many attributes");
         } else {
@@ -92,7 +92,7 @@ fn decode(key: &[u8], value: &[u8]) -> Result<SchemaAttribute, Fault> {
     if !number.is_site_attribute() {
         return Err(Fault::new(
             READING,
-            format!("{} is not the number of an attribute of the site", number.0),
+            format!("{} is not the number of a custom attribute", number.0),
         ));
     }
     let message = proto::AttributeRow::decode(value).or_fault(READING)?;

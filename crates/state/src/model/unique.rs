@@ -44,7 +44,7 @@ fn check_row(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<()
         None => false,
     };
     if !has_it && !kept && !may_be_held(batch, key, &id)? {
-        return invalid_row("a unique value leads to an object that does not have it");
+        return invalid_row("a unique value points to an object that does not have it");
     }
     Ok(())
 }
@@ -73,7 +73,7 @@ fn check_whole(view: &StateReadView) -> Result<(), Fault> {
         Ok(missing.is_none())
     })?;
     if let Some(id) = missing {
-        return inconsistent(format!("a unique value of {id} does not lead to it"));
+        return inconsistent(format!("a unique value of {id} does not point to it"));
     }
     for row in schema.rows().iter().filter(|row| row.never_reused) {
         scan(view, row.number, None, |_| {
@@ -86,8 +86,8 @@ fn check_whole(view: &StateReadView) -> Result<(), Fault> {
     let rows = view.count(&TABLE)?;
     if values + kept + deleted + reserved != rows {
         return inconsistent(format!(
-            "objects have {values} unique values and deleted objects {deleted}, {reserved} are reserved and {kept} \
-             are assigned for ever, but the index has {rows} rows"
+            "objects have {values} unique values and deleted objects have {deleted}; {reserved} \
+             are reserved and {kept} are permanently assigned, but the index has {rows} rows"
         ));
     }
     Ok(())

@@ -51,7 +51,7 @@ impl LogEntryIndex {
             if self.locations.is_empty() {
                 self.first = at.index;
             } else if at.index != self.next() {
-                let why = format!("the log lacks the entry before {at}");
+                let why = format!("the log is missing the entry before {at}");
                 return Err(io::Error::new(io::ErrorKind::InvalidData, why));
             }
             let term = at.term;

@@ -59,7 +59,7 @@ pub(crate) fn read_each(
             *start == end || n >= begun
         };
         if !follows {
-            return Err(file.refused(0, "the file before it is missing or cut off"));
+            return Err(file.refused(0, "the file before it is missing or truncated"));
         }
         content.files += 1;
         content.bytes += file.bytes.len() as u64;
@@ -83,7 +83,7 @@ pub(crate) fn read_each(
     }
     if begun > 0 && first > after(summary.purged) {
         let (from, to) = (after(summary.purged), first - 1);
-        let why = format!("its oldest file is missing, with the entries {from} to {to}");
+        let why = format!("its oldest file is missing, which held entries {from} to {to}");
         return Err(io::Error::new(io::ErrorKind::InvalidData, why));
     }
     Ok(RaftLogFilesSummary {
@@ -110,7 +110,8 @@ fn begun_files(files: &[(u64, PathBuf)]) -> io::Result<usize> {
 pub(super) fn end_is_missing(end: u64, mark: SyncMark) -> io::Error {
     let synced = mark.offset;
     let why = format!(
-        "its last file is missing or cut off: it ends after {end} bytes, and {synced} were on the disk already"
+        "its last file is missing or truncated: it ends after {end} bytes, but {synced} bytes had \
+         already been synced to disk"
     );
     io::Error::new(io::ErrorKind::InvalidData, why)
 }

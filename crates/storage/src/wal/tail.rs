@@ -50,7 +50,7 @@ impl LogTail {
                 Err(error) => return Err(error),
             };
             if *start != end {
-                tail.skip(file.refused(0, "the file before it is missing or cut off"));
+                tail.skip(file.refused(0, "the file before it is missing or truncated"));
             }
             end = tail.read_file(&file, mark, n + 1 == files.len())?;
         }

@@ -190,7 +190,7 @@ fn a_log_whose_last_entry_was_damaged_is_not_opened() {
         let at = damaged.len() - back;
         damaged[at] ^= 0x10;
         let error = reopened(&folder, &path, &damaged).expect_err("refused");
-        assert!(error.to_string().contains("no power cut"), "{error}");
+        assert!(error.to_string().contains("a power failure"), "{error}");
     }
 }
 
@@ -206,7 +206,7 @@ fn a_log_with_entries_behind_a_damaged_length_is_not_opened() {
     // file.
     written[payload - 3] = 0x10;
     let error = reopened(&folder, &path, &written).expect_err("refused");
-    assert!(error.to_string().contains("no power cut"), "{error}");
+    assert!(error.to_string().contains("a power failure"), "{error}");
 }
 
 #[test]
@@ -265,7 +265,7 @@ fn zeros_after_the_records_do_not_make_damage_look_like_a_power_cut() {
         damaged[at] ^= 0x20;
         damaged.resize(64 << 10, 0);
         let error = reopened(&folder, &path, &damaged).expect_err("refused");
-        assert!(error.to_string().contains("no power cut"), "{error}");
+        assert!(error.to_string().contains("a power failure"), "{error}");
     }
 }
 

@@ -67,7 +67,7 @@ impl LogFileContent {
         if (is_short || self.lost_a_sector(at, sectors)) && !self.has_flipped_bit(at) {
             return Ok(());
         }
-        let why = format!("no power cut causes such damage: {error}");
+        let why = format!("a power failure cannot explain the damage: {error}");
         Err(self.refused(at, &why))
     }
 

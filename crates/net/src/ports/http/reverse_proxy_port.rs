@@ -143,7 +143,7 @@ pub async fn serve_reverse_proxies(
         }
         port.refuse(
             address,
-            "it is not one of the reverse proxies in the setting http_proxies",
+            "it is not one of the reverse proxies listed in the setting http_proxies",
         );
         if let Ok(permit) = Arc::clone(&port.told).try_acquire_owned() {
             drop(runtime.spawn(async move {
@@ -234,8 +234,10 @@ impl PortState {
         };
         serving.as_mut().graceful_shutdown();
         tokio::select! {
-            ended = timeout(patience, serving) => debug!("closed a connection of the proxy {proxy}: {ended:?}"),
-            () = connection.untaken.given_up() => debug!("a client of the proxy {proxy} does not read its response"),
+            ended = timeout(patience, serving) => debug!("closed a connection from the proxy \
+                {proxy}: {ended:?}"),
+            () = connection.untaken.given_up() => debug!("a client of the proxy {proxy} is not \
+                reading its response"),
         }
     }
 

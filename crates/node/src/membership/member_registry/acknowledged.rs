@@ -19,22 +19,22 @@ pub(super) fn missing_data(
     let other_start = has_other_start(said, known);
     if said.starts < known.starts {
         Some(format!(
-            "it was started {} times, and says {}",
+            "the cluster has seen it start {} times, but it reports {} starts",
             known.starts, said.starts
         ))
     } else if other_start {
         Some(format!(
-            "another process with its data directory had start {}",
+            "start number {} was made by another process using its data directory",
             known.starts
         ))
     } else if said.term < known.term {
         Some(format!(
-            "it gave a vote in term {}, and knows of none after term {}",
+            "it voted in term {}, but has no record of any vote after term {}",
             known.term, said.term
         ))
     } else if last_index < known.index {
         Some(format!(
-            "it had entry {} of the log, and its log ends at entry {last_index}",
+            "it acknowledged log entry {}, but its log now ends at entry {last_index}",
             known.index
         ))
     } else {

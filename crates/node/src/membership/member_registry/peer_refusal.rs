@@ -26,18 +26,19 @@ impl fmt::Display for PeerMessageRefusalReason {
             Self::NoMember => {
                 f.write_str("it is not a member of the cluster, as far as this server knows")
             }
-            Self::OtherName(name) => write!(f, "the member of its id is named {name}"),
+            Self::OtherName(name) => write!(f, "the member with its ID is named {name}"),
             Self::Elsewhere(address) => write!(
                 f,
-                "the cluster knows it at {address}, and its configuration says otherwise; see: quorid cluster move"
+                "its address in the cluster is {address}, but its configuration has a different \
+                 address; see: quorid cluster move"
             ),
             Self::PeerLostData(what) => write!(
                 f,
-                "its data directory has less than it acknowledged ({what}): it is an older copy, or another server \
-                 runs with a copy of it"
+                "its data directory is missing data that it acknowledged ({what}): the directory \
+                 is an older copy, or another server is running with a copy of it"
             ),
             Self::OwnDataLost => {
-                f.write_str("this server has less than it acknowledged, and stops")
+                f.write_str("this server is missing data that it acknowledged, and is stopping")
             }
         }
     }

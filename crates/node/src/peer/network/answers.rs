@@ -57,7 +57,7 @@ impl AppendResponses {
                     // A stream that ends early is reported as an error. Only then does the Raft
                     // engine back off before it reconnects, and purge log entries that the
                     // unreachable follower would need.
-                    let what = "the server ended the stream of appends";
+                    let what = "the server closed the replication stream";
                     return Some(Err(RPCError::Unreachable(Unreachable::from_string(what))));
                 }
                 Ok(Err(status)) => return Some(Err(rpc_error(&status))),

@@ -59,7 +59,7 @@ impl Peer for PeerService {
             .is_some_and(|PeerCertificateName(name)| *name != hello.name)
         {
             return Err(Status::permission_denied(
-                "the name in the request is not that in the certificate",
+                "the name in the request does not match the name in the certificate",
             ));
         }
         if hello.to != self.inner.name {
@@ -116,7 +116,7 @@ impl Peer for PeerService {
             && peer != first.name
         {
             return Err(Status::failed_precondition(format!(
-                "{} waits for {} to form a cluster; try: start it with --join instead",
+                "{} is waiting for {} to form a cluster; try: start it with --join instead",
                 self.inner.name, first.name
             )));
         }
@@ -457,7 +457,7 @@ fn check_vote(raft: &RaftEngine, from: u64, vote: &RaftVote) -> Result<(), Statu
     let why = if candidate != from {
         format!("server {from} sent the vote of server {candidate}")
     } else if term > known.saturating_add(TERMS_AHEAD_MAX) {
-        format!("server {from} sent a vote of term {term}, and this server is in term {known}")
+        format!("server {from} sent a vote of term {term}, but this server is in term {known}")
     } else {
         return Ok(());
     };

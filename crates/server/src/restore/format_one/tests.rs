@@ -257,17 +257,17 @@ fn what_is_no_whole_directory_of_a_stopped_server_changes_nothing() {
         (
             "no log",
             |it| it.remove("log"),
-            "its log does not connect to its state",
+            "its log does not match its state",
         ),
         (
             "an empty log",
             |it| it.remove(LOG_FILE),
-            "its log does not connect to its state",
+            "its log does not match its state",
         ),
         (
             "a short log",
             |it| it.cut(LOG_FILE, 30_000),
-            "its log does not connect to its state",
+            "its log does not match its state",
         ),
         (
             "a damaged log",

@@ -159,10 +159,10 @@ fn any_point_is_rebuilt_from_the_newest_backup_before_it() {
 fn a_point_outside_the_archive_is_rejected_with_the_nearest_one() {
     let fixture = Fixture::new();
     for (until, nearest) in [
-        (Until::Revision(4), "oldest backup, which has revision 5 "),
+        (Until::Revision(4), "oldest backup, which is at revision 5 "),
         (
             Until::Time(time_of(4)),
-            "oldest backup, which has revision 5 ",
+            "oldest backup, which is at revision 5 ",
         ),
         (Until::Revision(41), "last good point is revision 40 "),
         (

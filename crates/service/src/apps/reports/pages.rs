@@ -155,7 +155,7 @@ fn end(view: &ReadView, request: &Request, now: Time) -> Result<Point, Error> {
             time: now,
         }),
         (None, None, Some(_)) => Err(Error::Invalid(
-            "a revision must be given with its time".to_owned(),
+            "a revision must be specified together with its time".to_owned(),
         )),
         (None, Some(time), _) if time.day() > now.day() => {
             Err(Error::Invalid(format!("{time} is in the future")))

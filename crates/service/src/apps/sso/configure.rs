@@ -65,8 +65,8 @@ pub enum SsoUpdateError {
     /// The request has another issuer URL but does not confirm the replacement, after which all
     /// apps must be reconfigured.
     #[error(
-        "the issuer is {issuer}; if it changes, all apps must be reconfigured, and passkeys do not work on another \
-         domain; to change it anyway, replace it explicitly"
+        "the issuer is {issuer}; if it changes, all apps must be reconfigured, and passkeys do not \
+         work on another domain; to change it anyway, explicitly request that it be replaced"
     )]
     IssuerIsSet {
         /// Issuer URL that is configured now.
@@ -141,7 +141,7 @@ impl Sso<'_> {
     ) -> Result<AtRevision<SsoConfigurationOverview>, ServiceError> {
         self.service
             .permissions()
-            .authorize_operator(caller, "reading the configuration of single sign-on")
+            .authorize_operator(caller, "reading the single sign-on configuration")
             .await?;
         self.service.read_barrier(caller).await?;
         self.read_overview()
@@ -406,7 +406,7 @@ impl Sso<'_> {
                 .unwrap_bytes(PRIVATE_KEY, &key.private)
                 .unwrap_or_default();
             let Certificate(public) = Certificate::issue(&private, key.published.0)
-                .or_fault("making a certificate for SAML")?;
+                .or_fault("creating a SAML certificate")?;
             to.saml_keys.push(SsoSigningKey { public, ..key });
         }
         Ok(())

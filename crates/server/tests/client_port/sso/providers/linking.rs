@@ -49,7 +49,7 @@ async fn an_equal_mail_address_or_name_never_links() {
     assert_page(
         site.log_in(&person("Root")).await,
         424,
-        "valid username for a user",
+        "a valid username can be derived",
     );
     site.change(|it| it.creates = false).await;
     assert_page(site.log_in(&person("lima")).await, 403, NOT_LINKED);

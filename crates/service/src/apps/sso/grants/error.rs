@@ -37,7 +37,7 @@ pub enum GrantError {
     #[error(transparent)]
     Flow(#[from] FlowRefusal),
     /// The request names something that is not among the client's APIs.
-    #[error("the client has no API `{0}` in its calls_api")]
+    #[error("the client has no API `{0}` in its calls_api list")]
     UnknownTarget(String),
     /// The request fits none or several of the client's APIs.
     #[error("a token can be issued for only one API; specify it with the resource parameter")]
@@ -63,7 +63,8 @@ pub enum GrantError {
     #[error("the subject_token was rejected: {0}")]
     SubjectToken(GrantRefusal),
     /// An exchange would give more than its subject token has.
-    #[error("a token exchange grants only scopes that the subject_token has under the same name")]
+    #[error("a token exchange can only grant a scope if the subject_token has a scope with the \
+        same name")]
     Widened,
     /// No record stands for the token, so nothing can end it alone.
     #[error(
@@ -152,7 +153,7 @@ pub enum GrantRefusal {
     #[error("it was already used")]
     Reused,
     /// The code is from before its app began to need PKCE.
-    #[error("its login had no code_challenge")]
+    #[error("its authorization request had no code_challenge")]
     NoChallenge,
     /// The login of the device is over.
     #[error("it has expired or was already used")]
