@@ -225,8 +225,8 @@ def set_up(reader, installed):
     start_wiki(reader, pasted(added, "In the site's configuration", "the client secret is"))
     reader.files += 1
     reader.write("s1", "people.csv", spreadsheet(reader))
-    reader.follow("5. Import people")
-    reader.follow("6. Invite them")
+    reader.follow("5. Import users")
+    reader.follow("6. Invite users")
     recipients = sorted(mail["to"] for mail in reader.mails("s1"))
     expected = ["you@example.org", "ana@example.org", *(f"person{n}@example.org" for n in range(1, PEOPLE))]
     expect(recipients == sorted(expected), f"{len(recipients)} mails, and not one for each")
@@ -240,7 +240,7 @@ def pasted(output, heading, end):
 
 def spreadsheet(reader):
     """The page's example and further people, as Excel saves them."""
-    example = [line.strip() for line in reader.sections["5. Import people"].splitlines() if line.count(",") == 3]
+    example = [line.strip() for line in reader.sections["5. Import users"].splitlines() if line.count(",") == 3]
     rows = list(csv.reader(example[:2]))
     rows += [[f"person{n}", f"Pérson {n}", f"person{n}@example.org", f"team{n % 7}"] for n in range(1, PEOPLE)]
     return "\ufeff" + "".join(",".join(row) + "\r\n" for row in rows)
