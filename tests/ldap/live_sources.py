@@ -283,7 +283,7 @@ def referral(site: Site, slapd: Slapd) -> None:
     slapd.delete("hire149")
     lines = ["objectClass: referral", "objectClass: extensibleObject", f"ref: ldap://127.0.0.1:1/ou=emea,{BASE}"]
     slapd.change(f"ou=emea,{BASE}", "add", *lines)
-    site.sync(code=1, says="behind a referral")
+    site.sync(code=1, says="an LDAP referral points to")
     expect("a user who may be behind a referral is not disabled", site.values("hire149", "disabled"), [])
 
 

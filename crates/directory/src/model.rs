@@ -159,7 +159,7 @@ impl fmt::Display for ClientAddress {
 pub enum InvalidClientAddress {
     /// The client address is empty or too long.
     #[error(
-        "the client address has {bytes} bytes; it must have 1 to {}",
+        "the client address is {bytes} bytes long; it must be 1 to {} bytes",
         ClientAddress::BYTES_MAX
     )]
     Length {
@@ -218,7 +218,7 @@ impl fmt::Debug for StoredHash {
 pub enum InvalidStoredPasswordHash {
     /// The password hash is empty or too long.
     #[error(
-        "the password verifier has {bytes} bytes; it must have 1 to {}",
+        "the password verifier is {bytes} bytes long; it must be 1 to {} bytes",
         StoredHash::BYTES_MAX
     )]
     Length {

@@ -170,7 +170,8 @@ pub enum Refusal {
     )]
     Privileged,
     /// The person would lock themselves out.
-    #[error("this link is the account's last login method; set a password or add a passkey first")]
+    #[error("this linked identity is the account's last login method; set a password or add a \
+        passkey first")]
     LastWayIn,
     /// The account would get in without the provider that has created it.
     #[error(

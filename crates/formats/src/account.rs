@@ -323,8 +323,8 @@ impl ParsedAccount {
         };
         if self.password.as_ref().is_some_and(is_digest) {
             return Some(
-                "the password looks like a hexadecimal hash, but is treated as plain text; password_hash needs a \
-                 scheme",
+                "the password looks like a hexadecimal hash, but is treated as plain text; to \
+                 import a hash, put it in password_hash with its scheme prefix",
             );
         }
         let time = |name| AttributeSyntax::Time.parse(self.value(name)?).ok();

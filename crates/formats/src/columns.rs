@@ -230,7 +230,8 @@ impl<'s> ImportColumnRules<'s> {
             }
             if mapping.field == AccountField::Id && !update {
                 return Err(format!(
-                    "the column `{column}` is read as the id, which only --update uses"
+                    "the column `{column}` is read as the account ID, which is used only with \
+                     --update"
                 ));
             }
             let mut before = mappings[..index].iter();
@@ -663,7 +664,7 @@ pub(super) fn defaults_to_email(has: impl Fn(&str) -> bool, has_skipped: bool) -
 }
 
 const AUTH0: &str =
-    "this looks like an Auth0 CSV export; Auth0 JSON exports can be imported as is; ";
+    "this looks like an Auth0 CSV export, but only Auth0 JSON exports can be imported as is; ";
 const HEADER: &str = "the first line must name the columns, as in login_name,real_name,password; use --map for \
     columns with other names";
 
@@ -687,9 +688,10 @@ pub(super) fn unknown_names(what: &str, unknown: &[&str]) -> String {
         );
     }
     format!(
-        "{names}; `{name}` may mark users who must not log in: add --map '{name}=disabled' if true blocks a user, \
-         --map '{name}=active' if true lets them in or it contains words such as Suspended, or --map \
-         '{name}=expires' if it contains dates; if it means something else, see `quorid import --help`"
+        "{names}; `{name}` may mark users who must not log in: add --map '{name}=disabled' if the \
+         value `true` blocks a user, --map '{name}=active' if `true` allows login or the values \
+         are words such as Suspended, or --map '{name}=expires' if the values are dates; if it \
+         means something else, see `quorid import --help`"
     )
 }
 
@@ -807,7 +809,7 @@ mod tests {
             ),
             (&["floor=title"], "login_name,floor", "both name"),
             (&["a=real_name"], "a", "`login_name` is missing"),
-            (&["a=id"], "a,login_name,real_name", "only --update"),
+            (&["a=id"], "a,login_name,real_name", "only with --update"),
             (
                 &["E-mail=e-mail"],
                 "E-mail",

@@ -68,7 +68,7 @@ impl Calendar {
             return Ok(None);
         }
         if text.len() == 5 && text.bytes().all(|byte| byte.is_ascii_digit()) {
-            return Err("looks like a spreadsheet's day number; format the column as dates");
+            return Err("looks like a spreadsheet date serial number; format the column as dates");
         }
         let (parts, rest) = split_date(text).ok_or(NOT_A_DATE)?;
         let date = self.date(parts, text[parts[0].len()..].starts_with('.'))?;

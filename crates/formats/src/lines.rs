@@ -605,7 +605,8 @@ fn next_json<R: BufRead, C: ImportLineParser>(
         let content = if !complete && length > limit.bytes {
             let mut rest = (&mut *input).take(SKIPPED_BYTES_MAX as u64 + 1);
             if rest.skip_until(b'\n').map_err(read)? > SKIPPED_BYTES_MAX {
-                let why = "this line does not end, so the file is not JSON lines";
+                let why = "no line break was found for this line, so the file is not in JSON Lines \
+                    format";
                 return Err(read(io::Error::other(why)));
             }
             Err(InvalidImportLine::invalid("", limit.exceeded))
@@ -642,7 +643,8 @@ fn next_element<R: BufRead, C: ImportLineParser>(
 ) -> Result<Option<ParsedImportLine<C::Line>>, ImportReadError> {
     let element = reader.next_element().map_err(|error| match error {
         JsonArrayReadError::CutOff { line } => {
-            ImportReadError::truncated(line, "the file ends before its array does: is it cut off?")
+            ImportReadError::truncated(line, "the file ends before the array is closed: is it cut \
+                off?")
         }
         JsonArrayReadError::MoreFollows { line } => ImportReadError::truncated(
             line,

@@ -14,7 +14,7 @@ const NO_CHARACTER: u8 = 0xff;
 
 /// Reason why a file with the line ends of classic Mac OS is refused.
 pub(super) const CARRIAGE_RETURNS: &str =
-    "the lines end with a carriage return alone; save the file with LF or CRLF";
+    "the lines end with only a carriage return; save the file with LF or CRLF line endings";
 
 const SPREADSHEET: &str = "it is a spreadsheet or an archive, not a text file; save the sheet as CSV, and import that file";
 /// First bytes of files that are not text, with advice for the user.

@@ -490,7 +490,7 @@ impl OauthAuthorizationRequest {
         let prompt = prompt
             .ok_or_else(|| invalid("The prompt must be none, login, consent or select_account."))?;
         if prompt.contains(&OidcPromptParameter::None) && prompt.len() > 1 {
-            return Err(invalid("The prompt none cannot be combined with others."));
+            return Err(invalid("The prompt value none cannot be combined with other values."));
         }
         Ok(prompt)
     }

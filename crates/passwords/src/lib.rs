@@ -163,7 +163,7 @@ impl HashPool {
             settings.parallelism,
             None,
         )
-        .or_fault("reading the settings of Argon2id")?;
+        .or_fault("reading the Argon2id settings")?;
         within_bounds(&params)?;
         let nobody = random_hash(&params, entropy.as_ref())?;
         // A semaphore has fewer permits than a `u32` on machines with 32 bits.
@@ -448,7 +448,7 @@ fn within_bounds(params: &Params) -> Result<(), Fault> {
         None => Ok(()),
         Some((what, value, most)) => {
             let why = format!("{what}: {value} is more than {most}");
-            Err(Fault::new("reading the parameters of Argon2id", why))
+            Err(Fault::new("reading the Argon2id parameters", why))
         }
     }
 }

@@ -52,10 +52,11 @@ const HASH_BYTES_MIN: usize = 16;
 pub enum UnsupportedHash {
     /// The format of the password hash is not supported.
     #[error(
-        "this password hash format is not supported; supported formats: $argon2id$, $argon2i$, $argon2d$, $2a$, $2b$ \
-         and $2y$ (bcrypt), $5$ and $6$ (sha-crypt), $y$ (yescrypt), $apr1$, $pbkdf2-sha1$, $pbkdf2-sha256$, \
-         $pbkdf2-sha512$, {{PBKDF2-SHA256}}, {{PBKDF2-SHA512}}, $scrypt$, {{SSHA}}, {{SSHA256}}, {{SSHA512}}, \
-         {{SHA512}}, and those of Django, Drupal and WordPress"
+        "this password hash format is not supported; supported formats: $argon2id$, $argon2i$, \
+         $argon2d$, $2a$, $2b$ and $2y$ (bcrypt), $5$ and $6$ (sha-crypt), $y$ (yescrypt), $apr1$, \
+         $pbkdf2-sha1$, $pbkdf2-sha256$, $pbkdf2-sha512$, {{PBKDF2-SHA256}}, {{PBKDF2-SHA512}}, \
+         $scrypt$, {{SSHA}}, {{SSHA256}}, {{SSHA512}}, {{SHA512}}, and the Django, Drupal and \
+         WordPress formats"
     )]
     Unknown,
     /// The prefix names a supported password hash format, but the rest of the hash is invalid.
@@ -83,7 +84,7 @@ pub enum UnsupportedHash {
         most: u64,
     },
     /// The password hash is longer than any hash of a supported scheme.
-    #[error("it has {bytes} bytes; the maximum is {}", StoredHash::BYTES_MAX)]
+    #[error("it is {bytes} bytes long; the maximum is {}", StoredHash::BYTES_MAX)]
     TooLong {
         /// Length of the refused password hash, in bytes.
         bytes: usize,
@@ -237,7 +238,7 @@ const ARGON2: PasswordHashSchemeExample = PasswordHashSchemeExample {
 };
 const BCRYPT: PasswordHashSchemeExample = PasswordHashSchemeExample {
     scheme: "bcrypt",
-    example: "$2b$12$ and 53 letters, digits, `.` and `/`",
+    example: "$2b$12$ followed by 53 characters (letters, digits, `.` and `/`)",
 };
 const SHA512_CRYPT: PasswordHashSchemeExample = PasswordHashSchemeExample {
     scheme: "sha512-crypt",
@@ -262,7 +263,7 @@ const SCRYPT: PasswordHashSchemeExample = PasswordHashSchemeExample {
 };
 const PLAIN: PasswordHashSchemeExample = PasswordHashSchemeExample {
     scheme: "LDAP",
-    example: "{SSHA} and the base64 of hash and salt",
+    example: "{SSHA} followed by the base64-encoded hash and salt",
 };
 
 /// Name and example of a password hash scheme, for error messages.

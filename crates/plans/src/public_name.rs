@@ -216,10 +216,10 @@ impl Person {
         }
         if client.sso().await?.open_access {
             return Err(Error::invalid(
-                "with open access, anyone could take over an account that has no password and \
-                no passkey",
+                "open access is on, so anyone could take over an account that has no password and \
+                 no passkey",
             )
-            .hint("quorid mfa reset NAME --link, and hand over the link immediately"));
+            .hint("quorid mfa reset NAME --link, and give the link to the user immediately"));
         }
         let account = [AccountName::meant_by(&self.id)];
         // Fails without a mail server, before anything is removed.

@@ -128,7 +128,7 @@ impl ReceiverSpec {
         let mut warnings = Vec::new();
         if is_exposed(self.address.trim()) {
             warnings.push(
-                "the URL does not use TLS, so others on the network can read what is sent"
+                "the URL does not use TLS, so others on the network can read the traffic"
                     .to_owned(),
             );
         }
@@ -173,8 +173,8 @@ fn existing_users(findings: &TestReceiverResponse) -> Option<String> {
     let named = names[..names.len().min(NAMED_MAX)].join(", ");
     let rest = if names.len() > NAMED_MAX { ", ..." } else { "" };
     (!names.is_empty()).then(|| {
-        format!("users with an account in the app that Quorid did not create: {count} ({named}{rest}); Quorid takes \
-            over these accounts only if scim_adopts is set")
+        format!("users whose account in the app was not created by Quorid: {count} \
+            ({named}{rest}); Quorid takes over these accounts only if scim_adopts is set")
     })
 }
 

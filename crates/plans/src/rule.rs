@@ -130,8 +130,8 @@ impl Plan {
 /// Warns of a rule such as `not title=Contractor*`, which admits every user without attributes.
 pub(crate) fn warning(rule: &MemberRule) -> Option<&'static str> {
     rule.matches(&BTreeMap::new()).then_some(
-        "the rule also matches users without any attributes, such as those that an identity \
-         provider creates; add a condition such as `department=*`",
+        "the rule also matches users without any attributes, such as users created by an identity \
+         provider; add a condition such as `department=*`",
     )
 }
 

@@ -108,7 +108,7 @@ impl SourceSpec {
         }
         match non_default(ldap) {
             Some(ldap) if ldap.urls.is_empty() => Err(Error::invalid(
-                "a source without URLs is a file, and has no LDAP settings",
+                "a source without URLs is a file source, and cannot have LDAP settings",
             )),
             ldap => Ok(ldap),
         }
@@ -249,7 +249,7 @@ mod tests {
             ("every = '0m'", "whole minutes"),
             ("every = '2y'", "up to a year"),
             ("every = '15'", "such as 15m"),
-            ("base = 'dc=example'", "no LDAP settings"),
+            ("base = 'dc=example'", "cannot have LDAP settings"),
             ("ca = 'x'\nca_file = 'ca.pem'", "either ca or ca_file"),
             ("ca_file = 'ca.pem'", "cannot read the CA file"),
         ] {

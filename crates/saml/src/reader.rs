@@ -6,7 +6,7 @@ use roxmltree::{Document, Node, ParsingOptions};
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Error {
     /// The parameter is no Base64, or cannot be inflated.
-    #[error("it is not Base64-encoded XML, deflated or not")]
+    #[error("it is not Base64-encoded XML (plain or deflated)")]
     Encoding,
     /// The XML exceeds a limit, which has this number and unit.
     #[error("it has more than {0} {1}")]

@@ -45,7 +45,8 @@ pub struct Demands {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Unmet {
     /// The app is set up for another format.
-    #[error("the app asks for a NameID in the format {asked}, but its subject gives {}", given.uri())]
+    #[error("the app asks for a NameID in the format {asked}, but its subject setting produces the \
+        format {}", given.uri())]
     NameFormat {
         /// The format in the request.
         asked: String,

@@ -95,7 +95,7 @@ async fn the_report_names_all_that_is_left_out_and_a_dry_run_changes_nothing() {
             "uses SAML, and needs Quorid's metadata",
             "`shop` needs a new secret",
             "needs exact URIs instead of `https://shop.example.org/*`",
-            "loses an MFA method, an authenticator app",
+            "loses an MFA method (an authenticator app)",
             "it is temporary",
             "the export does not include it",
             "the link to `facebook`",

@@ -110,7 +110,7 @@ pub enum Refusal {
     #[error("the account was created, or its password was set, without authentication")]
     Stranger,
     /// The target is open to its groups, and the account is in none of them.
-    #[error("the account is not in any group that has access to it")]
+    #[error("the account is not in any group that has access to the app or API")]
     NotInGroup,
     /// The target knows people by their mail address, and the account has none.
     #[error("the account has no email address, which the app uses to identify users")]
@@ -122,10 +122,10 @@ pub enum Refusal {
     #[error("a service account can get API tokens only with its client secret or key")]
     NoPerson,
     /// The login had no second factor.
-    #[error("it requires a login with MFA")]
+    #[error("the app or API requires a login with MFA")]
     SecondFactor,
     /// The API has scopes, and the account has none of the wanted ones.
-    #[error("none of the account's groups grants any of the scopes")]
+    #[error("none of the account's groups grants any of the requested scopes")]
     NoScope,
 }
 

@@ -121,11 +121,12 @@ pub const OPTIONS: &[AppOption] = &[
         ..option(APP_NAME, ALL, Section::Name, "Name")
     },
     AppOption {
-        hint: "A short name such as gitea. The app's settings and group grants refer to it.",
+        hint: "A short name such as gitea. This name is used in the app's settings and to give \
+            groups access.",
         ..option(LOGIN_NAME, ALL, Section::Name, "Client ID")
     },
     AppOption {
-        hint: "For an app with a built-in client ID, or the URL of a metadata document. One per \
+        hint: "Enter the app's built-in client ID or the URL of its metadata document. One per \
             line.",
         protocols: Protocols::Oauth,
         ..option(CLIENT_ALIAS, ALL, Section::Name, "Additional client IDs")
@@ -140,8 +141,8 @@ pub const OPTIONS: &[AppOption] = &[
         ..option(REDIRECT_URI, APPS, Section::Login, "Redirect URIs")
     },
     AppOption {
-        hint: "For deep links in single-page apps. Applies to HTTPS URIs that end with a slash, and requires PKCE. \
-            Any page under these URIs can then receive a login.",
+        hint: "For deep links in single-page apps. Applies to HTTPS URIs that end with a slash, \
+            and requires PKCE. Any page under these URIs can then receive the authorization code.",
         protocols: Protocols::Oauth,
         choices: Some(["exact", "also the paths below them"]),
         flag: Some(Flag {
@@ -198,8 +199,8 @@ pub const OPTIONS: &[AppOption] = &[
         ..option(ASKS_CONSENT, APPS, Section::Login, "Require consent")
     },
     AppOption {
-        hint: "For a public client, such as an MCP client. It must use this app's redirect \
-            URIs, and every user is asked for consent.",
+        hint: "For public clients, such as MCP clients. They must use this app's redirect URIs, \
+            and every user is asked for consent.",
         protocols: Protocols::IgnoredBySaml,
         choices: Some(["cannot use this app", "get this app's client ID"]),
         flag: Some(Flag {
@@ -386,7 +387,8 @@ pub const OPTIONS: &[AppOption] = &[
     },
     AppOption {
         protocols: Protocols::IgnoredBySaml,
-        hint: "Every app accepts RS256. Some must be configured for ES256.",
+        hint: "Every app accepts RS256. Some apps accept ES256 only after you configure them for \
+            it.",
         ..option(
             SIGNING_ALGORITHM,
             AUDIENCES,
@@ -405,7 +407,7 @@ pub const OPTIONS: &[AppOption] = &[
         flag: Some(Flag {
             key: "pkce",
             title: "requires PKCE",
-            help: "Reject logins without PKCE, as for a public client",
+            help: "Reject logins without PKCE, as is already done for public clients",
             heading: None,
             takes_value: false,
         }),
@@ -441,8 +443,8 @@ pub const OPTIONS: &[AppOption] = &[
         )
     },
     AppOption {
-        hint: "For private_key_jwt instead of a client secret: RSA or P-256. Paste blocks that \
-            begin with -----BEGIN PUBLIC KEY-----.",
+        hint: "RSA or P-256 keys for private_key_jwt, which replaces the client secret. Paste PEM \
+            blocks that begin with -----BEGIN PUBLIC KEY-----.",
         protocols: Protocols::Oauth,
         ..option(CLIENT_KEY, ALL, Section::Credentials, "Public keys")
     },
@@ -473,8 +475,9 @@ pub const OPTIONS: &[AppOption] = &[
         )
     },
     AppOption {
-        hint: "An identity provider and one exact subject, such as k8s:system:serviceaccount:shop:billing. That \
-            subject's tokens replace the client secret.",
+        hint: "An identity provider and one exact subject, such as \
+            k8s:system:serviceaccount:shop:billing. The client can then authenticate with that \
+            subject's tokens instead of a client secret.",
         protocols: Protocols::Oauth,
         ..option(WORKLOAD, ALL, Section::Credentials, "Workloads")
     },

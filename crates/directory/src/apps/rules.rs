@@ -203,7 +203,8 @@ impl Violation {
                 option(attribute)
             ),
             Self::SwitchedToSaml => format!(
-                "`{name}` cannot use both SAML and OAuth: an entity ID disables its OAuth requests"
+                "`{name}` cannot use both SAML and OAuth: setting an entity ID would disable OAuth \
+                 for this app"
             ),
             Self::UnknownClaim { claim, .. } => format!("`{name}` has no claim `{claim}`"),
             Self::NoKind => format!("the app `{name}` needs a redirect URI"),

@@ -234,7 +234,7 @@ pub enum MalformedPasswordReason {
     Empty,
     /// The password is too long.
     #[error(
-        "the password has {bytes} bytes; the maximum is {}",
+        "the password is {bytes} bytes long; the maximum is {}",
         ClearTextPassword::BYTES_MAX
     )]
     TooLong {

@@ -101,8 +101,8 @@ pub enum Rejection {
     },
     /// The login name to free is not reserved: an account has it, or it is free already.
     #[error(
-        "username `{name}` is not reserved: it is either available or belongs to an account, possibly a deleted one \
-         that can be restored"
+        "username `{name}` is not reserved: either it is available, or it belongs to an account \
+         (possibly a deleted account that can be restored)"
     )]
     NotReserved {
         /// The login name that the request wants to free.
@@ -240,8 +240,8 @@ pub enum Rejection {
         "{}",
         match needed {
             Some(scope) => format!("this requires a token with the scope `{scope}`; this token's scope is insufficient"),
-            None => "no token allows this; log in with the account's password instead; if the account has MFA, use \
-                the web console or an admin certificate".to_owned(),
+            None => "this cannot be done with a token; log in with the account's password instead; \
+                if the account has MFA, use the web console or an admin certificate".to_owned(),
         }
     )]
     OutOfScope {
@@ -316,8 +316,9 @@ pub enum Rejection {
     },
     /// The request is so old that its outcome may have been removed, so the server cannot tell whether it was executed.
     #[error(
-        "the request ID dates from revision {seen}, and outcomes of requests made before revision {oldest} are no \
-         longer kept: it may or may not have been executed; check the account, then send a new request if needed"
+        "the request ID dates from revision {seen}, and outcomes of requests made before revision \
+         {oldest} are no longer kept: the request may or may not have been executed; check the \
+         account, then send a new request if needed"
     )]
     RequestExpired {
         /// The revision at the beginning of the request id: the highest one that the client had seen.
@@ -329,9 +330,9 @@ pub enum Rejection {
     /// The request is so old that its outcome may have been removed, and its id contains a time (UUID version 7)
     /// instead of a revision.
     #[error(
-        "the request was made at {time}, and outcomes of such requests up to {floor} are no longer kept: it may or \
-         may not have been executed; check the account, then send a new request if needed (if this happens to new \
-         requests, correct the client's clock)"
+        "the request was made at {time}, and outcomes of requests made up to {floor} are no longer \
+         kept: the request may or may not have been executed; check the account, then send a new \
+         request if needed (if this happens to new requests, correct the client's clock)"
     )]
     TimedRequestExpired {
         /// Time in the request id, from the client's clock.
@@ -350,8 +351,8 @@ pub enum Rejection {
     /// The request id contains a revision that this directory has not reached. The client used another directory
     /// before, or this one before it was restored from a backup.
     #[error(
-        "the request ID dates from revision {seen}, but this directory is at revision {revision}, so it was made for \
-         another directory; nothing was done: send a new request"
+        "the request ID dates from revision {seen}, but this directory is at revision {revision}, \
+         so the request was made for another directory; nothing was done: send a new request"
     )]
     RequestFromFuture {
         /// The revision at the beginning of the request id: the highest one that the client had seen.

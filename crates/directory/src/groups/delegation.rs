@@ -89,7 +89,7 @@ pub enum Refusal {
     #[error("the membership would outlast the group's review period; choose a shorter duration")]
     BeyondReview,
     /// The group does not exist or takes no requests, or the account cannot ask.
-    #[error("there is no such group that accepts requests from this account")]
+    #[error("there is no such group, or it does not accept requests from this account")]
     NotRequestable,
     /// The reason of a request is empty or too long.
     #[error("a request needs a reason: one line of up to 256 bytes")]
@@ -105,8 +105,8 @@ pub enum Refusal {
     AlreadyAsked,
     /// The person or the group has reached the limit of requests.
     #[error(
-        "you or this group have too many requests; try again once some have been approved or denied, or try again \
-         tomorrow"
+        "there are too many requests from you or for this group; try again once some have been \
+         approved or denied, or try again tomorrow"
     )]
     TooManyRequests,
     /// No request is open.

@@ -109,7 +109,8 @@ impl fmt::Display for DirectoryLimit {
             ),
             Self::Numbers => write!(
                 f,
-                "the directory has no numbers left to assign (the maximum is {most}); specify an unused number"
+                "the directory has no POSIX numbers left to assign (the maximum is {most}); \
+                 specify an unused number"
             ),
             Self::ObjectBytes => write!(
                 f,

@@ -61,7 +61,8 @@ impl fmt::Display for Irreversible {
             Self::Deletion => "it deleted an object that can no longer be restored",
             Self::Erased => "the object that it changed has since been erased",
             Self::Token => {
-                "it created or revoked a token or an MFA method; revoke it, or create a new one instead"
+                "it created or revoked a token or an MFA method; instead, revoke that token or \
+                 method, or create a new one"
             }
             Self::Timed => "it has expired, or it changed the expiry of a membership; set the expiry manually instead",
             Self::Directory => "it changed the directory as a whole; change it back manually instead",

@@ -195,13 +195,14 @@ pub enum InvalidAttributeDefinition {
         kind: String,
     },
     /// The request has an unknown value for the clients that can change the attribute.
-    #[error("an attribute can be changed by owner, manager or operator, not by `{}`", text.escape_debug())]
+    #[error("an attribute can be changed by `owner`, `manager` or `operator`, not by \
+        `{}`", text.escape_debug())]
     ChangedBy {
         /// The unknown value of `changed_by`, truncated if it is long.
         text: String,
     },
     /// The request has an unknown value for the clients that can read the attribute.
-    #[error("an attribute can be read by everyone or staff, not by `{}`", text.escape_debug())]
+    #[error("an attribute can be read by `everyone` or `staff`, not by `{}`", text.escape_debug())]
     ReadBy {
         /// The unknown value of `read_by`, truncated if it is long.
         text: String,

@@ -154,8 +154,8 @@ impl FromStr for RequestId {
 /// Error for a text or bytes that are not a valid request id.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "invalid request ID: {0}; a request ID is a version 8 UUID that begins with the last revision seen, is generated \
-     for each request and is reused for its retries, such as {EXAMPLE_REQUEST}"
+    "invalid request ID: {0}; a request ID is a version 8 UUID that begins with the last revision \
+     seen, such as {EXAMPLE_REQUEST}; generate one for each request, and reuse it for retries"
 )]
 pub struct InvalidRequestId(#[from] InvalidUuid);
 

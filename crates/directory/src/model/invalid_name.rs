@@ -82,7 +82,7 @@ pub enum InvalidNameReason {
     },
     /// The text is too long to be normalised to a name.
     #[error(
-        "the {kind} has {bytes} bytes; the maximum is {} characters",
+        "the {kind} is {bytes} bytes long; the maximum is {} characters",
         .kind.chars_max()
     )]
     Oversized {

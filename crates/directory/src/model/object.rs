@@ -195,7 +195,7 @@ pub enum SchemaViolation {
     #[error("it is read-only, because the servers maintain it")]
     ReadOnly,
     /// A claim names an attribute that accounts do not have.
-    #[error("accounts have no attribute with the name after `=`")]
+    #[error("the name after `=` is invalid: accounts have no attribute with that name")]
     ClaimWithoutSource,
     /// A claim would reveal an attribute that only staff read.
     #[error("only staff can read that attribute; to include it in tokens anyway, use staff_claim")]
@@ -231,7 +231,8 @@ pub enum SchemaViolation {
     OwnerCycle,
     /// The text is no rule. The cause is not stored, because it depends on the attributes that a server's version knows.
     #[error(
-        "a rule must be a filter, such as department=Sales, that uses only user attributes that managers alone can set"
+        "a rule must be a filter, such as department=Sales, and can use a user attribute only if \
+         setting it is restricted to managers"
     )]
     InvalidRule,
     /// A group would have a rule and another source of members.

@@ -101,7 +101,7 @@ pub enum ValueError {
     #[error("it is empty; to remove the value, clear the attribute")]
     Empty,
     /// The text is too long for a value of the attribute.
-    #[error("it has {bytes} bytes; the maximum is {bytes_max}")]
+    #[error("it is {bytes} bytes long; the maximum is {bytes_max}")]
     TooLong {
         /// Length of the refused text in bytes.
         bytes: usize,
@@ -640,7 +640,7 @@ mod tests {
             (AttributeSyntax::Gecos, "Jo\u{e3}o", "position 3"),
             (line, "", "empty"),
             (line, "   ", "empty"),
-            (line, "123456789012345678901", "21 bytes; the maximum is 20"),
+            (line, "123456789012345678901", "21 bytes long; the maximum is 20"),
             (line, "one\ntwo", "position 4"),
             (
                 AttributeSyntax::Text { bytes_max: 20 },

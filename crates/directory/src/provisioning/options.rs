@@ -146,7 +146,7 @@ impl Feature {
                 "the daily comparison finds other users with the same email address"
             }
             Self::ActivePath | Self::UserPaths | Self::GroupPath => {
-                "such changes are sent without a path, or with PUT"
+                "these changes are sent without a path, or with PUT"
             }
             Self::PathlessPatch => "changes are sent with paths, or with PUT",
             Self::MemberFilter => "members to remove are listed as values",

@@ -92,7 +92,8 @@ settings! {
     DormantAfter: "dormant_after", "time without a login before a user is warned; the user is disabled 14 days later",
         unit: Milliseconds, default: 0, range: 0..=3_650 * DAY_MS, level: LIFECYCLE;
     /// Number of dormant accounts above which none is warned or disabled.
-    DormantLimit: "dormant_limit", "if more users than this are inactive, none are warned or disabled",
+    DormantLimit: "dormant_limit", "if the number of inactive users exceeds this limit, no users \
+        are warned or disabled",
         unit: Count, default: 20, range: 0..=10_000_000, level: LIFECYCLE;
     /// Length of a read lease, in ms; 0 gives none. A change may wait that long.
     ReadLease: "read_lease", "how long a server can answer reads without contacting the other servers",

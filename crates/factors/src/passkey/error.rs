@@ -8,7 +8,7 @@ pub enum PasskeyError {
     InvalidIssuer,
     /// The host of the issuer is an IP address, which cannot be an RP ID.
     #[error(
-        "passkeys need an issuer with a host name; browsers do not allow them on an IP address"
+        "passkeys need an issuer with a host name; browsers do not allow passkeys on an IP address"
     )]
     IssuerIsIpAddress,
     /// The state is not the result of the matching `begin_*` call.

@@ -86,7 +86,7 @@ fn from_auth0(user: &mut Map<String, Value>, line: &mut ParsedAccount) -> Vec<(S
         .is_some_and(|it| it == true);
     if mail.is_some() && !is_verified {
         left_out.push(
-            "the email address was left out: Auth0 has not verified it; check the username"
+            "the email address was left out: Auth0 has not verified it; check this user's username"
                 .to_owned(),
         );
     }

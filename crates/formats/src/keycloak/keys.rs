@@ -48,7 +48,7 @@ pub(super) const REALM_LOSSES: [(&str, &str); 11] = [
     ),
     (
         "identityProviderMappers",
-        "a group can follow a claim via `follows_claim`",
+        "to base group membership on a claim, set `follows_claim` on the group",
     ),
     ("organizations", "use groups"),
     ("localizationTexts", "page text cannot be customized"),

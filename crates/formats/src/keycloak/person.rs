@@ -238,7 +238,7 @@ impl PersonRules {
                             "it is registered for {host}, but Quorid passkeys are bound to the issuer's host"
                         ))
                     } else if taken.passkeys.len() == DirectoryLimit::Passkeys.max() {
-                        Err("the user has too many".to_owned())
+                        Err("the user has too many passkeys".to_owned())
                     } else {
                         factor.passkey(&user.id).map(|it| taken.passkeys.push(it))
                     },
@@ -248,7 +248,7 @@ impl PersonRules {
             left_out.extend(
                 result
                     .err()
-                    .map(|why| format!("loses an MFA method, {what}: {why}")),
+                    .map(|why| format!("loses an MFA method ({what}): {why}")),
             );
         }
         for link in &user.federated_identities {

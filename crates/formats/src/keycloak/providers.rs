@@ -35,7 +35,8 @@ pub(super) fn translate(
                     ..Record::default()
                 };
                 record.advise(
-                    "does not create users yet, and needs an additional redirect URI registered on its side",
+                    "does not create users yet, and you must register an additional redirect URI \
+                     at the identity provider",
                     "provider show",
                     "",
                 );

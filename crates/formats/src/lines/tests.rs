@@ -104,7 +104,7 @@ fn a_json_line_without_end_is_refused() {
     let mut lines =
         AccountImportFileReader::open(input, AccountFileFormat::Jsonl, columns(&[])).unwrap();
     let error = lines.next().unwrap().unwrap_err().to_string();
-    assert!(error.contains("does not end"), "{error}");
+    assert!(error.contains("no line break"), "{error}");
 }
 
 #[test]

@@ -31,11 +31,11 @@ impl Identity {
         // The `sub` of Entra ID differs for each client, so a new registration would lose all links.
         let subject = text(claims, if is_entra { "oid" } else { "sub" });
         if subject.is_empty() || subject.len() > SUBJECT_BYTES_MAX {
-            return invalid("the token has no subject of 1 to 255 bytes");
+            return invalid("the token has no subject, or its subject is longer than 255 bytes");
         }
         if is_entra && settings.tenant() != Some(text(claims, "tid")) {
             return invalid(format!(
-                "the token is from the tenant {}",
+                "the token is from the tenant {}, not from the configured tenant",
                 quoted(text(claims, "tid"))
             ));
         }

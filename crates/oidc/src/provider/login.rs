@@ -187,7 +187,8 @@ impl Login {
     ) -> Result<Claims, Error> {
         let Some(jwt) = Jwt::split(&tokens.id) else {
             return invalid(
-                "the identity provider sent no signed ID token; allow the openid scope there, and turn off encryption",
+                "the identity provider sent no signed ID token; in its settings, allow the openid \
+                 scope and turn off ID token encryption",
             );
         };
         let claims = token::verify(

@@ -307,7 +307,8 @@ impl Settings {
             && self.admits.iter().any(|it| it.starts_with("email_domain="))
         {
             return invalid(
-                "at Google, an email address does not prove membership in a domain; admit hd=DOMAIN instead",
+                "at Google, an email address does not prove membership in a domain; admit users by \
+                 hd=DOMAIN instead",
             );
         }
         if self.client_id.is_empty()

@@ -15,7 +15,8 @@ const COST_DIGITS: &str = "./0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZ";
 
 const PHPASS: PasswordHashSchemeExample = PasswordHashSchemeExample {
     scheme: "phpass",
-    example: "$P$ or $H$ and 31 letters, digits, `.` and `/`, or $S$ and 52",
+    example: "$P$ or $H$ followed by 31 characters, or $S$ followed by 52 (letters, digits, `.` \
+        and `/`)",
 };
 
 /// Hash function of one round, which gets the previous result and the password.

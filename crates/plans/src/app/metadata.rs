@@ -110,7 +110,8 @@ impl Source {
             return Ok(Self { url, file });
         }
         let why = format!(
-            "`{url}` cannot be the URL of a metadata document: it needs https and a path, and no user, `#` or `..`"
+            "`{url}` cannot be the URL of a metadata document: it needs https and a path, and \
+             cannot contain a username, `#` or `..`"
         );
         Err(Error::invalid(why).hint("--document https://app.example.org/client.json"))
     }

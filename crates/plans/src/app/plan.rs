@@ -497,7 +497,7 @@ async fn resolve_calls(
             _ => {
                 let why = format!("there is no API `{name}`");
                 let failure = Error::new(ErrorKind::NotFound(Reason::AccountNotFound), why);
-                return Err(failure.hint("quorid app create NAME --api URL registers one"));
+                return Err(failure.hint("quorid app create NAME --api URL, to register an API"));
             }
         };
         references.push(reference);

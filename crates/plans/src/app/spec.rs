@@ -433,7 +433,7 @@ impl AppSpec {
         match (&self.document, &self.document_file) {
             (None, None) => Ok(None),
             (None, Some(_)) => {
-                let why = "a metadata document file also needs the document's URL";
+                let why = "a metadata document that is read from a file also needs its URL";
                 Err(Error::invalid(why).hint("--document URL"))
             }
             (Some(_), _) if has_uris => Err(Error::invalid(

@@ -28,14 +28,16 @@ pub fn of_stored(app: &Account, services: &[Account]) -> Vec<String> {
     let mut warnings = Vec::new();
     if is_provider(&to_service(app)) {
         warnings.push(format!(
-            "`{name}` is also an identity provider; removing or disabling one does the same to the other"
+            "`{name}` is also an identity provider; removing or disabling the app also removes or \
+             disables the provider, and vice versa"
         ));
     }
     let has_name =
         |other: &&Account| other.id != app.id && values(other, CLIENT_ALIAS).contains(name);
     if let Some(other) = services.iter().find(has_name) {
         warnings.push(format!(
-            "`{name}` is also a client ID of `{}`, which receives its requests",
+            "`{name}` is also a client ID of `{}`, so requests with that client ID go to that app \
+             instead",
             other.login_name
         ));
     }
@@ -105,7 +107,8 @@ pub(crate) async fn of_request(
                 .find(|uri| values(&other, REDIRECT_URI).contains(uri))
             {
                 warnings.push(format!(
-                    "`{}` also allows registration with {uri}; clients that register get the older of the two apps",
+                    "`{}` also allows registration with {uri}; clients that register get the \
+                     client ID of the older app",
                     other.login_name
                 ));
             }

@@ -566,7 +566,7 @@ impl Document {
             || self.app.iter().any(has_more)
         {
             return Err(Error::input(
-                "the file contains more than apps, or uses secret_file or attributes",
+                "the file defines something other than apps, or uses secret_file or attributes",
             )
             .hint("quorid apply"));
         }

@@ -385,7 +385,7 @@ impl<'a> Migration<'a> {
                     "is disabled"
                 };
                 let why = format!(
-                    "Keycloak no longer has this {}, which {state}; --delete deletes it",
+                    "Keycloak no longer has this {}, so it {state}; a run with --delete deletes it",
                     kind.label()
                 );
                 Err(Error::new(ErrorKind::InvalidLine, why))

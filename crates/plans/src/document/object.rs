@@ -105,9 +105,9 @@ impl Object {
             Kind::Service => "quorid modify",
         };
         let whose = if other.is_empty() {
-            "one that was created here".to_owned()
+            "an object that was created in Quorid".to_owned()
         } else {
-            format!("one that is managed by `{other}`")
+            format!("an object that is managed by `{other}`")
         };
         Error::input(format!("its name is taken by {whose}")).hint(format!(
             "another name for one of them; or, if they are the same: {command} '{}' --set 'managed_by={owner}'",

@@ -392,8 +392,8 @@ impl AccountImporter {
             return Ok(());
         };
         let why = format!(
-            "the account `{}` does not come from the record `{subject}`; give the account that {attribute} only if \
-             both are the same user",
+            "the account `{}` does not come from the record `{subject}`; if you are sure that they \
+             are the same user, set the account's {attribute} to that value",
             account.login_name
         );
         Err(Error::new(ErrorKind::Refused(Reason::LoginNameTaken), why))
@@ -410,8 +410,8 @@ impl AccountImporter {
             return Ok(());
         };
         let why = format!(
-            "username `{name}` differs from that of account {id} only in `İ` and `i`; spell it like that account, or \
-             choose another one"
+            "username `{name}` differs from the username of account {id} only in `İ` and `i`; use \
+             that account's spelling, or choose another username"
         );
         self.namesakes.lock().insert(name);
         Err(Error::new(ErrorKind::Refused(Reason::LoginNameTaken), why))

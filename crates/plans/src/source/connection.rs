@@ -414,7 +414,7 @@ impl LdapConnection {
                 Error::invalid(why).hint("--bind with the LDAP server's admin account")
             }
             LdapResultCode::TimeLimitExceeded => {
-                let why = format!("{server} stopped {what} at its time limit");
+                let why = format!("{server} stopped {what} because its time limit was exceeded");
                 Error::invalid(why).hint(
                     "--bind with the LDAP server's admin account; or raise the server's time limit",
                 )
@@ -428,7 +428,7 @@ impl LdapConnection {
             }
             LdapResultCode::StrongerAuthRequired | LdapResultCode::ConfidentialityRequired => {
                 let why = format!("{server} rejected {what}: {}", result.message);
-                Error::invalid(why).hint("ldaps:// or StartTLS: leave out --without-tls")
+                Error::invalid(why).hint("ldaps://, or leave out --without-tls to use StartTLS")
             }
             LdapResultCode::InvalidCredentials => Error::invalid(format!(
                 "{server} rejected {what}: the name or the password is wrong"

@@ -83,7 +83,7 @@ impl Query {
             .iter()
             .map(|url| {
                 format!(
-                    "{name} refers to {}, whose entries are not read",
+                    "{name} returned a referral to {}, whose entries are not read",
                     url.escape_debug()
                 )
             })

@@ -42,7 +42,7 @@ pub enum InvalidGrant {
     #[error("it or its session has timed out")]
     TimedOut,
     /// The grant is of an earlier login epoch.
-    #[error("the keys were replaced since the login")]
+    #[error("the keys have been replaced since the login")]
     Rekeyed,
     /// The app does not exist.
     #[error("its app was deleted")]

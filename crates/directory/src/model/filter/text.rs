@@ -56,7 +56,7 @@ impl SearchFilter {
 pub enum InvalidSearchFilter {
     /// The text of the search filter is too long.
     #[error(
-        "the filter has {bytes} bytes; the maximum is {}",
+        "the filter is {bytes} bytes long; the maximum is {}",
         SearchFilter::BYTES_MAX
     )]
     TooLong {
@@ -236,7 +236,7 @@ impl<'t> SearchFilterParser<'t> {
             Some(begin) if !begin.contains('*') => SearchFilterOperand::Begins(begin.to_owned()),
             None if !word.contains('*') => SearchFilterOperand::Equal(word.to_owned()),
             Some(_) | None => {
-                return Err(self.unexpected("a value with `*` at its end only, or in quotes"));
+                return Err(self.unexpected("a quoted value, or a value with `*` only at the end"));
             }
         };
         self.at += word.len();

@@ -136,8 +136,9 @@ const FIELDS: &[Field] = {
         field(Access, "never_dormant", "Exempt from inactivity policy")
             .hint("The account is not disabled for inactivity."),
         field(Access, "role", "Role").hint(
-            "Reader, Help desk, User manager and Admin each add permissions to the previous role. An Auditor is a \
-             Reader who can also see changes, logins and access reports.",
+            "The roles are Reader, Help desk, User manager and Admin, and each includes the \
+             permissions of the one before it. An Auditor is a Reader who can also see changes, \
+             logins and access reports.",
         ),
         field(Access, "opens_app", "Apps")
             .hint("Client IDs of the apps that members have access to, one per line."),
@@ -177,7 +178,8 @@ const FIELDS: &[Field] = {
         field(Unix, "ssh_public_key", "SSH public key")
             .hint("One key per line, as in the file id_ed25519.pub."),
         field(Unix, "confirmed_login_name", "Confirmed username")
-            .hint("A self-chosen username can have SSH keys only once it is confirmed here."),
+            .hint("A user who chose their own username can have SSH keys only after that username \
+                is confirmed here."),
         field(Login, "open_to", "Open to"),
         field(Provisioning, "scim_address", "SCIM URL"),
         field(Provisioning, "scim_adopts", "Adopt existing users")
@@ -231,14 +233,16 @@ const FIELDS: &[Field] = {
             "Introspects only its own audience",
         ),
         field(Migration, "role_filter", "Role filter")
-            .hint("Shared roles that appear in this app's tokens, or * for all. One per line."),
+            .hint("Shared roles that appear in this app's tokens, one per line. Enter * for all \
+                shared roles."),
         field(Migration, "fixed_role", "Fixed roles")
             .hint("Shared roles that every user has in this app, one per line."),
         field(Migration, "default_scope", "Default scopes"),
         field(Migration, "optional_scope", "Optional scopes"),
         field(Migration, "token_audience", "Token audiences"),
         field(Migration, "redirect_pattern", "Redirect URI patterns").hint(
-            "A pattern does not allow any URI by itself. Denied URIs that match it are listed for approval.",
+            "A pattern does not allow any URI by itself. When a requested URI is denied but \
+             matches a pattern, it is listed for approval.",
         ),
         field(Migration, "logout_pattern", "Logout URI patterns"),
         field(Migration, "pkce_optional", "PKCE optional")
@@ -251,7 +255,7 @@ const FIELDS: &[Field] = {
         .hint("Replaces the refresh token lifetime for logins with offline_access."),
         field(Migration, "machine_subject", "Machine subject"),
         field(Migration, "shared_role", "Shared role")
-            .hint("A role that the group's members have and that any client can see in tokens."),
+            .hint("A role for the group's members. Any client can see this role in tokens."),
         field(Migration, "group_path", "Group path")
             .hint("The group's path at the previous identity server."),
         field(Other, "external_id", "External ID")

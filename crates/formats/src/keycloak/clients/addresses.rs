@@ -88,7 +88,8 @@ pub(super) fn translate(source: &Client, has_logins: bool, record: &mut Record) 
     });
     if let Some(uri) = widened {
         let text = format!(
-            "cannot keep its deep links while it has the redirect URI `{uri}`, which --path-wildcards would widen too"
+            "cannot keep its deep links while it has the redirect URI `{uri}`, because \
+             --path-wildcards would also allow all paths below that URI"
         );
         record.advise(text, "app show", "");
     } else {

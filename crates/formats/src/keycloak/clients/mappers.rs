@@ -252,7 +252,7 @@ impl Mappers<'_, '_> {
         };
         if config.has("id.token.claim") && audience != self.source.client_id {
             self.client.record.note(format!(
-                "does not get the audience `{audience}` in ID tokens"
+                "gets ID tokens without the audience `{audience}`"
             ));
         }
         if audience.starts_with(['[', '{']) {

@@ -99,7 +99,8 @@ fn check_registration(
     {
         let why =
             format!("`{name}` would become public, and its tokens would work without its secret");
-        let hint = format!("another name; or first: quorid app modify {name} --public");
+        let hint = format!("another name; or make the app public first: quorid app modify {name} \
+            --public");
         return Err(Error::invalid(why).hint(hint));
     }
     let is_stored = before.is_set(ALLOWS_REGISTRATION) && !before.is_set(ASKS_CONSENT);
@@ -114,14 +115,15 @@ fn check_registration(
 fn hints(violation: &Violation, name: &str, old: &App<'_>, new: &App<'_>) -> Vec<String> {
     let one = |hint: &str| vec![hint.to_owned()];
     match violation {
-        Violation::ScopesWithoutApi => one("--api with its URL; a client gets scopes from groups"),
+        Violation::ScopesWithoutApi => one("--api with the API's URL; to give a client scopes, \
+            grant them to a group"),
         Violation::SamlOption(_) => one("--metadata FILE, or --saml-entity ID"),
         Violation::OauthOption(_) | Violation::SwitchedToSaml => {
-            one("another name for one of them")
+            one("separate apps for SAML and OAuth, with different names")
         }
         Violation::UnknownClaim { attribute, .. } => {
             let known = new.template_claims(*attribute).join(", ");
-            vec![format!("one of {known}; --claim adds others")]
+            vec![format!("one of {known}; or add a claim with --claim")]
         }
         Violation::NoKind => {
             let mut hints = vec![

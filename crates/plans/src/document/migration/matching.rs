@@ -138,7 +138,7 @@ impl<'a> Matcher<'a> {
         let last = directory.text(stored, MIGRATED_VALUES);
         let baseline = Baseline::parse(last);
         if is_deleted && !baseline.has(GONE, "") {
-            return refused(Error::input("it was deleted here").hint(format!(
+            return refused(Error::input("it was deleted in Quorid").hint(format!(
                 "quorid restore or quorid purge for `{}`",
                 stored.name
             )));

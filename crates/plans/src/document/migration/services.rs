@@ -54,7 +54,7 @@ impl Migration<'_> {
                 format!("is disabled, because {reasons}; once you have restricted access to it in Quorid, run: \
                     quorid enable {name}")
             } else {
-                format!("was enabled here, although {reasons}")
+                format!("was enabled in Quorid, although {reasons}")
             });
         }
         if let Some(stored) = stored.filter(|stored| self.baseline(stored).is_none()) {

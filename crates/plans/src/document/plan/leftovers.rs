@@ -84,7 +84,7 @@ impl Leftovers {
         if !names.is_empty() {
             let name = &object.name;
             self.remarks.push(format!(
-                "the {label} `{name}` keeps what the file leaves out: {}",
+                "the {label} `{name}` keeps these values, which are not in the file: {}",
                 names.join(", ")
             ));
         }

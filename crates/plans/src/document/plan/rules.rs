@@ -52,8 +52,8 @@ impl Plan<'_> {
             .partition(|user| user.origins == [rule.as_str()]);
         if !staying.is_empty() {
             self.warnings.push(format!(
-                "group `{name}` loses its rule, but {} of its users stay, because they may not have been added by \
-                 the rule; list `members` to remove them",
+                "group `{name}` loses its rule, but {} of its users stay, because they may not \
+                 have been added by the rule; to remove them, specify the group's `members`",
                 staying.len()
             ));
         }

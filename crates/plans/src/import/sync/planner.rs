@@ -367,8 +367,8 @@ impl Planner {
         let is_renamed = diff.login_name.is_some() || had_derived_name && diff.real_name.is_some();
         if gain.is_enabled && is_renamed && !source.adopts && source.mode != Mode::Live {
             return Err(format!(
-                "it would rename and enable the account `{}`: was its {} reused? If it is the same \
-                 user, add --adopt",
+                "it would rename and enable the account `{}`: was its {} reused? If this is the \
+                 same user, add --adopt",
                 account.login_name,
                 source.key_name()
             ));

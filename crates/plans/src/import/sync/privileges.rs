@@ -43,7 +43,8 @@ impl Privileges {
             return Ok(());
         }
         Err(format!(
-            "{}; check its history to see who controls it, then make this change manually",
+            "{}; check the account's history to see who controls it, then make this change \
+             manually",
             promotion(account, group)
         ))
     }

@@ -127,7 +127,7 @@ impl RealmPlanner {
                 .map(|account| text(rules.columns.schema, &account.attributes, MIGRATED_STATE));
             Ok(user.into_line(rules, stored))
         } else {
-            Err("its ID appears twice, and only the first user with it is used")
+            Err("its ID appears twice, and only the first user with that ID is imported")
         };
         self.planner.add(ParsedImportLine {
             number: position.line,

@@ -150,8 +150,8 @@ impl Plan {
         let (position, why) = rows.find_map(|row| Some((row.position, row.problem()?)))?;
         let done = if is_dry_run { "would be" } else { "were" };
         let message = format!(
-            "the valid rows {done} applied, but missing users stay enabled until all rows are \
-             valid: line {}: {}",
+            "the valid rows {done} applied, but users who are missing from the source stay enabled \
+             until all rows are valid: line {}: {}",
             position.line,
             without_hashes(why)
         );

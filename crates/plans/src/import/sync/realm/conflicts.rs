@@ -132,7 +132,8 @@ fn missing(planner: &Planner, holder: Option<Holder>) -> Option<usize> {
 
 fn advice(planner: &Planner, conflict: &Conflict) -> String {
     if missing(planner, conflict.name_holder).is_some() {
-        return "its name is taken by a user who no longer exists in Keycloak; --delete replaces that account"
+        return "its name is taken by a user who no longer exists in Keycloak; a run with --delete \
+            replaces that account"
             .to_owned();
     }
     let Claim {

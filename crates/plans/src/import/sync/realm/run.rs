@@ -52,7 +52,8 @@ impl RealmPlan {
                     Err(error) => return Err(error.into()),
                 }
             } else {
-                "Keycloak no longer has this user, who can still log in here; --delete deletes the account"
+                "Keycloak no longer has this user, who can still log in here; a run with --delete \
+                 deletes the account"
                     .to_owned()
             };
             report.left_out(NO_LINE, &name, why)?;

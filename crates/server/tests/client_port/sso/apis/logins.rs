@@ -108,7 +108,7 @@ async fn a_person_without_a_grant_logs_in_but_gets_no_token_for_the_api() {
         .await
         .page();
     assert!(
-        status == 403 && page.contains("groups grants any of the scopes"),
+        status == 403 && page.contains("groups grants any of the requested scopes"),
         "{page}"
     );
     let silent = apis.cli.authorization(&[named[0], ("prompt", "none")]);
