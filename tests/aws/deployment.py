@@ -298,7 +298,7 @@ def restore(deployment: Deployment) -> None:
     for host in deployment.hosts.values():
         host.run("systemctl start quorid")
     for host in others:
-        wait_for(partial(host.has_logged, "waiting to be taken in"), "an empty server that has found the cluster")
+        wait_for(partial(host.has_logged, "run: quorid cluster add"), "an empty server that has found the cluster")
         addresses = (f"--client-address={host.address}:7400", f"--peer-address={host.address}:7401")
         deployment.quorid("cluster", "add", host.name, *addresses)
     deployment.settle()

@@ -61,8 +61,8 @@ class Event:
     @property
     def leader(self):
         """Who leads, by what was told."""
-        found = re.search(r"(\S+) leads\b", self.what)
-        return found[1] if found else None
+        found = re.search(r"following leader (\S+)|(\S+) (?:leads|is the leader)\b", self.what)
+        return (found[1] or found[2]) if found else None
 
 
 @dataclass(frozen=True)

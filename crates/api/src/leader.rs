@@ -244,7 +244,7 @@ impl LeaderFinder {
                     ours,
                     theirs = view.cluster_id,
                     view.answered_by,
-                    "ignored a server that is a member of another cluster"
+                    "ignored a server that belongs to another cluster"
                 );
                 return false;
             }

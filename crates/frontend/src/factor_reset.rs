@@ -72,14 +72,14 @@ impl Frontend {
             Ok(()) => {
                 info!(
                     event = "reset_mailed",
-                    account, "a reset of second factors was mailed for {account:?}"
+                    account, "sent an MFA reset email to {account:?}"
                 );
                 FactorResetMailOutcome::Sent
             }
             Err(why) => {
                 warn!(
                     event = "mail_failed",
-                    account, why, "a reset of second factors was not mailed for {account:?}: {why}"
+                    account, why, "failed to send an MFA reset email to {account:?}: {why}"
                 );
                 FactorResetMailOutcome::NotSent(why)
             }

@@ -26,10 +26,10 @@ impl Frontend {
             .await?;
         let sent = self.deliver_test_mail(to).await;
         match &sent {
-            Ok(()) => info!(event = "test_mailed", to, "a test mail was sent to {to:?}"),
+            Ok(()) => info!(event = "test_mailed", to, "sent a test email to {to:?}"),
             Err(why) => warn!(
                 event = "mail_failed",
-                to, why, "a test mail was not sent to {to:?}: {why}"
+                to, why, "failed to send a test email to {to:?}: {why}"
             ),
         }
         Ok(sent)

@@ -230,24 +230,25 @@ fn tell_role(
             (Some(_), None) if goes_on => warn!(
                 event = "majority_lost",
                 term,
-                "no majority answers: this leader serves no changes and no linearizable reads \
-                 until one does, or another server is elected"
+                "lost contact with the majority: this leader cannot serve writes or linearizable \
+                 reads until contact is restored or a new leader is elected"
             ),
             (None, Some(_)) if goes_on => info!(
                 event = "majority_back",
-                term, "a majority answers again: this server still leads in term {term}"
+                term, "regained contact with the majority: this server is still the leader in term \
+                 {term}"
             ),
             (_, Some(leader)) if leader == now.this => {
                 info!(
                     event = "elected",
-                    term, "elected: this server leads in term {term}"
+                    term, "elected leader in term {term}"
                 );
             }
             (_, Some(leader)) => {
                 let leader = now.name_of(leader);
                 info!(
                     event = "follows",
-                    term, leader, "{leader} leads in term {term}"
+                    term, leader, "following leader {leader} in term {term}"
                 );
             }
             (Some(old), None) if old != now.this && handed_over() => {
@@ -256,7 +257,7 @@ fn tell_role(
                     event = "handed_over",
                     term,
                     leader = old,
-                    "the leader {old} hands over"
+                    "leader {old} is transferring leadership"
                 );
             }
             (Some(lost), None) if lost != now.this => {
@@ -265,7 +266,7 @@ fn tell_role(
                     event = "leader_lost",
                     term,
                     leader = lost,
-                    "no word from the leader {lost} for longer than an election time-out"
+                    "lost leader {lost}: no heartbeat within the election timeout"
                 );
             }
             (_, None) => {}
@@ -274,13 +275,13 @@ fn tell_role(
     if old == Some(RaftRole::Leader) && new != RaftRole::Leader {
         info!(
             event = "stepped_down",
-            term, "stepped down: this server no longer leads"
+            term, "stepped down as leader"
         );
     }
     if new == RaftRole::Candidate && (old != Some(RaftRole::Candidate) || before.term != now.term) {
         info!(
             event = "candidate",
-            term, "standing for election in term {term}"
+            term, "starting an election in term {term}"
         );
     }
 }
@@ -292,7 +293,7 @@ fn tell_members(before: &ObservedCluster, now: &ObservedCluster) {
                 event = "member_added",
                 id = member.id,
                 voter = member.voter,
-                "member: {} at {} ({})",
+                "cluster member {} at {} ({})",
                 member.server.name,
                 member.server.peer_address,
                 if member.voter { "voter" } else { "learner" }

@@ -550,7 +550,7 @@ impl RaftNode {
                 && !self.hand_over(&successor).await
             {
                 warn!(
-                    "{} did not take over in time; the others will elect a leader",
+                    "{} did not take over in time; the remaining servers will elect a leader",
                     successor.server.name
                 );
             }
@@ -571,7 +571,7 @@ impl RaftNode {
             let revision = durable.applied.map_or(0, |at| at.index);
             info!(
                 event = "checkpoint",
-                revision, "stopped; the checkpoint has every change"
+                revision, "stopped; all changes are in the checkpoint"
             );
             Ok(())
         })

@@ -222,7 +222,8 @@ impl StartingClusterNode {
                 event = "opened",
                 checkpoint,
                 last_log,
-                "opened: checkpoint at revision {checkpoint}, log up to entry {last_log}"
+                "opened the data directory: checkpoint at revision {checkpoint}, log up to entry \
+                 {last_log}"
             );
         }
         StartRefusal::check_log(&identity, &state, &store.durable())?;
@@ -342,9 +343,10 @@ fn warn_of_repeated_replay(
         warn!(
             event = "replay_repeated",
             checkpoint,
-            "the last {earlier} starts ended before they had applied the log beyond revision {checkpoint}; this \
-             is normal while no majority is up; if they were killed for lack of memory, allow more for one start, or \
-             copy the data directory to a larger machine, and run there: quorid recover"
+            "the last {earlier} starts ended before the server had applied the log beyond revision \
+             {checkpoint}; this is normal while no majority is available; if the server ran out of \
+             memory, give it more for one start, or copy the data directory to a larger host and \
+             run this command there: quorid recover"
         );
     }
     Ok(())

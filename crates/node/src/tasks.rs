@@ -163,7 +163,7 @@ pub(super) async fn note_moves(
             match raft.change_membership(change, true).await {
                 Ok(_) => info!(
                     event = "members_moved",
-                    "the log has the members' new addresses"
+                    "recorded the new member addresses in the log"
                 ),
                 // An operator may be changing the cluster's membership at the same time, so the
                 // server tries again later.
@@ -185,9 +185,10 @@ pub(super) async fn watch_membership(
 ) {
     let why = roll.wait_membership_end().await;
     let hint = why.hint().unwrap_or_default();
-    error!(event = "refused", "{why}; this server stops; try: {hint}");
+    error!(event = "refused", "{why}; this server is stopping; try: {hint}");
     if let Err(error) = own.note_end(&why) {
-        error!(event = "fault", %error, "could not record on the disk that this server must not start again");
+        error!(event = "fault", %error, "failed to record on disk that this server must not start \
+            again");
     }
     fault.send_replace(Some(Fault::new("continuing as a member", why)));
 }
@@ -202,10 +203,10 @@ fn tell_of_own(known: Option<&NamedServer>, configured: &NamedServer) {
         } = configured;
         warn!(
             event = "address_differs",
-            "the cluster knows this server as {known}, but its configuration says {configured}; other servers and \
-             clients use the addresses that the cluster knows; correct the configuration, or try: \
-             quorid cluster move {name} \
-             --client-address {client_address} --peer-address {peer_address}"
+            "this server is registered in the cluster as {known}, but its configuration says \
+             {configured}; other servers and clients use the registered addresses; correct the \
+             configuration, or try: quorid cluster move {name} --client-address {client_address} \
+             --peer-address {peer_address}"
         );
     }
 }
@@ -242,8 +243,8 @@ pub(super) async fn watch_state(
     error!(
         event = "state_damaged",
         error = %damage,
-        "the state of this server is damaged; it stops, and at its next start takes the state from its log or from \
-         another server, if they have it"
+        "this server's state is damaged; stopping; at the next start, the server will try to \
+         rebuild the state from its log or fetch it from another server"
     );
     if let Err(error) = StateStore::rename_damaged_state(&*disk) {
         error!(event = "fault", %error, "could not rename the damaged state file");
@@ -274,7 +275,8 @@ pub(super) async fn watch_place(
                 error!(
                     event = "data_directory_gone",
                     error = %gone,
-                    "the data directory of this server was removed or replaced while it ran; it stops"
+                    "the data directory was removed or replaced while this server was running; \
+                     stopping"
                 );
                 fault.send_replace(Some(gone));
                 return;
@@ -317,7 +319,7 @@ pub(super) async fn supervise(mut tasks: JoinSet<()>, fault: watch::Sender<Optio
         if let Err(error) = ended
             && error.is_panic()
         {
-            error!(event = "fault", %error, "a task of this server panicked");
+            error!(event = "fault", %error, "a server task panicked");
             fault.send_replace(Some(Fault::new("running the server", error)));
         }
     }

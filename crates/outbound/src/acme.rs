@@ -258,7 +258,8 @@ impl Attempt<'_> {
         });
         if stored.await.is_ok() {
             let seconds = self.acme.attempts.retry_at.0.saturating_sub(now.0) / 1_000;
-            warn!(event = "acme_failed", %error, "no new certificate: {error}; next attempt in {seconds} s");
+            warn!(event = "acme_failed", %error, "failed to obtain a certificate: {error}; next \
+                attempt in {seconds} s");
         }
     }
 

@@ -197,7 +197,7 @@ impl LogoutNoticeSender {
                     let app = &it.client_id;
                     info!(
                         event = "app_told",
-                        app, "told {app} that a session has ended"
+                        app, "sent a back-channel logout to {app}"
                     );
                     done.push(key(&it.notice));
                 }
@@ -258,7 +258,7 @@ fn warn_not_told(notice: &SignedLogoutNotice, error: &Error, given_up: usize) {
         app,
         address,
         given_up,
-        "cannot tell {app} at {address} that a session has ended: {error}; {next}"
+        "failed to send a back-channel logout to {app} at {address}: {error}; {next}"
     );
 }
 

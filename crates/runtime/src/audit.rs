@@ -133,7 +133,7 @@ impl AuditMetrics {
 
     fn works(&self, to: &str) {
         if self.note_stuck(false) {
-            info!(event = "audit_works", to, "the audit log is written again");
+            info!(event = "audit_works", to, "writing to the audit log has resumed");
         }
     }
 }

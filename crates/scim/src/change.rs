@@ -316,7 +316,7 @@ fn with_warnings(
     let mut warnings = Vec::from_iter(weakness.map(|it| it.to_string()));
     for why in left_out.iter().take(WARNINGS_MAX) {
         warn!(
-            "SCIM: {} {} is stored without a value of {why}",
+            "SCIM: saved {} {}, but skipped a value of {why}",
             object.kind, object.id
         );
         warnings.push(format!("left out: {why}"));

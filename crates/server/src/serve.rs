@@ -137,7 +137,7 @@ pub fn allow_open_files() -> u64 {
         // The old limit of open files still applies, so the server can continue.
         warn!(
             event = "configuration",
-            "cannot raise the limit of open files: {error}"
+            "cannot raise the open file limit: {error}"
         );
     }
     getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX)
@@ -241,7 +241,7 @@ async fn serve(
             started.map_err(|error| DiskFullError::explained(error, &*disk, &data_dir))?
         }
         signal = signals.next() => {
-            info!(event = "stopped", "{signal} while starting; stopped");
+            info!(event = "stopped", "received {signal} during startup; stopped");
             return Ok(());
         }
     };
@@ -270,7 +270,7 @@ async fn serve(
         }
         error = server.failed() => {
             let error = DiskFullError::explained(error, &*disk, &data_dir);
-            error!(event = "fault", "{error:#}; stopping now, so that no wrong response is sent");
+            error!(event = "fault", "{error:#}; stopping now to avoid sending incorrect responses");
             return Err(error);
         }
     };

@@ -379,7 +379,7 @@ impl Cluster<'_> {
         self.service
             .propose_any(caller, principal, request, operation)
             .await?;
-        info!(event = "revoked", %holder, %by, "certificates of {holder} revoked");
+        info!(event = "revoked", %holder, %by, "revoked the certificates of {holder}");
         // This server has already applied the new revocation, so it returns the revocations from
         // its own state without asking the Raft leader.
         revoked_in(&self.service.node.read()?)

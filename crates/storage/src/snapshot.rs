@@ -317,7 +317,7 @@ struct IncomingSnapshotFile {
 impl Drop for IncomingSnapshotFile {
     fn drop(&mut self) {
         if !self.in_place && self.disk.remove(&self.name).is_err() {
-            tracing::warn!("cannot remove {}; the next start removes it", self.name);
+            tracing::warn!("cannot remove {}; it will be removed at the next start", self.name);
         }
     }
 }

@@ -363,8 +363,8 @@ async fn authenticate(
 ) -> Result<(Caller, Option<Visit>), ServiceError> {
     let (path, route) = path_and_route(parts);
     let remote = parts.extensions.get::<Remote>();
-    let remote =
-        remote.ok_or_else(|| Fault::new("reading a request", "it came without its connection"))?;
+    let remote = remote
+        .ok_or_else(|| Fault::new("reading a request", "its connection details are missing"))?;
     let mut caller = quorid_frontend::caller_without_certificate(remote)?;
     if parts.method.is_safe() || matches!(route, Some((Path::ConsoleLogin, _))) {
         caller.freshness = Freshness::Leased;

@@ -507,7 +507,8 @@ async fn respond(
         parts.uri.query().unwrap_or_default().as_bytes().to_vec()
     };
     let caller = remote.map(quorid_frontend::caller_without_certificate);
-    let no_connection = || Fault::new("reading a request", "it came without its connection").into();
+    let no_connection =
+        || Fault::new("reading a request", "its connection details are missing").into();
     let caller = caller.unwrap_or_else(|| Err(no_connection()));
     let known = caller.and_then(|caller| Ok((caller, web.service.sso().availability()?)));
     let (mut caller, sso) = match known {

@@ -60,7 +60,7 @@ def old_copy(cluster):
     show.run("quorid cluster verify --timeout 60s", quiet=True)
     stop(cluster, "s3")
     show.run("rm -r s3 && mv s3.old s3")
-    refused = serve(cluster, "s3", until="stops; try")
+    refused = serve(cluster, "s3", until="is stopping; try")
     code = cluster.servers["s3"].wait(60)
 
     show.run("rm -r s3")

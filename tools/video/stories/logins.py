@@ -62,7 +62,7 @@ def log_in_again_and_again(cluster):
     for number in range(1, LOGINS + 1):
         if number == BEFORE + 1:
             cluster.kill("s1")
-            show.text("s1, the leader, is killed with -9")
+            show.text("s1, the leader, is killed with SIGKILL")
         code, took = show.run("su ana -c id", uid=NOBODY, expected=None, quiet=True)
         times.append(round(1000 * took))
         refused += code != 0

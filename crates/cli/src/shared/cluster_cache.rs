@@ -47,7 +47,7 @@ impl ClientClusterCacheFile {
             .join(format!("{}.json", key(servers, ca)));
         let content = read(&path).unwrap_or_else(|error| {
             if error.kind() != io::ErrorKind::NotFound {
-                tracing::info!(path = %path.display(), %error, "cannot use the stored list of servers");
+                tracing::info!(path = %path.display(), %error, "cannot use the cached server list");
             }
             CacheEntry::default()
         });
@@ -85,7 +85,7 @@ impl ClientClusterCacheFile {
         match write(&path, &content) {
             Ok(()) => tracing::debug!(path = %path.display(), "stored the list of servers"),
             Err(error) => {
-                tracing::info!(path = %path.display(), %error, "cannot store the list of servers");
+                tracing::info!(path = %path.display(), %error, "cannot cache the server list");
             }
         }
     }

@@ -63,7 +63,8 @@ pub async fn send_warnings(frontend: &Frontend) -> Result<(), SsoUpdateError> {
     for (address, email) in &emails {
         match mail.send(address, &brand, email).await {
             Ok(()) => was_sent = true,
-            Err(why) => warn!(event = "mail_failed", %why, "an expiry warning was not sent: {why}"),
+            Err(why) => warn!(event = "mail_failed", %why, "failed to send an expiry warning: \
+                {why}"),
         }
     }
     if was_sent {

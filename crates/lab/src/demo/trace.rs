@@ -226,7 +226,7 @@ async fn failover(cluster: &mut Testbed) -> LabResult<Value> {
     events.retain(|event| event.server != old && FAILOVER.contains(&event.event.as_str()));
     let term = events.iter().rev().find(|event| event.is("elected"));
     let term = term.and_then(|event| event.number("term")).unwrap_or(0);
-    let kill = format!("{old_name} is killed with -9, the leader");
+    let kill = format!("leader {old_name} is killed with SIGKILL");
     let mut told = vec![moment(0.0, &old_name, "killed", &kill)];
     for event in &events {
         let (ms, who) = (

@@ -27,7 +27,7 @@ impl TimestampedClusterView {
         let leader = self.leader();
         let teller = name(view, view.answered_by);
         format!(
-            "hears from {teller} that {leader} leads in term {}",
+            "learns from {teller} that {leader} is the leader in term {}",
             view.term
         )
     }

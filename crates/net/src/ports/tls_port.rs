@@ -186,7 +186,7 @@ pub(super) async fn next_connection(
                 if let Some(left_out) = lines.admit(Instant::now()) {
                     warn!(
                         event = "accept_failed",
-                        port, "cannot accept: {error}{left_out}"
+                        port, "failed to accept a connection: {error}{left_out}"
                     );
                 }
                 sleep(PAUSE_AFTER_ERROR).await;

@@ -97,13 +97,14 @@ pub(crate) async fn compare(
         match (own.is_wrong(), was_wrong) {
             (true, false) => error!(
                 event = "clock_wrong",
-                "the clock of this server is {} of the clocks of a majority of the servers, so this server does not \
-                 lead; correct the clock, best by NTP: timedatectl shows whether NTP works",
+                "compared with the majority of the servers, this server's clock is {}, so this \
+                 server cannot be the leader; correct the clock, preferably with NTP (timedatectl \
+                 shows the NTP status)",
                 in_words(verdict.ahead_ms.unwrap_or(0))
             ),
             (false, true) => info!(
                 event = "clock_right",
-                "no majority of the servers contradicts the clock of this one any longer"
+                "this server's clock no longer differs from the majority"
             ),
             (true, true) | (false, false) => {}
         }
@@ -115,7 +116,7 @@ pub(crate) async fn compare(
             info!(
                 event = "handing_over",
                 to = successor,
-                "handing leadership to server {successor}, whose clock is right"
+                "handing leadership to server {successor}, whose clock is correct"
             );
             // An error means that the Raft engine has stopped, which also ends this node.
             drop(raft.trigger().transfer_leader(successor).await);

@@ -131,7 +131,7 @@ pub(crate) async fn watch_for_deaths(
             event = "leader_gone",
             term = leader.vote.leader_id.term,
             leader = name,
-            "the leader {name} is gone: its connections ended, and its port refuses new ones"
+            "leader {name} is down: its connections closed, and its port refuses new connections"
         );
         // To end the dead leader's lease early, the local Raft engine is told that the leader
         // transfers leadership to itself. The message has no other effect.

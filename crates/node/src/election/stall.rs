@@ -44,7 +44,7 @@ pub(crate) async fn watch(node: WeakRaftNodeHandle) {
         if !node.inner.is_stalled.swap(true, Ordering::Relaxed) {
             error!(
                 event = "state_stalled",
-                "this server has got nothing done for {waited:?}; its disk may hang"
+                "this server has made no progress for {waited:?}; its disk may be unresponsive"
             );
         }
         if node.state().leads()

@@ -370,8 +370,8 @@ impl RaftNode {
             }
             Err(error) => warn!(
                 event = "address_unreachable",
-                "this server cannot connect to {client_address}, where clients are to reach {name}: {error}; check \
-                 that they do"
+                "this server cannot connect to {client_address}, the client address of {name}: \
+                 {error}; check that clients can reach that address"
             ),
         }
         Ok(hello)

@@ -48,7 +48,7 @@ pub(crate) async fn complete_changes(
             match timeout(CHANGE_TIMEOUT, second_step).await {
                 Ok(Ok(_)) => info!(
                     event = "member_change_completed",
-                    "completed a change of members that was interrupted"
+                    "completed an interrupted membership change"
                 ),
                 Ok(Err(error)) => debug!("cannot complete the change of members yet: {error}"),
                 Err(_) => debug!("no majority has confirmed the change of members yet"),

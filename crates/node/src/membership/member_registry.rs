@@ -338,7 +338,7 @@ impl ClusterMemberRegistry {
                     warn!(
                         event = "peer_refused",
                         server = name,
-                        "refused a message of {name}, server {}: {why}",
+                        "rejected a message from {name} (server {}): {why}",
                         who.from
                     );
                     facts.refused.insert(name.to_owned(), why);
@@ -371,8 +371,8 @@ impl ClusterMemberRegistry {
             if said.mark != self.mark {
                 error!(
                     event = "copy_runs",
-                    "another server runs with a copy of this server's data directory, and says that it is at {}; \
-                     stop it",
+                    "another server is running with a copy of this server's data directory, and \
+                     reports its address as {}; stop that server",
                     who.peer_address
                 );
             }

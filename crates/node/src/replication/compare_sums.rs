@@ -100,14 +100,15 @@ pub(crate) async fn compare(
             Verdict::OthersDiffer(names) => error!(
                 event = "state_differs",
                 revision = index,
-                "the state of {} at revision {index} is not that of the majority",
+                "the state of {} at revision {index} differs from the majority",
                 names.join(", ")
             ),
             Verdict::Undecided(names) => error!(
                 event = "state_differs",
                 revision = index,
-                "the state at revision {index} is not the same as on {}, and no majority tells which one is right; \
-                 try: quorid cluster verify, once all servers are there",
+                "this server's state at revision {index} differs from the state on {}, and there \
+                 is no majority to decide which is correct; once all servers are up, try: quorid \
+                 cluster verify",
                 names.join(", ")
             ),
             Verdict::Wrong(names) => {
@@ -120,8 +121,9 @@ pub(crate) async fn compare(
                         error!(
                             event = "state_differs",
                             revision = index,
-                            "{why}; this server stops, keeps the state as {DIFFERING_STATE}, and rebuilds it at its \
-                             next start; to list changes that only this file has: quorid salvage \
+                            "{why}; this server is stopping; it keeps the state as \
+                             {DIFFERING_STATE} and will rebuild it at the next start; to list \
+                             changes that exist only in that file, run: quorid salvage \
                              DATA_DIR/{DIFFERING_STATE}"
                         );
                         let end = Fault::new("comparing the state with the other servers", why);

@@ -150,12 +150,12 @@ impl FreeDiskSpaceMonitor {
             (false, true) => warn!(
                 event = "disk_low",
                 free_bytes,
-                "the disk of this server has {found}: make it larger, or free space on it; a server whose disk is \
-                 full stops"
+                "low disk space: this server has {found}; enlarge the disk or free up space, \
+                 because a server stops when its disk is full"
             ),
             (true, false) => info!(
                 event = "disk_has_room",
-                free_bytes, "the disk of this server has room again: {found}"
+                free_bytes, "disk space is sufficient again: {found}"
             ),
             (true, true) | (false, false) => {}
         }
@@ -254,13 +254,13 @@ pub(crate) async fn watch_room(
         match (before, found) {
             (None, Some(shortage)) => warn!(
                 event = "creates_refused",
-                "the cluster takes no new accounts, groups and members until a majority of the servers has room on \
-                 its disks; {shortage}"
+                "the cluster is rejecting new accounts, groups and members until a majority of the \
+                 servers have enough disk space; {shortage}"
             ),
             (Some(_), None) => info!(
                 event = "creates_accepted",
-                "a majority of the servers has room on its disks: the cluster takes new accounts, groups and \
-                 members again"
+                "a majority of the servers have enough disk space: the cluster accepts new \
+                 accounts, groups and members again"
             ),
             (Some(_), Some(_)) | (None, None) => {}
         }

@@ -39,7 +39,7 @@ pub(crate) async fn run(
             if reported.take().is_some() {
                 info!(
                     event = "log_mended",
-                    "the damage is gone from the log, and nothing is lost"
+                    "repaired the damaged log; no data was lost"
                 );
             }
             continue;
@@ -51,8 +51,8 @@ pub(crate) async fn run(
                 event = "log_damaged",
                 %file,
                 %error,
-                "the log's file {file} is damaged: {error}; keep this server running, so that it can replace the file \
-                 by a checkpoint; then make a backup, and test the disk"
+                "log file {file} is damaged: {error}; keep this server running so that it can \
+                 replace the file with a checkpoint; then create a backup and test the disk"
             );
         }
         // If the file's last entry was truncated, it takes a purge of an entry from a later term.

@@ -34,7 +34,8 @@ pub(crate) fn read(disk: &dyn Disk) -> Vec<Arc<ClusterSecret>> {
         warn!(
             event = "secrets_unreadable",
             %error,
-            "cannot read the cluster secrets of this server, so it looks for the current one in that file and at other servers: {error}"
+            "cannot read this server's cluster secrets; trying to recover the current secret from \
+             the file or from other servers: {error}"
         );
         Vec::new()
     });
@@ -119,7 +120,8 @@ impl ClusterSecretStore {
             self.add(secret).await?;
             warn!(
                 event = "secret_salvaged",
-                "found the cluster secret in a damaged or copied file, and wrote cluster-secrets anew"
+                "recovered the cluster secret from a damaged or copied file, and rewrote \
+                 cluster-secrets"
             );
         }
         Ok(())

@@ -149,8 +149,8 @@ pub(crate) async fn fetch_current(
         if rounds == WARNING_ROUND {
             warn!(
                 event = "secret_missing",
-                "this server lacks the cluster secret, and no member that answers has it, so single sign-on does not \
-                 work here; try: {ADVICE}"
+                "this server lacks the cluster secret, and no reachable member has it, so single \
+                 sign-on is unavailable on this server; try: {ADVICE}"
             );
         }
         match timeout(ROUND, current.changed()).await {

@@ -126,7 +126,7 @@ pub(crate) async fn find_cluster(
 
 fn log_how_to_add(own: &NamedServer) {
     info!(
-        "waiting to be taken in; run: quorid cluster add {} --client-address {} \
+        "waiting to be added to a cluster; run: quorid cluster add {} --client-address {} \
          --peer-address {} (or: quorid cluster replace)",
         own.name, own.client_address, own.peer_address
     );
@@ -138,14 +138,14 @@ fn log_formed(own: &NamedServer, formed: &FormedCluster) {
     if let Some(server_id) = formed.former_id {
         warn!(
             event = "cluster_exists",
-            "the data directory is empty, but cluster {cluster_id} knows this server, {name}, as \
-             member {server_id}; waiting to be added under a new id; check that the disk is \
+            "the data directory is empty, but this server ({name}) is already member {server_id} \
+             of cluster {cluster_id}; waiting to be added with a new ID; check that the disk is \
              mounted, and if the data is lost, run: quorid cluster replace {name}"
         );
     } else {
         warn!(
             event = "cluster_exists",
-            "cluster {cluster_id} already exists, and does not know this server"
+            "cluster {cluster_id} already exists, and this server is not a member"
         );
         log_how_to_add(own);
     }
@@ -335,7 +335,7 @@ async fn form(
             }
             if reported.is_none_or(|at| at.elapsed() >= REPORT) {
                 warn!(
-                    "cannot enlist {}: {}; trying again",
+                    "failed to add {} to the cluster: {}; retrying",
                     other.name,
                     status_text(&status)
                 );

@@ -43,7 +43,7 @@ pub(crate) fn open(
             error!(
                 event = "state_damaged",
                 error = %damage,
-                "the state of this server is damaged, and set aside"
+                "this server's state is damaged and has been moved aside"
             );
             StateStore::rename_damaged_state(&**disk)?;
             open()
@@ -79,7 +79,7 @@ pub(crate) async fn complete(
                     info!(
                         event = "state_fetched",
                         revision = store.durable().applied.map_or(0, |at| at.index),
-                        "the state of this server was taken from {}",
+                        "fetched the state from {}",
                         other.name
                     );
                     return Ok(());
@@ -95,8 +95,8 @@ pub(crate) async fn complete(
         if reported.is_none_or(|at| at.elapsed() >= REPORT) {
             warn!(
                 event = "state_missing",
-                "the state of this server is missing, and its log is too short to restore it; waiting for another \
-                 server to send its state: {}",
+                "this server's state is missing and cannot be rebuilt from its log; waiting for \
+                 another server to send the state: {}",
                 answers.join("; ")
             );
             reported = Some(Instant::now());

@@ -106,7 +106,7 @@ impl OwnServerIdentityStore {
             .map_err(|error| format!("cannot write the identity: {error}"))?;
         info!(
             event = "enlisted",
-            cluster_id, server_id, "enlisted as server {server_id}"
+            cluster_id, server_id, "joined the cluster as server {server_id}"
         );
         self.known.send_replace(Some(identity));
         Ok(())

@@ -87,7 +87,8 @@ async fn confirm(worker: &mut Worker, message: &Message) -> Result<(), Stop> {
         warn!(
             event = "webhooks_lost",
             app,
-            "{app} misses the changes after revision {after} up to {until}: the history no longer has them"
+            "{app} missed the changes after revision {after} up to {until}: they are no longer in \
+             the history"
         );
     }
     worker.progress.cursor = until;

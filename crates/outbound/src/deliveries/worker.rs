@@ -155,7 +155,7 @@ impl Worker {
             let (app, protocol) = (&self.app, self.id.protocol.as_str());
             info!(
                 event = "receiver_recovered",
-                app, protocol, "deliveries to {app} work again"
+                app, protocol, "deliveries to {app} have resumed"
             );
         }
     }

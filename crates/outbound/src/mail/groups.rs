@@ -111,7 +111,8 @@ impl GroupMailSender {
                 let email = compose(language, &mail, &brand.name, &link).greet(&recipient.name);
                 sleep(PACE).await;
                 if let Err(why) = client.send(&recipient.address, &brand, &email).await {
-                    warn!(event = "mail_failed", account, %why, "a notice about {group:?} was not mailed for {account:?}: {why}");
+                    warn!(event = "mail_failed", account, %why, "failed to send an email about \
+                        group {group:?} to {account:?}: {why}");
                     // Further attempts could lock the mailbox.
                     if why.is_login_refused() {
                         return Ok(LONGEST_PAUSE);
@@ -123,7 +124,7 @@ impl GroupMailSender {
                 } else {
                     info!(
                         event = "notice_mailed",
-                        account, "a notice about {group:?} was mailed for {account:?}"
+                        account, "sent an email about group {group:?} to {account:?}"
                     );
                 }
                 progress.served.insert(delivery);

@@ -314,15 +314,15 @@ fn log(account: &str, outcome: &DeliveryOutcome) {
     match outcome {
         DeliveryOutcome::Accepted => info!(
             event = "invitation_mailed",
-            account, "an invitation was mailed for {account:?}"
+            account, "sent an invitation email to {account:?}"
         ),
         DeliveryOutcome::Refused(why) | DeliveryOutcome::Deferred(why) => warn!(
             event = "mail_failed",
-            account, why, "an invitation was not mailed for {account:?}: {why}"
+            account, why, "failed to send an invitation email to {account:?}: {why}"
         ),
         DeliveryOutcome::Unknown(why) => warn!(
             event = "mail_failed",
-            account, why, "an invitation for {account:?} may or may not have been mailed: {why}"
+            account, why, "cannot confirm that the invitation email to {account:?} was sent: {why}"
         ),
     }
 }

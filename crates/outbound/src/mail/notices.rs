@@ -50,7 +50,8 @@ pub async fn run(
         let found = present.accounts().owner_notices(seen);
         drop(present);
         let (notices, next) = found.unwrap_or_else(|why| {
-            warn!(event = "mail_failed", %why, "cannot find the changes to mail: {why}");
+            warn!(event = "mail_failed", %why, "cannot determine which changes need an email \
+                notification: {why}");
             (Vec::new(), seen)
         });
         seen = next;
@@ -90,7 +91,8 @@ async fn send(mail: Arc<MailClient>, notice: OwnerNotice, brand: Brand, email: E
     let subject = Language::ENGLISH.text(subject_id(notice.change));
     let mut pauses = PAUSES.into_iter();
     while let Err(why) = mail.send(&notice.recipient.address, &brand, &email).await {
-        warn!(event = "mail_failed", account, %why, "the notice {subject:?} was not mailed for {account:?}: {why}");
+        warn!(event = "mail_failed", account, %why, "failed to send the notification {subject:?} \
+            to {account:?}: {why}");
         let Some(pause) = pauses.next().filter(|_| why.may_pass()) else {
             return;
         };
@@ -98,7 +100,7 @@ async fn send(mail: Arc<MailClient>, notice: OwnerNotice, brand: Brand, email: E
     }
     info!(
         event = "notice_mailed",
-        account, "the notice {subject:?} was mailed for {account:?}"
+        account, "sent the notification {subject:?} to {account:?}"
     );
 }
 

@@ -319,7 +319,8 @@ impl Place<'_> {
         let Made {
             revision, bytes, ..
         } = made;
-        info!(event = "backup_made", %file, revision, bytes, "backup of revision {revision} made and checked: {file}");
+        info!(event = "backup_made", %file, revision, bytes, "created and verified a backup of \
+            revision {revision}: {file}");
         if self.lacks_secret(&made) {
             warn!(event = "backup_incomplete", %file, "the backup {file}: {LACKS_SECRET}; try: quorid backup set --new-key");
         }
@@ -329,7 +330,7 @@ impl Place<'_> {
             Ok(kept) if !kept.is_empty() => progress.made = kept,
             Ok(_) => {}
             Err(error) => {
-                warn!(event = "backup_kept", %error, "an old backup cannot be removed: {error}");
+                warn!(event = "backup_kept", %error, "cannot remove an old backup: {error}");
             }
         }
         true
@@ -409,7 +410,7 @@ impl Place<'_> {
                 .await
         };
         if let Err(error) = removed.await {
-            warn!(event = "backup_kept", %error, "old log segments cannot be removed: {error}");
+            warn!(event = "backup_kept", %error, "cannot remove old log segments: {error}");
         }
     }
 

@@ -89,7 +89,7 @@ impl CertificateReloader {
             Ok(true) => self.tell_renewed(),
             Ok(false) if asked => info!(
                 event = "certificates_unchanged",
-                "SIGHUP: the files of the certificates have what they had before"
+                "SIGHUP: the certificate files are unchanged"
             ),
             Ok(false) => {}
             Err(error) => {
@@ -97,7 +97,7 @@ impl CertificateReloader {
                 if asked || refused_before.as_ref() != Some(&reason) {
                     warn!(
                         event = "certificates_refused",
-                        "the new certificates cannot be used, and the old ones stay in use: {reason}"
+                        "the new certificates cannot be used, so the old ones stay in use: {reason}"
                     );
                 }
                 return Some(reason);
@@ -122,7 +122,8 @@ impl CertificateReloader {
             event = "certificates_renewed",
             %expires,
             authorities,
-            "new certificates are in use: this server's is valid until {expires}, and {authorities} {} trusted",
+            "new certificates are in use: the server certificate is valid until {expires}, and \
+             {authorities} {} trusted",
             if authorities == 1 { "authority is" } else { "authorities are" }
         );
         for warning in self.tls.warnings(&self.own) {

@@ -115,7 +115,8 @@ impl RunningServer {
         let apps = http_client::Client::new(Arc::<Egress>::clone(&egress), Some(apps_tls))
             .with_proxy(config.outgoing_proxy.clone());
         if let Some(Proxy { address, .. }) = &config.outgoing_proxy {
-            info!(event = "outgoing_proxy", proxy = %address, "requests to other programs go through the proxy {address}");
+            info!(event = "outgoing_proxy", proxy = %address, "outgoing requests go through the \
+                proxy {address}");
         }
         let traces = config.traces.clone().map(|settings| {
             RequestTracer::start(
@@ -205,7 +206,7 @@ impl RunningServer {
             event = "listening",
             client = %client_port,
             peer = %peer_port,
-            "{}: listening for clients on {client_port}, for servers on {peer_port}",
+            "{}: listening for clients on {client_port}, for peers on {peer_port}",
             config.own.name
         );
         opened();
@@ -221,7 +222,7 @@ impl RunningServer {
         if *node.is_drill().borrow() {
             warn!(
                 event = "drill",
-                "this is a restore drill: it opens no outgoing connections and makes no scheduled backups"
+                "this is a restore drill: outgoing connections and scheduled backups are disabled"
             );
         }
         let service = DirectoryService::new(
@@ -460,7 +461,7 @@ impl RunningServer {
         if !has_ended && timeout(FAILING_TIMEOUT, ended).await.is_err() {
             info!(
                 event = "stopping",
-                "some connections did not end by themselves; closing them"
+                "some connections are still open; closing them"
             );
         }
         if let Some(audit) = &self.audit {

@@ -113,7 +113,8 @@ impl Accounts<'_> {
                 warn!(
                     event = "dormancy_held",
                     total,
-                    "{total} accounts are dormant, so none is warned or disabled; check them, and raise dormant_limit"
+                    "{total} accounts are inactive, which exceeds dormant_limit, so no account \
+                     will be warned or disabled; review the accounts, then raise dormant_limit"
                 );
             }
             *sweep = Sweep {

@@ -22,7 +22,8 @@ impl Accounts<'_> {
                 line.revision = reply.outcome.revision.0
             });
             if reply.await?.object.is_some() {
-                info!(event = "invitation_expired", %account, "deleted the account {login_name}: nobody used its link");
+                info!(event = "invitation_expired", %account, "deleted the account {login_name}: \
+                    its invitation was never accepted");
             }
         }
         Ok(())

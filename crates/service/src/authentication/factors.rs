@@ -267,7 +267,7 @@ impl Factors<'_> {
         };
         let login_name = account.login_name();
         if had_factors && !caller.dry_run {
-            info!(event = "factors_reset", login_name, %by, "{by} reset the second factors of {login_name:?}");
+            info!(event = "factors_reset", login_name, %by, "{by} reset MFA for {login_name:?}");
         }
         let value = SecondFactorReset {
             account: account.id,

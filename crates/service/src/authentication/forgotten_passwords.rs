@@ -76,7 +76,8 @@ impl Passwords<'_> {
         let source = source.filter(|source| !self.state.passwords.shares(*source));
         if source.is_some_and(|source| !self.state.asked_for_mail.try_admit(source, Instant::now()))
         {
-            info!(event = "link_not_mailed", address = %caller.address, "no password link sent: too many requests from {}", caller.address);
+            info!(event = "link_not_mailed", address = %caller.address, "password reset link not \
+                sent: too many requests from {}", caller.address);
             return Ok(None);
         }
         self.service.read_barrier(caller).await?;
@@ -108,7 +109,8 @@ impl Passwords<'_> {
             self.service
                 .propose_any(caller, Principal::Unauthenticated, None, operation);
         if let Err(why) = proposed.await {
-            info!(event = "link_not_mailed", account = %account.id, %why, "no password link sent to account {}: {why}", account.id);
+            info!(event = "link_not_mailed", account = %account.id, %why, "password reset link not \
+                sent to account {}: {why}", account.id);
             return Ok(None);
         }
         // An address that was replaced just before the link was stored has not ended it.

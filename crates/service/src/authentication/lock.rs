@@ -217,7 +217,8 @@ impl<'a> Passwords<'a> {
                         info!(
                             event = "account_locked",
                             login_name,
-                            "account {login_name:?} is locked for {:?}, after too many wrong passwords",
+                            "account {login_name:?} is locked for {:?} after too many wrong \
+                             passwords",
                             limits.lock
                         );
                         return;
@@ -232,7 +233,8 @@ impl<'a> Passwords<'a> {
                 event = "account_not_locked",
                 login_name,
                 why,
-                "cannot lock account {login_name:?} on all servers, so only this one delays its logins: {why}"
+                "cannot lock account {login_name:?} on all servers, so only this server delays its \
+                 logins: {why}"
             );
         })
     }

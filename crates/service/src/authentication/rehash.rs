@@ -49,14 +49,15 @@ impl Passwords<'_> {
         // enlarge the future of every authenticated read request.
         match Box::pin(self.replace_verifier(caller, account, password)).await {
             Ok(answer) => {
-                info!(account = %account.id, "password hashed anew, with this server's settings");
+                info!(account = %account.id, "password hashed anew with this server's settings");
                 answer
             }
             // Somebody changed the password after it was verified, so the stored hash must not be
             // replaced by a hash of the old password.
             Err(ServiceError::Denied(_)) => None,
             Err(why) => {
-                info!(account = %account.id, %why, "password not hashed anew; the next login tries again");
+                info!(account = %account.id, %why, "failed to rehash the password; will retry at \
+                    the next login");
                 None
             }
         }

@@ -183,7 +183,8 @@ impl Invitations<'_> {
         }
         if let (true, Some(PendingInviteeRequest { from, .. })) = (held.is_answered, &held.waiting)
         {
-            info!(event = "invitation_answered", invited, %from, %by, "{by} answered {invited}, who is at {from}");
+            info!(event = "invitation_answered", invited, %from, %by, "{by} answered the request \
+                from {invited} at {from}");
             let line = line("answer_invitation", vec![from.to_string()]);
             self.service
                 .audit()

@@ -196,7 +196,8 @@ impl Groups<'_> {
                 if self.service.clock.now().0.abs_diff(stamp.time.0) <= OPEN_IDLE_MAX_MS {
                     continue;
                 }
-                info!(event = "staged_change_abandoned", %group, "discarding an interrupted change of the members of group {group}");
+                info!(event = "staged_change_abandoned", %group, "discarding an interrupted \
+                    membership change for group {group}");
             }
             self.finish_staged(IfNotLeader::Refuse, id).await?;
         }

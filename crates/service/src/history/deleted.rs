@@ -180,7 +180,8 @@ impl History<'_> {
             .propose_any(caller, principal, request, operation);
         let freed = proposed.await?;
         let revision = freed.revision;
-        info!(event = "name_freed", login_name = %name, %by, revision = revision.0, "{by} freed the reserved login name {name}");
+        info!(event = "name_freed", login_name = %name, %by, revision = revision.0, "{by} released \
+            the reserved username {name}");
         Ok(freed.answer(()))
     }
 

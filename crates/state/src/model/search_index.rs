@@ -237,7 +237,8 @@ impl SearchIndex {
             *content = Content::empty(NEVER);
             warn!(
                 event = "search_index_dropped",
-                "the search index has outgrown {} MiB, so searches read all users: raise cache_bytes and restart this server",
+                "the search index exceeds {} MiB, so searches scan all users; raise cache_bytes \
+                 and restart this server",
                 self.bytes_max >> 20
             );
         }

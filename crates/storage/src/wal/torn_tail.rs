@@ -150,8 +150,9 @@ impl LogFileContent {
             offset,
             bytes,
             %kept,
-            "removed {bytes} bytes from the end of the log, which a power cut, a crash or a failed sync had left half \
-             written: {file} from byte {offset} on; they are kept in {kept}"
+            "removed {bytes} bytes from the end of the log ({file}, from byte {offset}) that were \
+             partially written because of a power failure, a crash or a failed sync; they are kept \
+             in {kept}"
         );
         Ok(())
     }

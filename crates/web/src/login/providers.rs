@@ -188,7 +188,8 @@ pub(crate) fn report(web: &Web, caller: &Caller, provider: &str, error: &Error) 
         .audit()
         .client_refused(caller, "provider_login", provider, error);
     if is_fault && let Some(suppressed) = web.failed_providers.admit(Instant::now()) {
-        tracing::warn!(event = "provider_failed", provider, %error, "a login by the provider {provider} has failed: {error}{suppressed}");
+        tracing::warn!(event = "provider_failed", provider, %error, "login via identity provider \
+            {provider} failed: {error}{suppressed}");
     }
 }
 

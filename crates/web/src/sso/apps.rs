@@ -149,7 +149,8 @@ fn log_wrong_secret(request: &SsoHttpRequest, error: &GrantError) {
             event = "app_refused",
             app,
             address = %request.caller.address,
-            "wrong client secret of the app {app}; create one with: quorid app secret {app}{suppressed}",
+            "wrong client secret for app {app}; to create a new one, run: quorid app secret \
+             {app}{suppressed}",
         );
     }
 }

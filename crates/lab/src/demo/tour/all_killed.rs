@@ -29,9 +29,9 @@ pub(super) async fn tell(tour: &mut DemoTourState<'_>) -> LabResult {
 
     let events = tour.logged_events(killed, &KINDS)?;
     let mut timeline = DemoTimeline::new(tour.cluster, killed, &events);
-    timeline.begin_with("kill", "all servers are killed with -9, and started again");
+    timeline.begin_with("kill", "all servers are killed with SIGKILL and restarted");
     if let Some(resumed) = written.resumed(killed.process) {
-        let what = "the first create is acknowledged again";
+        let what = "the first write after the restart is acknowledged";
         timeline.add(resumed, "client", "acknowledged", what);
     }
     tour.narrator.timeline(timeline.events)?;
@@ -48,7 +48,7 @@ pub(super) async fn tell(tour: &mut DemoTourState<'_>) -> LabResult {
         written.failed.is_empty() && pause.is_some(),
         "the cluster recovers by itself, and no client gets an error",
         format!(
-            "{} leads in term {term}; writes paused for {}; {} creates, {}",
+            "{} is the leader in term {term}; writes paused for {}; {} creates, {}",
             tour.name(leader),
             pause.map_or_else(|| "ever".to_owned(), ms),
             written.acknowledged.len(),

@@ -15,7 +15,8 @@ pub(super) struct DemoFailoverMeasurement {
     pub(super) began: ClockReading,
     /// Type of the leader's failure as a time line event, such as `kill`.
     pub(super) harm: &'static str,
-    /// Description of the leader's failure that follows the name of the old leader, such as `is killed with -9`.
+    /// Description of the leader's failure that follows the name of the old leader, such as
+    /// `is killed with SIGKILL`.
     pub(super) harmed: &'static str,
     pub(super) old: usize,
     pub(super) new: usize,
@@ -29,11 +30,11 @@ impl DemoFailoverMeasurement {
     /// Prints the events of the change of leader as a time line.
     pub(super) fn show(&self, tour: &mut DemoTourState<'_>, written: &WriteResults) -> LabResult {
         let mut timeline = DemoTimeline::new(tour.cluster, self.began, &self.events);
-        let harm = format!("{} {}, the leader", tour.name(self.old), self.harmed);
+        let harm = format!("leader {} {}", tour.name(self.old), self.harmed);
         timeline.begin_with(self.harm, &harm);
         timeline.add_leader_report(&self.heard);
         if let Some(resumed) = written.resumed(self.began.process) {
-            let what = "the first create is acknowledged by the new leader";
+            let what = "the first write is acknowledged by the new leader";
             timeline.add(resumed, "client", "acknowledged", what);
         }
         tour.narrator.timeline(timeline.events)?;

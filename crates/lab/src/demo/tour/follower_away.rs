@@ -69,9 +69,9 @@ pub(super) async fn tell(tour: &mut DemoTourState<'_>) -> LabResult {
         ),
     ])?;
     let mut timeline = DemoTimeline::new(tour.cluster, began, &events);
-    timeline.begin_with("started", &format!("{name} is started again"));
+    timeline.begin_with("started", &format!("{name} is restarted"));
     let revision = status.applied_index;
-    let what = format!("has applied revision {revision}, as the leader had");
+    let what = format!("caught up with the leader at revision {revision}");
     timeline.add(began.process + caught_up, &name, "caught_up", &what);
     tour.narrator.timeline(timeline.events)?;
     tour.narrator.figures(json!({

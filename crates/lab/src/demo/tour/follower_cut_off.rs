@@ -51,7 +51,7 @@ pub(super) async fn tell(tour: &mut DemoTourState<'_>) -> LabResult {
         .any(|event| event.at >= healed.wall && follows(event));
     let mut timeline = DemoTimeline::new(tour.cluster, cut, &events);
     timeline.begin_with("cut", &format!("{name} is cut off from the network"));
-    let restored = format!("the connection of {name} is restored");
+    let restored = format!("{name} is reconnected to the network");
     timeline.add(healed.process, "tour", "healed", &restored);
     timeline.add_catch_up(healed.process + caught_up, &name, &status);
     tour.narrator.timeline(timeline.events)?;
@@ -67,7 +67,7 @@ pub(super) async fn tell(tour: &mut DemoTourState<'_>) -> LabResult {
     tour.narrator.check(
         now == leader && term_now == term,
         "the leader was not disturbed",
-        format!("{} still leads, still in term {term_now}", tour.name(now)),
+        format!("{} is still the leader in term {term_now}", tour.name(now)),
     )?;
     tour.narrator.check(
         follows_again,

@@ -35,7 +35,7 @@ pub(super) async fn tell(tour: &mut DemoTourState<'_>, old: usize) -> LabResult 
     let mut events = tour.logged_events(began, &KINDS)?;
     events.retain(|event| event.server == old);
     let mut timeline = DemoTimeline::new(tour.cluster, began, &events);
-    timeline.begin_with("started", &format!("{name} is started again"));
+    timeline.begin_with("started", &format!("{name} is restarted"));
     timeline.add_catch_up(caught_up_at, &name, &status);
     tour.narrator.timeline(timeline.events)?;
 

@@ -73,7 +73,7 @@ pub(super) async fn tell(tour: &mut DemoTourState<'_>) -> LabResult {
     ))?;
     let events = tour.logged_events(healed, &NETWORK_EVENTS)?;
     let mut timeline = DemoTimeline::new(tour.cluster, healed, &events);
-    timeline.begin_with("healed", &format!("the connection of {name} is restored"));
+    timeline.begin_with("healed", &format!("{name} is reconnected to the network"));
     timeline.add_catch_up(healed.process + caught_up, &name, &status);
     tour.narrator.timeline(timeline.events)?;
     let leader = tour.cluster.leader(PATIENCE).await?;

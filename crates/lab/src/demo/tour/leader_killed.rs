@@ -45,7 +45,7 @@ pub(super) async fn tell(tour: &mut DemoTourState<'_>) -> LabResult<usize> {
     let failover = DemoFailoverMeasurement {
         began: killed,
         harm: "kill",
-        harmed: "is killed with -9",
+        harmed: "is killed with SIGKILL",
         old,
         new,
         events,

@@ -56,7 +56,7 @@ impl DemoTimeline {
 
     /// Adds the moment when a server had caught up with the leader.
     pub(super) fn add_catch_up(&mut self, at: Instant, server: &str, status: &ServerStatus) {
-        let what = format!("has applied revision {}", status.applied_index);
+        let what = format!("caught up to revision {}", status.applied_index);
         self.add(at, server, "caught_up", &what);
     }
 }

@@ -285,8 +285,8 @@ impl PortState {
                 warn!(
                     event = "client_unknown",
                     %proxy,
-                    "the limits for one address apply to all clients of the reverse proxy {proxy}, because it \
-                     {unknown}{left_out}"
+                    "all clients of the reverse proxy {proxy} share the limits of one IP address, \
+                     because the proxy {unknown}{left_out}"
                 );
             }
             proxy

@@ -461,7 +461,7 @@ fn check_vote(raft: &RaftEngine, from: u64, vote: &RaftVote) -> Result<(), Statu
     } else {
         return Ok(());
     };
-    warn!(event = "peer_refused", "refused a message: {why}");
+    warn!(event = "peer_refused", "rejected a message: {why}");
     Err(Status::invalid_argument(why))
 }
 
@@ -479,7 +479,7 @@ fn entries(
             let index = entry.log_id.index;
             error!(
                 event = "entry_refused",
-                index, "refused entry {index} of the log: {fault}"
+                index, "rejected log entry {index}: {fault}"
             );
             return Err(Status::invalid_argument(fault.to_string()));
         }

@@ -133,7 +133,7 @@ impl RaftNode {
             warn!(
                 event = "read_lease_suspended",
                 server,
-                "{server} keeps delaying changes, so it gets no read lease for {suspension:?}"
+                "{server} keeps delaying writes, so its read lease is suspended for {suspension:?}"
             );
         }
     }

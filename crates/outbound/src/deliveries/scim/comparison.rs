@@ -118,7 +118,7 @@ impl Comparison {
                 progress.is_synchronized = true;
                 info!(
                     event = "receiver_compared",
-                    app, "compared all persons and groups of {app}"
+                    app, "compared all users and groups with {app}"
                 );
             }
             return Ok(false);
@@ -158,7 +158,8 @@ impl Comparison {
                     event = "deactivations_held",
                     app,
                     count,
-                    "{count} of {accounts} accounts at {app} would be deactivated; an operator must approve that"
+                    "{count} of {accounts} accounts in {app} would be deactivated; waiting for \
+                     admin approval"
                 );
             }
             progress.allowed = 0;
@@ -217,7 +218,8 @@ impl Comparison {
                     event = "creations_held",
                     app,
                     count,
-                    "{app} has {accounts} accounts and would get {count} more; an operator must approve that"
+                    "{app} has {accounts} accounts, and {count} more would be created; waiting for \
+                     admin approval"
                 );
             }
             progress.allowed_creations = 0;

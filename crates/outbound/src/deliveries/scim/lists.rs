@@ -242,7 +242,7 @@ impl Lists {
                 event = "existing_users_found",
                 app,
                 count,
-                "{count} persons have an account at {app} that it did not get from here"
+                "{count} users already have an account in {app} that Quorid did not create"
             );
         }
     }

@@ -475,7 +475,7 @@ impl<'a> Sender<'a> {
                     );
                     warn!(
                         event = "object_refused",
-                        app, id, why, "{app} refuses {id}: {why}"
+                        app, id, why, "{app} rejected {id}: {why}"
                     );
                 }
                 copy.failures += 1;

@@ -189,7 +189,7 @@ impl Sso<'_> {
                 info!(
                     event = "sso_configured",
                     issuer = new.issuer,
-                    "single sign-on: {}",
+                    "configured single sign-on with issuer {}",
                     new.issuer
                 );
                 return Ok(self.read_overview()?);
@@ -481,15 +481,15 @@ impl Sso<'_> {
         let what = match step {
             SigningKeyRotationStep::Publish => {
                 sso.publish_key(self.new_signing_key(algorithm, &secret, threads).await?);
-                "published the next one"
+                "published the next key"
             }
             SigningKeyRotationStep::Activate => {
                 sso.activate_newest_key(name, now);
-                "the next one signs from now on"
+                "activated the next key"
             }
             SigningKeyRotationStep::Remove => {
                 sso.remove_oldest_key(name);
-                "removed the previous one"
+                "removed the previous key"
             }
         };
         self.service
@@ -497,7 +497,7 @@ impl Sso<'_> {
             .await?;
         info!(
             event = "signing_keys",
-            "signing keys of single sign-on for {name}: {what}"
+            "single sign-on signing keys for {name}: {what}"
         );
         Ok(())
     }

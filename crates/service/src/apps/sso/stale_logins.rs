@@ -131,7 +131,8 @@ impl Sso<'_> {
             .service
             .own_command(Operation::EndStaleLogins { account });
         self.service.propose_command(if_not_leader, command).await?;
-        info!(event = "logins_ended", %account, "ended logins of account {account} that have timed out or lost their access");
+        info!(event = "logins_ended", %account, "revoked sessions of account {account} that timed \
+            out or no longer have access");
         Ok(())
     }
 }

@@ -62,7 +62,8 @@ impl Reader {
                 account,
                 address,
                 shape,
-                "a search by {account} at {address} reads at least {MISSES_MAX} entries that do not match: {shape}{left_out}"
+                "slow search by {account} from {address} scanned at least {MISSES_MAX} entries \
+                 that do not match: {shape}{left_out}"
             );
         }
         Ok(())

@@ -45,7 +45,7 @@ async fn send(web: &Web, caller: &Caller, language: Language, named: &str) {
     let Some(_place) = mail.place() else {
         warn!(
             event = "mail_failed",
-            "no email was sent, because too many are waiting for the mail server"
+            "email not sent: too many emails are queued for the mail server"
         );
         return;
     };
@@ -58,7 +58,7 @@ async fn send(web: &Web, caller: &Caller, language: Language, named: &str) {
         Ok(Some(link)) => link,
         Ok(None) => return,
         Err(why) => {
-            info!(event = "link_not_mailed", %why, "no password link sent: {why}");
+            info!(event = "link_not_mailed", %why, "password reset link not sent: {why}");
             return;
         }
     };
@@ -100,12 +100,13 @@ pub(crate) async fn post(
             info!(
                 event = "link_mailed",
                 account = link.recipient.login_name,
-                "a link for a new password was mailed for {:?}",
+                "sent a password reset link to {:?}",
                 link.recipient.login_name
             );
         }
         Err(why) => {
-            warn!(event = "mail_failed", account = link.recipient.login_name, %why, "a link for a new password was not mailed for {:?}: {why}", link.recipient.login_name);
+            warn!(event = "mail_failed", account = link.recipient.login_name, %why, "failed to \
+                send a password reset link to {:?}: {why}", link.recipient.login_name);
         }
     }
     sent
