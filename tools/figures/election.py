@@ -70,7 +70,7 @@ def draw(trace):
     failover = picture.failover
     canvas = Canvas(
         WIDTH,
-        "A failover on a time line",
+        "A failover on a timeline",
         " ".join(f"{event.ms:.0f} ms, {event.who}: {event.what}." for event in picture.events)
         + f" No write is acknowledged for {failover.gap_ms:.0f} ms.",
     )
@@ -97,13 +97,13 @@ def draw(trace):
 
 def _sentence(event, failover):
     short = {
-        "killed": "killed with -9",
-        "leader_gone": "sees that it is gone",
-        "leader_lost": "hears of no leader",
-        "candidate": f"stands for election in term {event.term or failover.term}",
-        "elected": f"elected, leads in term {event.term or failover.term}",
+        "killed": "killed",
+        "leader_gone": "detects the failure",
+        "leader_lost": "has no leader",
+        "candidate": f"candidate in term {event.term or failover.term}",
+        "elected": f"elected leader in term {event.term or failover.term}",
         "follows": f"follows {event.leader or failover.elected}",
-        "heard": "hears who leads",
+        "heard": "is notified",
     }.get(event.event, event.what)
     if len(short) > 40:
         short = short[:39].rstrip() + "…"
@@ -149,7 +149,7 @@ def _killed_lane(canvas, picture):
         ms += failover.heartbeat_ms
     begin = picture.x(ms) + 2
     due = f"due every {failover.heartbeat_ms:.0f} ms"
-    for said in (f"heartbeats, one {due}: none comes any more", f"no heartbeats, {due}"):
+    for said in (f"the heartbeats stop ({due})", f"no heartbeats, {due}"):
         if begin + text_width(said, SMALL) < WIDTH - 8:
             canvas.text(begin, y + 4, said, MUTED, size=SMALL, halo=True)
             break
@@ -165,12 +165,12 @@ def _survivor_lane(canvas, picture, lane):
     stood = [event.ms for event in mine if event.event == "candidate" and not gone]
     canvas.line(x(picture.first), y, x(picture.last), y, MUTED, 1.2)
     lease = min([failover.lease_ms, *gone, *moved])
-    bars = [(0.0, lease, LEASE, [f"lease, {failover.lease_ms:.0f} ms: votes for nobody else",
+    bars = [(0.0, lease, LEASE, [f"lease, {failover.lease_ms:.0f} ms: no votes for others",
                                  f"lease, {failover.lease_ms:.0f} ms", "lease"])]
     if stood and min(stood) > lease:
         bars.append((lease, min(stood), TIME_OUT, ["random time-out", "time-out"]))
     elif moved and not gone and min(moved) > lease:
-        bars.append((lease, min(moved), TIME_OUT, ["its own time-out runs", "time-out"]))
+        bars.append((lease, min(moved), TIME_OUT, ["election timeout", "timeout"]))
     for begin, end, fill, texts in bars:
         canvas.rect(x(begin), y - BAR / 2, x(end) - x(begin), BAR, fill, 2)
         fitting = [text for text in texts if text_width(text, SMALL) + 8 < x(end) - x(begin)]

@@ -39,7 +39,7 @@ def draw(trace):
     points = [
         (0.0, f"leader {failover.killed} is killed (kill -9)", RED),
         (failover.elected_ms, elected, BLUE),
-        (gap_to, f"{thousands(gap_to)} ms: writes go on", GREEN),
+        (gap_to, f"{thousands(gap_to)} ms: writes resume", GREEN),
     ]
     for ms, _, colour in points:
         canvas.line(x(ms), TOP - 6, x(ms), BOTTOM, colour, 1.2, "3 2" if ms > 0 else None)
@@ -107,7 +107,7 @@ def _gap(canvas, failover, x):
     canvas.arrow((begin + end) / 2, y, begin, y, RED, short=0.0)
     canvas.arrow((begin + end) / 2, y, end, y, RED, short=0.0)
     short = f"{thousands(failover.gap_ms)} ms"
-    long = f"writes stand still for {short}"
+    long = f"writes pause for {short}"
     fits = text_width(long, bold=True) + 12 < end - begin
     canvas.text((begin + end) / 2, y - 8, long if fits else short, RED, "middle", bold=True,
                 halo=True)

@@ -107,7 +107,7 @@ def draw(trace):
         raise ValueError("there is no room for the labels of write.steps")
     canvas = Canvas(
         WIDTH,
-        "The way of one create",
+        "The path of one create",
         " ".join(f"{thousands(step.us)} µs, {step.who}: {step.what}." for step in write.steps)
         + f" A majority has it on disk at {thousands(picture.majority_us)} µs.",
     )

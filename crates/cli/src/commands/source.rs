@@ -38,7 +38,7 @@ const REMOVE_EXAMPLES: &str = "\
 Examples:
   quorid source remove corp
 
-Users, groups and holds are kept. Users from an LDAP source must reset their password before they can log in with one,
+Users and groups are kept, and disabled users stay disabled. Users from an LDAP source must reset their password before they can log in with one,
 unless it was stored with --store-passwords.";
 
 #[derive(Debug, Subcommand)]
@@ -111,7 +111,7 @@ async fn remove(args: NameArgs, context: &Context) -> CommandResult {
     let name = &settings.name;
     let list = context.client.unstored_passwords(name).await?;
     context.client.remove_source(name).await?;
-    let text = format!("removed source {name}; its users, groups and holds are kept");
+    let text = format!("removed source {name}; its users and groups are kept, and disabled users stay disabled");
     context.report("removed", name, escape(&text).into_owned())?;
     if list.unstored_count > 0 {
         context.out.warn(&format!(

@@ -93,8 +93,8 @@ pub struct AppSpec {
     /// [default: 10m]
     #[arg(long, value_name = "TIME")]
     pub access_token_lifetime: Option<String>,
-    /// How long tokens can be refreshed after login, such as 8h or 90d [default: as long as they
-    /// are in use]
+    /// How long tokens can be refreshed after login, such as 8h or 90d [default: no limit while the
+    /// tokens are in use]
     #[arg(long, value_name = "TIME")]
     pub refresh_token_lifetime: Option<String>,
     /// Signing algorithm for the app's tokens: RS256 or ES256 [default: RS256; ES256 for an API without a redirect URI]
@@ -128,8 +128,8 @@ pub struct AppSpec {
     /// rotated keys
     #[arg(long = "client-keys-url", value_name = "URL", help_heading = APIS)]
     pub keys_url: Option<String>,
-    /// Accept tokens from this identity provider with this exact subject instead of a client
-    /// secret; may be repeated
+    /// Instead of a client secret, accept tokens that this identity provider issues for this exact
+    /// subject; may be repeated
     #[arg(long = "workload", value_name = "PROVIDER:SUBJECT", help_heading = APIS)]
     pub workloads: Option<Vec<String>>,
     /// Value of the `roles` claim for a group's members; may be repeated
@@ -171,7 +171,8 @@ pub struct AppSpec {
         schemars(with = "Option<std::collections::BTreeMap<String, String>>")
     )]
     pub staff_claims: Option<Vec<String>>,
-    /// Renamed, nested or constant claim, such as 'realm_access.roles={roles}'; may be repeated
+    /// Add a claim with a custom name, a nested path or a constant value, such as
+    /// 'realm_access.roles={roles}'; may be repeated
     #[arg(long = "map-claim", value_name = "NAME=VALUE", help_heading = CLAIMS)]
     pub mapped_claims: Option<Vec<String>>,
     /// Send only the groups whose names match, such as 'git-*'; may be repeated [default: all]
@@ -197,14 +198,15 @@ pub struct AppSpec {
     /// with --redirect-uri
     #[arg(long, value_name = "ID", help_heading = SAML)]
     pub saml_entity: Option<String>,
-    /// Attribute to send instead of the default ones, such as 'mail={email}'; may be repeated
+    /// SAML attribute to send instead of the default attributes, such as 'mail={email}'; may be
+    /// repeated
     #[arg(long = "saml-attribute", value_name = "NAME=VALUE", help_heading = SAML)]
     pub saml_attributes: Option<Vec<String>>,
     /// ID of the signing key for this app [default: the oldest]
     #[arg(long, value_name = "ID", help_heading = SAML)]
     pub saml_key: Option<String>,
-    /// Your domain, which is published at the app's metadata URL; the app then receives
-    /// eduPersonPrincipalName and subject-id
+    /// Your organization's domain, to publish as the scope in Quorid's metadata for this app. The
+    /// app then receives eduPersonPrincipalName and subject-id
     #[arg(long, value_name = "DOMAIN", help_heading = SAML)]
     pub saml_scope: Option<String>,
     /// RelayState for logins started from the Apps page

@@ -20,7 +20,7 @@ pub struct ScimOptions {
     /// Take over the active users and groups that already exist in the app, if their names match
     #[arg(long)]
     pub adopt: bool,
-    /// Delete a user or group in the app once it can no longer be restored in Quorid
+    /// Delete users and groups from the app once they can no longer be restored in Quorid
     #[arg(long)]
     pub delete: bool,
     /// Attribute to send as userName [default: mail if the app has subject=mail, otherwise
@@ -33,7 +33,8 @@ pub struct ScimOptions {
     /// Never use this SCIM feature, such as patch or member_filter; may be repeated
     #[arg(long = "unsupported", alias = "lacks", value_name = "FEATURE")]
     pub lacks: Vec<String>,
-    /// Apply the deletion threshold to bulk creations too
+    /// Also require approval before creating many users at once, using the same threshold as for
+    /// deactivations
     #[arg(long = "limit-creations", alias = "brake-creation")]
     pub brake_creation: bool,
     /// Get access tokens from this OAuth token URL; the secret is then the client secret

@@ -32,7 +32,7 @@ pub(crate) const ENABLE_EXAMPLES: &str = "\
 Examples:
   quorid user enable ana                  ana can log in again, with the same password
 
-This lifts every hold on the account. If a source or SCIM client still lists the user as inactive, it will disable the
+This enables the account, whoever disabled it. If a source or SCIM client still lists the user as inactive, it will disable the
 account again. The output names any such source or client.";
 
 #[derive(Args, Debug)]

@@ -160,11 +160,11 @@ fn provisioning(preset: &ScimPreset) -> Section {
     Section {
         preset: name,
         program: preset.title,
-        heading: "Provisioning by SCIM",
+        heading: "SCIM provisioning",
         blocks: vec![
             format!(
-                "Get the SCIM URL and a token for your {}, and save the token in a file. Everyone with access to your \
-                     [app](../../operations/deliveries.md#add-a-scim-target) `{name}` is provisioned there:",
+                "Get the SCIM URL and a token from {}, and save the token in a file. These commands \
+                 [provision](../../operations/deliveries.md#add-a-scim-target) everyone who has access to the app `{name}`:",
                 preset.title
             ),
             format!(
