@@ -203,8 +203,10 @@ async fn call_first_version<R: MultiplexableRpcRequest>(
     let Some(feature) = request.newer_feature() else {
         return request.call(via, until).await;
     };
-    let problem = format!("this server runs an older version that does not support {feature}; \
-        upgrade it first");
+    let problem = format!(
+        "this server runs an older version that does not support {feature}; \
+        upgrade it first"
+    );
     RpcResponseWithRevision {
         revision: None,
         result: Err(Status::unimplemented(problem).into()),

@@ -170,8 +170,10 @@ pub enum Refusal {
     )]
     Privileged,
     /// The person would lock themselves out.
-    #[error("this linked identity is the account's last login method; set a password or add a \
-        passkey first")]
+    #[error(
+        "this linked identity is the account's last login method; set a password or add a \
+        passkey first"
+    )]
     LastWayIn,
     /// The account would get in without the provider that has created it.
     #[error(

@@ -140,8 +140,10 @@ impl<R: BufRead> CsvReader<R> {
                 }
                 skipped += record.length;
                 if skipped > SKIPPED_BYTES_MAX {
-                    let error = io::Error::other("no line break was found for this line, so the \
-                        file is not CSV");
+                    let error = io::Error::other(
+                        "no line break was found for this line, so the \
+                        file is not CSV",
+                    );
                     return Err(CsvReadError::Io {
                         line: record.line,
                         error,

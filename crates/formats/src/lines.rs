@@ -642,10 +642,11 @@ fn next_element<R: BufRead, C: ImportLineParser>(
     columns: &C,
 ) -> Result<Option<ParsedImportLine<C::Line>>, ImportReadError> {
     let element = reader.next_element().map_err(|error| match error {
-        JsonArrayReadError::CutOff { line } => {
-            ImportReadError::truncated(line, "the file ends before the array is closed: is it cut \
-                off?")
-        }
+        JsonArrayReadError::CutOff { line } => ImportReadError::truncated(
+            line,
+            "the file ends before the array is closed: is it cut \
+                off?",
+        ),
         JsonArrayReadError::MoreFollows { line } => ImportReadError::truncated(
             line,
             "another array or object begins \

@@ -307,7 +307,10 @@ impl Metrics {
                 "quorid_traces_lost_total",
                 "Request traces that did not reach the collector",
             ),
-            elections: counter("quorid_elections_total", "New Raft terms seen since startup"),
+            elections: counter(
+                "quorid_elections_total",
+                "New Raft terms seen since startup",
+            ),
             leader_changes: counter(
                 "quorid_leader_changes_total",
                 "Leader changes seen since startup",
@@ -414,7 +417,10 @@ impl Metrics {
                 "quorid_log_purged_index",
                 "Index of the last entry purged from the log",
             ),
-            lag: gauge("quorid_apply_lag", "Log entries that are committed but not yet applied"),
+            lag: gauge(
+                "quorid_apply_lag",
+                "Log entries that are committed but not yet applied",
+            ),
             lag_ms: gauge(
                 "quorid_apply_lag_milliseconds",
                 "How long the oldest committed entry has been waiting to be applied",

@@ -370,7 +370,10 @@ impl LdapServerSession {
 fn success_with_warnings(changed: &VisibleObject, left_out: &[String]) -> LdapResult {
     let mut warnings = Vec::new();
     if !left_out.is_empty() {
-        warnings.push(format!("some values were not stored: {}", left_out.join("; ")));
+        warnings.push(format!(
+            "some values were not stored: {}",
+            left_out.join("; ")
+        ));
     }
     warnings.extend(changed.weakness.map(|it| format!("warning: {it}")));
     LdapResult {

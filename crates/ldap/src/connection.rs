@@ -246,8 +246,12 @@ impl Decoder for LdapRequestDecoder {
         // The raw LDAP message is wiped, because it may contain a password and its buffer lives as
         // long as the connection.
         message.zeroize();
-        let request = request.ok_or_else(|| io::Error::other("the message is not an LDAP \
-            request"))?;
+        let request = request.ok_or_else(|| {
+            io::Error::other(
+                "the message is not an LDAP \
+            request",
+            )
+        })?;
         Ok(Some(LdapDecodeProgress::Whole(Box::new(request))))
     }
 }
@@ -274,8 +278,12 @@ fn size(bytes: &[u8]) -> io::Result<Option<usize>> {
     let [tag, rest @ ..] = bytes else {
         return Ok(None);
     };
-    let malformed = || io::Error::other("an LDAP message must be a BER sequence that begins with \
-        its length");
+    let malformed = || {
+        io::Error::other(
+            "an LDAP message must be a BER sequence that begins with \
+        its length",
+        )
+    };
     if *tag != ber::SEQUENCE {
         return Err(malformed());
     }

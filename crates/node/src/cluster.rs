@@ -235,14 +235,12 @@ fn tell_role(
             ),
             (None, Some(_)) if goes_on => info!(
                 event = "majority_back",
-                term, "regained contact with the majority: this server is still the leader in term \
+                term,
+                "regained contact with the majority: this server is still the leader in term \
                  {term}"
             ),
             (_, Some(leader)) if leader == now.this => {
-                info!(
-                    event = "elected",
-                    term, "elected leader in term {term}"
-                );
+                info!(event = "elected", term, "elected leader in term {term}");
             }
             (_, Some(leader)) => {
                 let leader = now.name_of(leader);
@@ -273,10 +271,7 @@ fn tell_role(
         }
     }
     if old == Some(RaftRole::Leader) && new != RaftRole::Leader {
-        info!(
-            event = "stepped_down",
-            term, "stepped down as leader"
-        );
+        info!(event = "stepped_down", term, "stepped down as leader");
     }
     if new == RaftRole::Candidate && (old != Some(RaftRole::Candidate) || before.term != now.term) {
         info!(

@@ -185,7 +185,10 @@ pub(super) async fn watch_membership(
 ) {
     let why = roll.wait_membership_end().await;
     let hint = why.hint().unwrap_or_default();
-    error!(event = "refused", "{why}; this server is stopping; try: {hint}");
+    error!(
+        event = "refused",
+        "{why}; this server is stopping; try: {hint}"
+    );
     if let Err(error) = own.note_end(&why) {
         error!(event = "fault", %error, "failed to record on disk that this server must not start \
             again");

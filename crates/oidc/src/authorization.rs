@@ -490,7 +490,9 @@ impl OauthAuthorizationRequest {
         let prompt = prompt
             .ok_or_else(|| invalid("The prompt must be none, login, consent or select_account."))?;
         if prompt.contains(&OidcPromptParameter::None) && prompt.len() > 1 {
-            return Err(invalid("The prompt value none cannot be combined with other values."));
+            return Err(invalid(
+                "The prompt value none cannot be combined with other values.",
+            ));
         }
         Ok(prompt)
     }

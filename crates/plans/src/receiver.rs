@@ -173,8 +173,10 @@ fn existing_users(findings: &TestReceiverResponse) -> Option<String> {
     let named = names[..names.len().min(NAMED_MAX)].join(", ");
     let rest = if names.len() > NAMED_MAX { ", ..." } else { "" };
     (!names.is_empty()).then(|| {
-        format!("users whose account in the app was not created by Quorid: {count} \
-            ({named}{rest}); Quorid takes over these accounts only if scim_adopts is set")
+        format!(
+            "users whose account in the app was not created by Quorid: {count} \
+            ({named}{rest}); Quorid takes over these accounts only if scim_adopts is set"
+        )
     })
 }
 

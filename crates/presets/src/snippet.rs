@@ -87,8 +87,11 @@ fn notes(preset: &SsoAppPreset, app: &SnippetValues<'_>) -> Vec<String> {
         ));
     }
     if !preset.logout_notice.is_empty() {
-        notes.push("With back-channel logout, users are logged out of the app, even on phones, \
-            once session_lifetime has elapsed.".to_owned());
+        notes.push(
+            "With back-channel logout, users are logged out of the app, even on phones, \
+            once session_lifetime has elapsed."
+                .to_owned(),
+        );
     }
     if !preset.by_name.is_empty() {
         notes.push(format!(

@@ -133,7 +133,10 @@ impl AuditMetrics {
 
     fn works(&self, to: &str) {
         if self.note_stuck(false) {
-            info!(event = "audit_works", to, "writing to the audit log has resumed");
+            info!(
+                event = "audit_works",
+                to, "writing to the audit log has resumed"
+            );
         }
     }
 }

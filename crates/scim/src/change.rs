@@ -100,8 +100,11 @@ fn operation(draft: &mut ScimResourceDraft<'_>, operation: &Json) -> Result<(), 
         return draft.apply(action, &filter::path(&path)?, value, true);
     }
     match (action, value) {
-        (PatchKind::Remove, _) => Err(ScimError::no_target("the remove operation requires a \
-            path".to_owned())),
+        (PatchKind::Remove, _) => Err(ScimError::no_target(
+            "the remove operation requires a \
+            path"
+                .to_owned(),
+        )),
         (_, Some(Json::Object(resource))) => draft.apply_resource(action, resource),
         (_, _) => Err(ScimError::invalid_value(
             "without a path, the value must be an object with attributes",

@@ -262,8 +262,7 @@ async fn dispatch(
     let (of, action) = match route {
         // A client must not take the whole list for the result of its filter (RFC 7644, 4).
         ScimEndpoint::About(_) if parameters.get("filter").is_some() => {
-            let why =
-                "schemas and resource types cannot be filtered: request the full list, or a single \
+            let why = "schemas and resource types cannot be filtered: request the full list, or a single \
                  item by its id";
             return Err(ScimError::new(StatusCode::FORBIDDEN, why));
         }

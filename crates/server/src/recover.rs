@@ -109,10 +109,10 @@ impl ClusterRecoveryError {
     pub fn hint(&self) -> Option<&'static str> {
         match self {
             Self::Directory(error) => Some(error.hint()),
-            Self::Nobody(_) | Self::NoAddress(_) => {
-                Some("use another surviving server's data directory, or restore a backup: quorid \
-                    restore")
-            }
+            Self::Nobody(_) | Self::NoAddress(_) => Some(
+                "use another surviving server's data directory, or restore a backup: quorid \
+                    restore",
+            ),
             Self::Loss(_) => Some(
                 "use another surviving server's data directory; or add --accept-loss, which keeps \
                  all changes before the damage",

@@ -32,8 +32,10 @@ use super::{
 pub(super) const TABLE: StateTable = table(37, "receivers", |batch, key, value| {
     let id = decode_receiver(value)?.id;
     if key != receiver_key(&id) || !object::is_there(batch, &id.app)? {
-        return invalid_row("a SCIM target or webhook belongs to no app, or is stored under another \
-            id");
+        return invalid_row(
+            "a SCIM target or webhook belongs to no app, or is stored under another \
+            id",
+        );
     }
     Ok(())
 });

@@ -115,8 +115,10 @@ impl ChecksummedFile {
             })?;
             if found < head.blocks {
                 let expected = size_of_blocks(head.blocks);
-                let why = format!("it is truncated: it has {size} bytes, but should have \
-                    {expected}");
+                let why = format!(
+                    "it is truncated: it has {size} bytes, but should have \
+                    {expected}"
+                );
                 return Err(damaged(&why));
             }
             head.blocks = found;

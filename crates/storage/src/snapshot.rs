@@ -229,7 +229,10 @@ impl ChunkChecker {
         if found != expected {
             return Err(Fault::new(
                 "receiving a snapshot",
-                format!("{} rows arrived, but {} were sent", found.rows, expected.rows),
+                format!(
+                    "{} rows arrived, but {} were sent",
+                    found.rows, expected.rows
+                ),
             ));
         }
         Ok(())
@@ -317,7 +320,10 @@ struct IncomingSnapshotFile {
 impl Drop for IncomingSnapshotFile {
     fn drop(&mut self) {
         if !self.in_place && self.disk.remove(&self.name).is_err() {
-            tracing::warn!("cannot remove {}; it will be removed at the next start", self.name);
+            tracing::warn!(
+                "cannot remove {}; it will be removed at the next start",
+                self.name
+            );
         }
     }
 }

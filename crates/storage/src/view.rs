@@ -173,8 +173,10 @@ impl StateDigestBuilder {
         }
         let sum = self.sum;
         if sum != kept {
-            let why = format!("the rows have the checksum {sum}, but the stored checksum is \
-                {kept}");
+            let why = format!(
+                "the rows have the checksum {sum}, but the stored checksum is \
+                {kept}"
+            );
             let why = io::Error::new(io::ErrorKind::InvalidData, why);
             return Err(Fault::new("reading the state", why));
         }

@@ -96,9 +96,10 @@ fn recover(args: &RecoverArgs, out: CliOutputWriter) -> CommandResult {
     let sealed = sealed.or_failure(CommandFailure::io, "cannot read the encrypted CA key")?;
     if sealed.is_empty() {
         return Err(
-            CommandFailure::usage("this server has no encrypted copy of the CA key")
-                .hint("run this on another server, or run `quorid cert manage` on the host that \
-                    has ca.key"),
+            CommandFailure::usage("this server has no encrypted copy of the CA key").hint(
+                "run this on another server, or run `quorid cert manage` on the host that \
+                    has ca.key",
+            ),
         );
     }
     let authority = ca_key::recover(sealed.iter().map(Vec::as_slice), &args.keys, &config.tls.ca)?;

@@ -227,8 +227,11 @@ pub(crate) async fn run(args: CreateBackupArgs, context: &Context) -> CommandRes
         progress.tick();
     }
     if !ended {
-        let message = format!("server {} stopped sending the backup before it was \
-            complete", backup.server());
+        let message = format!(
+            "server {} stopped sending the backup before it was \
+            complete",
+            backup.server()
+        );
         return Err(CommandFailure::unavailable(Cause::Unavailable, message).hint("again"));
     }
     let mut to = writer.finish().map_err(failed)?;

@@ -190,7 +190,9 @@ pub(crate) async fn run(args: ExportAccountsArgs, context: &Context) -> Result<(
     if !with.is_empty()
         && (args.is_toml() || args.format(AccountFileFormat::Csv)? == AccountFileFormat::Ldif)
     {
-        return Err(CommandFailure::usage("--with applies only to CSV and JSON exports"));
+        return Err(CommandFailure::usage(
+            "--with applies only to CSV and JSON exports",
+        ));
     }
     if args.is_toml() {
         let text = export::export(&context.client).await?;

@@ -212,8 +212,10 @@ async fn test(args: TestMailArgs, context: &Context) -> CommandResult {
                 )
             }
             Err(_) => {
-                _ = hints.insert("quorid cluster status, to check the servers that are not \
-                    responding")
+                _ = hints.insert(
+                    "quorid cluster status, to check the servers that are not \
+                    responding",
+                )
             }
         }
         let (mail_server, error) = match answer {

@@ -162,15 +162,23 @@ pub(crate) async fn ldap(args: LdapMigrationArgs, context: &Context) -> Result<(
                     "entry {entry} of {name} has no username, so Quorid cannot determine which \
                      users to delete"
                 );
-                CommandFailure::usage(why).hint("run the same command without --delete to see what is wrong with the \
-                    entry")
+                CommandFailure::usage(why).hint(
+                    "run the same command without --delete to see what is wrong with the \
+                    entry",
+                )
             }
             LdifLoginNamesError::Empty => {
-                let why = format!("{name} returned no users under `{base}`, so --delete would delete all users");
-                CommandFailure::usage(why).hint("check --user-filter, --base and the permissions \
-                    of the --bind user")
+                let why = format!(
+                    "{name} returned no users under `{base}`, so --delete would delete all users"
+                );
+                CommandFailure::usage(why).hint(
+                    "check --user-filter, --base and the permissions \
+                    of the --bind user",
+                )
             }
-            LdifLoginNamesError::Unreadable(error) => CommandFailure::input(format!("{name}: {error}")),
+            LdifLoginNamesError::Unreadable(error) => {
+                CommandFailure::input(format!("{name}: {error}"))
+            }
         })?;
     }
     let origin = SourceInfo {

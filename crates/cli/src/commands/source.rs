@@ -111,7 +111,9 @@ async fn remove(args: NameArgs, context: &Context) -> CommandResult {
     let name = &settings.name;
     let list = context.client.unstored_passwords(name).await?;
     context.client.remove_source(name).await?;
-    let text = format!("removed source {name}; its users and groups are kept, and disabled users stay disabled");
+    let text = format!(
+        "removed source {name}; its users and groups are kept, and disabled users stay disabled"
+    );
     context.report("removed", name, escape(&text).into_owned())?;
     if list.unstored_count > 0 {
         context.out.warn(&format!(

@@ -39,8 +39,10 @@ impl Files for LocalFiles {
 pub(super) fn tls() -> Result<Arc<ClientConfig>> {
     let file = env::var_os("SSL_CERT_FILE").unwrap_or_else(|| PUBLIC_AUTHORITIES.into());
     tls_trusting(Path::new(&file)).map_err(|error| {
-        error.hint("set the environment variable SSL_CERT_FILE to a file with the CA certificates \
-            to trust")
+        error.hint(
+            "set the environment variable SSL_CERT_FILE to a file with the CA certificates \
+            to trust",
+        )
     })
 }
 

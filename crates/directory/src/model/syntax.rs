@@ -640,7 +640,11 @@ mod tests {
             (AttributeSyntax::Gecos, "Jo\u{e3}o", "position 3"),
             (line, "", "empty"),
             (line, "   ", "empty"),
-            (line, "123456789012345678901", "21 bytes long; the maximum is 20"),
+            (
+                line,
+                "123456789012345678901",
+                "21 bytes long; the maximum is 20",
+            ),
             (line, "one\ntwo", "position 4"),
             (
                 AttributeSyntax::Text { bytes_max: 20 },

@@ -23,8 +23,10 @@ pub fn handshake_failure(error: &io::Error) -> String {
         }
         Some(Error::AlertReceived(
             Alert::UnknownCA | Alert::BadCertificate | Alert::CertificateUnknown,
-        )) => "it doesn't trust this server's certificate; does it have this cluster's CA \
-            certificate?",
+        )) => {
+            "it doesn't trust this server's certificate; does it have this cluster's CA \
+            certificate?"
+        }
         Some(_) | None => return format!("TLS handshake: {error}"),
     };
     reason.to_owned()

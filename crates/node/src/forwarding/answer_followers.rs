@@ -113,8 +113,12 @@ pub(crate) async fn read_lease(
     request: proto::ReadLeaseRequest,
 ) -> Result<proto::ReadLeaseResponse, Status> {
     let member = node.state().member(from).cloned();
-    let member = member.ok_or_else(|| Status::failed_precondition("only cluster members can get a \
-        lease"))?;
+    let member = member.ok_or_else(|| {
+        Status::failed_precondition(
+            "only cluster members can get a \
+        lease",
+        )
+    })?;
     let granted = node.grant_lease(
         Some(Renewal {
             member,

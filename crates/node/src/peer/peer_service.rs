@@ -242,9 +242,10 @@ impl PeerService {
         let running =
             running.ok_or_else(|| Status::unavailable("this server is still starting"))?;
         let who = introduction(request.metadata())?;
-        let PeerCertificateName(name) = request.extensions().get().ok_or_else(|| {
-            Status::permission_denied("a server certificate is required")
-        })?;
+        let PeerCertificateName(name) = request
+            .extensions()
+            .get()
+            .ok_or_else(|| Status::permission_denied("a server certificate is required"))?;
         let admitted = self.inner.roll.admit(&who, name);
         admitted.map_err(|why| Status::failed_precondition(why.to_string()))?;
         Ok((running, who.from))

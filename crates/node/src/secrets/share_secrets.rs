@@ -103,9 +103,8 @@ pub(crate) fn fetch(
     request: &proto::FetchSecretRequest,
 ) -> Result<proto::FetchSecretResponse, Status> {
     let fingerprint = request.fingerprint.as_slice().try_into();
-    let fingerprint = fingerprint.map_err(|_| {
-        Status::invalid_argument("a cluster secret fingerprint must be 16 bytes")
-    })?;
+    let fingerprint = fingerprint
+        .map_err(|_| Status::invalid_argument("a cluster secret fingerprint must be 16 bytes"))?;
     let secret = node.secret(fingerprint);
     Ok(proto::FetchSecretResponse {
         secret: secret.map_or(Vec::new(), |secret| secret.expose().to_vec()),

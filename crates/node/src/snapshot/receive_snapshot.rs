@@ -61,7 +61,9 @@ pub(crate) async fn load(
     (revision, why): (u64, &str),
 ) -> Result<(RaftVote, RaftSnapshot), Status> {
     let Some(Part::Head(head)) = next_part(&mut parts).await? else {
-        return Err(Status::invalid_argument("a snapshot must begin with its header"));
+        return Err(Status::invalid_argument(
+            "a snapshot must begin with its header",
+        ));
     };
     let store = Arc::clone(store);
     let begin = move || SnapshotReceiver::begin(&store, supports, head);
@@ -85,7 +87,9 @@ pub(crate) async fn load(
             }
             Some(Part::Tail(tail)) => break tail,
             Some(Part::Head(_)) | None => {
-                return Err(Status::data_loss("the snapshot ended before its final part"));
+                return Err(Status::data_loss(
+                    "the snapshot ended before its final part",
+                ));
             }
         }
     };

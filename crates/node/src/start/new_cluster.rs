@@ -94,8 +94,10 @@ pub fn begin_new_cluster(
         next.ok_or_else(|| {
             Fault::new(
                 BEGINNING,
-                format!("a revision, term or server id is {number}, which is too large to \
-                    increment"),
+                format!(
+                    "a revision, term or server id is {number}, which is too large to \
+                    increment"
+                ),
             )
         })
     };

@@ -9,8 +9,7 @@ use super::DataDirectoryProblem;
 
 const START: &str =
     "start the server: it finds the secret, rewrites the file and keeps any damaged copy";
-const RENAME: &str =
-    "rename the file to cluster-secrets.old: the server will still look there when it needs a \
+const RENAME: &str = "rename the file to cluster-secrets.old: the server will still look there when it needs a \
      secret";
 
 /// Reports a file that is unreadable, or lacks the secret with the fingerprint that the state names.

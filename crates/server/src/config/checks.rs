@@ -258,8 +258,7 @@ pub(super) fn http(
     check_address(&listen).map_err(of("http_listen"))?;
     let proxies = proxies.unwrap_or_else(|| LOOPBACK.map(str::to_owned).into());
     if proxies.is_empty() {
-        let reason =
-            "the list is empty, so nothing could connect; omit the setting to allow proxies on \
+        let reason = "the list is empty, so nothing could connect; omit the setting to allow proxies on \
              this host";
         return Err(invalid(PROXIES, reason));
     }

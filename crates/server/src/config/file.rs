@@ -126,8 +126,13 @@ fn misplaced(key: &str) -> Option<String> {
     }
     let tables = TABLES.iter().filter(|(_, keys)| keys.contains(&key));
     let headings: Vec<_> = tables.map(|(name, _)| format!("`[{name}]`")).collect();
-    (!headings.is_empty()).then(|| format!("it belongs under the table header \
-        {}", headings.join(" or ")))
+    (!headings.is_empty()).then(|| {
+        format!(
+            "it belongs under the table header \
+        {}",
+            headings.join(" or ")
+        )
+    })
 }
 
 /// Returns the valid key that is most similar to an unknown one, if the user probably meant it.
@@ -290,7 +295,10 @@ mod tests {
                 "[tls]\nurl = \"https://id.example.org\"",
                 "`tls.url`; move its line up, above `[tls]`",
             ),
-            ("[tls]\nfrom = \"a\"", "it belongs under the table header `[mail]`"),
+            (
+                "[tls]\nfrom = \"a\"",
+                "it belongs under the table header `[mail]`",
+            ),
             (
                 "zzz = 5",
                 "unknown key `zzz`; valid keys here: name, data_dir",

@@ -248,8 +248,10 @@ impl Providers<'_> {
 #[must_use]
 pub fn why_not_fetched(preset: Preset, keys: &str) -> Option<&'static str> {
     if preset == Preset::Github {
-        Some("GitHub publishes no endpoints or keys, so the settings can only be tested by logging \
-            in")
+        Some(
+            "GitHub publishes no endpoints or keys, so the settings can only be tested by logging \
+            in",
+        )
     } else if !keys.is_empty() {
         Some("the keys are stored in Quorid, so they can only be tested with a workload token")
     } else {

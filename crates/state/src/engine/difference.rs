@@ -96,7 +96,9 @@ impl ReadView {
         }
         for ((since, item), copy) in model.copies() {
             if self.copies_of(*since, &item.object)?.get(item) != Some(copy) {
-                return Ok(Some("the record of an object provisioned to a SCIM target differs"));
+                return Ok(Some(
+                    "the record of an object provisioned to a SCIM target differs",
+                ));
             }
         }
         for (id, token) in model.tokens() {

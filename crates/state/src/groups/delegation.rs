@@ -98,10 +98,7 @@ fn decode_notice(key: &[u8]) -> Result<Notice, Fault> {
 }
 
 fn decode(bytes: &[u8]) -> Result<Request, Fault> {
-    load(
-        proto::MembershipRequest::decode(bytes)
-            .or_fault("reading a stored membership request")?,
-    )
+    load(proto::MembershipRequest::decode(bytes).or_fault("reading a stored membership request")?)
 }
 
 stored_struct! { Request as MembershipRequest { key, reason, state, time as time_ms } }

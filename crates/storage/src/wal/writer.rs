@@ -135,7 +135,9 @@ impl LogWriter {
     pub(super) fn send(&self, flush: LogFlush, done: RaftLogFlushCallback) -> io::Result<()> {
         match &self.running {
             Some((queue, _)) if queue.send((flush, done)).is_ok() => Ok(()),
-            Some(_) | None => Err(io::Error::other("the thread that writes the log has stopped")),
+            Some(_) | None => Err(io::Error::other(
+                "the thread that writes the log has stopped",
+            )),
         }
     }
 

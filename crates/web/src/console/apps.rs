@@ -385,8 +385,10 @@ fn apis(reading: &Reader, machine: &DirectoryObject) -> Result<PageSection, Serv
         ]
     });
     Ok(PageSection::new("APIs")
-        .lead("The application gets the scopes granted to its groups. Each API's page lists \
-            these groups.")
+        .lead(
+            "The application gets the scopes granted to its groups. Each API's page lists \
+            these groups.",
+        )
         .table(HtmlTable::new(&["API", "URL"], "", rows))
         .action(PageAction {
             name: "Change its groups",

@@ -80,9 +80,10 @@ fn value(role: Role) -> AttributeValue {
 
 pub(super) async fn page(visit: &Visit) -> Result<Page, ServiceError> {
     let reading = visit.reading().await?;
-    let mut page = Page::new("Roles")
-        .lead("Users inherit roles from all their groups. To give a user a role, add them to a \
-            group that grants it.");
+    let mut page = Page::new("Roles").lead(
+        "Users inherit roles from all their groups. To give a user a role, add them to a \
+            group that grants it.",
+    );
     if visit.query.get("done") == "saved" {
         page = page.with_success("Saved.");
     }

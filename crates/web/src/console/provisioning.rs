@@ -180,8 +180,10 @@ fn bind_options(form: &mut BoundFields<'_>, options: &mut ScimOptions) {
         .input(FormInputType::choice(USER_NAMES));
     form.flag("no_groups", "Send users only", &mut options.no_groups);
     form.flag("adopt", "Adopt existing users", &mut options.adopt)
-        .help("Takes over active users and groups that already exist in the app, if their names \
-            match.");
+        .help(
+            "Takes over active users and groups that already exist in the app, if their names \
+            match.",
+        );
     form.flag("delete", "Delete after a purge", &mut options.delete)
         .help("Otherwise, users in the app are only deactivated.");
     form.flag(

@@ -27,8 +27,7 @@ use crate::shared::{
 };
 
 /// Advice for a key that is shown once.
-pub(crate) const KEY_ADVICE: &str =
-    "save this key now, somewhere other than this host: no server has a copy, and backups cannot \
+pub(crate) const KEY_ADVICE: &str = "save this key now, somewhere other than this host: no server has a copy, and backups cannot \
      be decrypted without it";
 /// Interval at which `now` asks for the result. The servers cache their reports as long.
 const ASK_EVERY: Duration = Duration::from_secs(1);

@@ -162,7 +162,9 @@ pub(super) fn explain_missing_leader(
             view.term
         );
         let failure = CommandFailure::unavailable(Cause::NoLeader, message);
-        return Some(failure.hint("quorid cluster leader --watch, to see when a leader is elected"));
+        return Some(
+            failure.hint("quorid cluster leader --watch, to see when a leader is elected"),
+        );
     }
     let message = format!(
         "no leader is known: {} of {} voters are not responding ({}); changes and linearizable reads need a majority",
@@ -307,11 +309,13 @@ fn lease_line(members: &[ClusterMemberStatus]) -> Option<String> {
     let able =
         statuses().filter(|status| status.level >= quorid_directory::FeatureLevel::LIFECYCLE.0);
     let apart_ms = able.filter_map(|status| status.round_trip_ms).max()?;
-    (apart_ms >= FAR_APART_MS).then(|| format!(
-        "round trips between the servers take up to {apart_ms} ms; read leases let each server \
+    (apart_ms >= FAR_APART_MS).then(|| {
+        format!(
+            "round trips between the servers take up to {apart_ms} ms; read leases let each server \
          answer reads locally, but make changes take longer; to enable them: quorid cluster \
          settings --set read_lease=2s"
-    ))
+        )
+    })
 }
 
 /// Warning about time-outs that are too short for the distance between the servers, with the preset to take.

@@ -69,8 +69,12 @@ impl ImportBlockStorage for EncryptedSpool {
     }
 
     fn read(&mut self, number: usize) -> io::Result<Vec<u8>> {
-        let failed = |why: String| io::Error::other(format!("cannot read the import's temporary \
-            file: {why}"));
+        let failed = |why: String| {
+            io::Error::other(format!(
+                "cannot read the import's temporary \
+            file: {why}"
+            ))
+        };
         let mut block = match &self.blocks[number] {
             EncryptedBlock::InMemory(block) => block.clone(),
             EncryptedBlock::InFile { offset, bytes } => {

@@ -131,8 +131,10 @@ pub(super) async fn take_floating_ip(floating: &FloatingIp, config: &Path, out: 
     let until = Instant::now() + FLOATING_IP_TIMEOUT;
     while !is_local(address) {
         if Instant::now() >= until {
-            return out.warn(&format!("keepalived has not assigned {address} to this host; see the \
-                keepalived log, and check that no other host has the address"));
+            return out.warn(&format!(
+                "keepalived has not assigned {address} to this host; see the \
+                keepalived log, and check that no other host has the address"
+            ));
         }
         sleep(Duration::from_millis(100)).await;
     }

@@ -258,8 +258,10 @@ impl<'a> LostChangeWriter<'a> {
         for attribute in conflicts {
             self.warn(
                 effect,
-                &format!("{attribute} keeps its value in the cluster; the salvaged value is not \
-                    applied"),
+                &format!(
+                    "{attribute} keeps its value in the cluster; the salvaged value is not \
+                    applied"
+                ),
             );
         }
         let mut password = PasswordChange::Keep;
@@ -415,8 +417,10 @@ impl<'a> LostChangeWriter<'a> {
                     let name = &member.display_name;
                     self.warn(
                         effect,
-                        &format!("the membership of {name} is left unchanged, because it has since \
-                            been changed in the cluster"),
+                        &format!(
+                            "the membership of {name} is left unchanged, because it has since \
+                            been changed in the cluster"
+                        ),
                     );
                 }
                 continue;

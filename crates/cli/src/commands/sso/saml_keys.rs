@@ -51,7 +51,7 @@ async fn add(_: NoArgs, context: &Context) -> CommandResult {
     let count = context.client.sso().await?.saml_keys.len();
     if count == SsoConfiguration::SAML_KEYS_MAX {
         return Err(
-            CommandFailure::usage("a second SAML key already exists").hint("quorid sso show"),
+            CommandFailure::usage("a second SAML key already exists").hint("quorid sso show")
         );
     }
     let change = ChangeSsoRequest {

@@ -29,11 +29,16 @@ impl FloatingIp {
     /// Without `interface`, uses the one whose subnet has the address.
     pub(crate) fn new(address: Ipv4Addr, interface: Option<String>) -> CommandResult<Self> {
         let routes = || fs::read_to_string("/proc/net/route").unwrap_or_default();
-        let interface = interface.or_else(|| interface_of(address, &routes())).ok_or_else(|| {
-            CommandFailure::usage(format!("{address} is not in any subnet of this host"))
-                .hint(format!("another address, or set it up later with: quorid keepalived \
-                    {address} --interface NAME --install"))
-        })?;
+        let interface = interface
+            .or_else(|| interface_of(address, &routes()))
+            .ok_or_else(|| {
+                CommandFailure::usage(format!("{address} is not in any subnet of this host")).hint(
+                    format!(
+                        "another address, or set it up later with: quorid keepalived \
+                    {address} --interface NAME --install"
+                    ),
+                )
+            })?;
         Ok(Self { address, interface })
     }
 

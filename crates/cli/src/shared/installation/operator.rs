@@ -47,9 +47,10 @@ impl ClientDirOption {
                 "a client configuration for a cluster already exists: {}",
                 config.display()
             );
-            return Err(CommandFailure::usage(why)
-                .hint("--client-dir DIR with another directory, then pass --config DIR/client.toml \
-                    to later commands"));
+            return Err(CommandFailure::usage(why).hint(
+                "--client-dir DIR with another directory, then pass --config DIR/client.toml \
+                    to later commands",
+            ));
         }
         Ok(OperatorCredentialsFolder { dir, replaces })
     }

@@ -251,9 +251,9 @@ impl Mappers<'_, '_> {
             return Ok(());
         };
         if config.has("id.token.claim") && audience != self.source.client_id {
-            self.client.record.note(format!(
-                "gets ID tokens without the audience `{audience}`"
-            ));
+            self.client
+                .record
+                .note(format!("gets ID tokens without the audience `{audience}`"));
         }
         if audience.starts_with(['[', '{']) {
             return Err("its audience begins with a bracket".to_owned());

@@ -99,8 +99,10 @@ fn check_registration(
     {
         let why =
             format!("`{name}` would become public, and its tokens would work without its secret");
-        let hint = format!("another name; or make the app public first: quorid app modify {name} \
-            --public");
+        let hint = format!(
+            "another name; or make the app public first: quorid app modify {name} \
+            --public"
+        );
         return Err(Error::invalid(why).hint(hint));
     }
     let is_stored = before.is_set(ALLOWS_REGISTRATION) && !before.is_set(ASKS_CONSENT);

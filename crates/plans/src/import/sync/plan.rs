@@ -267,7 +267,8 @@ impl Planner {
                 && exits.iter().any(|exit| exit.needs_approval && exit.is_loss) =>
             {
                 "users are missing, and may be on another server that an LDAP referral points \
-                 to".to_owned()
+                 to"
+                .to_owned()
             }
             None if count <= threshold => return Ok(()),
             None => format!("{count} users would be disabled or leave a group"),

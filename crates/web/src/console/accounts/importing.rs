@@ -209,9 +209,8 @@ pub(crate) async fn upload(web: &Arc<Web>, head: &Parts, body: Body) -> Response
     };
     let [Some(maps), Some(ignored)] = ["map", "ignore"].map(|name| options(visit.form.get(name)))
     else {
-        let why = format!(
-            "Enter at most {OPTIONS_MAX} columns. For more columns, run quorid import."
-        );
+        let why =
+            format!("Enter at most {OPTIONS_MAX} columns. For more columns, run quorid import.");
         return FORM.refuse(&visit, StatusCode::UNPROCESSABLE_ENTITY, &why);
     };
     let upload = UploadedImportFile {

@@ -107,8 +107,10 @@ fn scopes(
         ..HtmlFormField::new("scope", "Scope", visit.form.get("scope"))
     };
     section
-        .lead("Users and M2M applications get the scopes granted to their groups. They need at \
-            least one scope to get a token.")
+        .lead(
+            "Users and M2M applications get the scopes granted to their groups. They need at \
+            least one scope to get a token.",
+        )
         .form(form(visit, api, picker, scope, "Grant scope"))
 }
 

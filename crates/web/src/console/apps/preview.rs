@@ -57,7 +57,9 @@ pub(super) async fn section(
         let apis = apis.map(|api| (api.text(API_ADDRESS), display_name(api)));
         fields.push(HtmlFormField {
             input: FormInputType::choice(
-                [("", "not specified in the request")].into_iter().chain(apis),
+                [("", "not specified in the request")]
+                    .into_iter()
+                    .chain(apis),
             ),
             ..field("resource", "API")
         });

@@ -34,8 +34,10 @@ pub(crate) async fn answer(visit: &Visit, id: ObjectId) -> Result<Reply, Service
         ..PageForm::default()
     };
     let page = Page::new(format!("Rule of {}", group.name()))
-        .lead("A rule decides which users are in the group. Users are added and removed as their \
-            attributes change.")
+        .lead(
+            "A rule decides which users are in the group. Users are added and removed as their \
+            attributes change.",
+        )
         .link("Cancel", Url::Group(id))
         .section(PageSection::default().form(form));
     let Some(rule) = entered else {

@@ -71,7 +71,10 @@ impl Draft {
                 "Issuer",
                 "If you change the issuer, existing account links stop working.",
             ),
-            Preset::Entra => ("Tenant", "The directory (tenant) ID, or the full issuer URL."),
+            Preset::Entra => (
+                "Tenant",
+                "The directory (tenant) ID, or the full issuer URL.",
+            ),
             Preset::Oidc | Preset::Adfs | Preset::Okta | Preset::Keycloak => (
                 "Issuer",
                 "The part of the URL before /.well-known/openid-configuration.",
@@ -125,8 +128,10 @@ impl Draft {
             permissions.extend(is_given.then_some(permission));
         }
         form.text("links_by", "Link by external ID", &mut settings.links_by)
-            .help("Links a login to the user whose external ID equals a claim. Enter the claim \
-                and the SCIM client that created the users, such as oid=entra-scim.");
+            .help(
+                "Links a login to the user whose external ID equals a claim. Enter the claim \
+                and the SCIM client that created the users, such as oid=entra-scim.",
+            );
         form.words("scopes", "Additional scopes", &mut settings.scopes)
             .first_of("Advanced")
             .help("Separated by spaces, such as groups.");
@@ -144,8 +149,10 @@ impl Draft {
         }
         form.text("keys", "Public keys", &mut settings.keys)
             .input(FormInputType::Lines)
-            .help("The issuer's JSON Web Key Set. Use this for workload tokens if the servers \
-                cannot reach the issuer.");
+            .help(
+                "The issuer's JSON Web Key Set. Use this for workload tokens if the servers \
+                cannot reach the issuer.",
+            );
         if let Some(field) = confirmation::field(visit) {
             form.add(field).first_of("Confirmation");
         }

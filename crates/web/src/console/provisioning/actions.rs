@@ -244,8 +244,10 @@ pub(crate) async fn plan(visit: &Visit, app: ObjectId) -> Result<Reply, ServiceE
     };
     let lists_namesakes = visit.query.find("existing").is_some();
     let page = if lists_namesakes {
-        Page::new("Existing users").lead("As of the last comparison, these users have an active \
-            app account that is not managed by Quorid.")
+        Page::new("Existing users").lead(
+            "As of the last comparison, these users have an active \
+            app account that is not managed by Quorid.",
+        )
     } else {
         Page::new("Dry run").lead("This is a preview of what would be sent next. Nothing was sent.")
     };

@@ -22,8 +22,10 @@ use crate::{
 /// Shows the state of the backups, or asks for one now.
 pub(crate) async fn answer(visit: &Visit) -> Result<Reply, ServiceError> {
     let mut page = Page::new("Backups")
-        .lead("If all hosts are lost, you can restore everything from an encrypted backup and \
-            its key: quorid init --from-backup")
+        .lead(
+            "If all hosts are lost, you can restore everything from an encrypted backup and \
+            its key: quorid init --from-backup",
+        )
         .button("Edit settings", Url::BackupSettings);
     if visit.is_form() {
         let request = ChangeSiteRequest {

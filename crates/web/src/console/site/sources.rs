@@ -160,8 +160,10 @@ pub(crate) async fn sync(visit: &Visit, name: &str) -> Result<Reply, ServiceErro
     let mut bound = BoundFields::new(visit.is_form().then_some(&visit.form));
     if let Some(losses) = preview.map(|run| run.losses).filter(|losses| *losses > 0) {
         // The value is the number that the admin saw, so a later preview cannot raise it.
-        let label = format!("Approve the number of users who will lose access, as previewed: \
-            {losses}");
+        let label = format!(
+            "Approve the number of users who will lose access, as previewed: \
+            {losses}"
+        );
         bound
             .add(HtmlFormField::new("approve", &label, losses.to_string()))
             .input(FormInputType::Checkbox { is_checked: false })
@@ -170,9 +172,11 @@ pub(crate) async fn sync(visit: &Visit, name: &str) -> Result<Reply, ServiceErro
     let mut adopt = false;
     bound
         .flag("adopt", "Adopt existing users", &mut adopt)
-        .help("Links directory entries to matching accounts, even if those accounts can already \
+        .help(
+            "Links directory entries to matching accounts, even if those accounts can already \
             log in. Anyone who knows an entry's password can then log in to that account, so \
-            preview this first.");
+            preview this first.",
+        );
     let form = PageForm {
         to: Url::SyncSource(name).into(),
         fields: bound.fields,

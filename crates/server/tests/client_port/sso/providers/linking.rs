@@ -309,7 +309,11 @@ async fn a_deleted_person_gets_no_new_account() {
         .await
         .expect("deleted");
     let renamed = with(person("ben"), json!({ "email": "ben2@example.org" }));
-    assert_page(site.log_in(&renamed).await, 403, "cannot log in to your account");
+    assert_page(
+        site.log_in(&renamed).await,
+        403,
+        "cannot log in to your account",
+    );
     assert_eq!(site.account("ben2").await, None);
 }
 

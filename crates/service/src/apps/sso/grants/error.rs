@@ -63,8 +63,10 @@ pub enum GrantError {
     #[error("the subject_token was rejected: {0}")]
     SubjectToken(GrantRefusal),
     /// An exchange would give more than its subject token has.
-    #[error("a token exchange can only grant a scope if the subject_token has a scope with the \
-        same name")]
+    #[error(
+        "a token exchange can only grant a scope if the subject_token has a scope with the \
+        same name"
+    )]
     Widened,
     /// No record stands for the token, so nothing can end it alone.
     #[error(
