@@ -38,8 +38,8 @@ const REMOVE_EXAMPLES: &str = "\
 Examples:
   quorid source remove corp
 
-Users and groups are kept, and disabled users stay disabled. Users from an LDAP source must reset their password before they can log in with one,
-unless it was stored with --store-passwords.";
+Users and groups are kept, and disabled users stay disabled. Users from an LDAP source must reset their password
+before they can log in with one, unless it was stored with --store-passwords.";
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum SourceCommand {

@@ -206,8 +206,8 @@ pub const OPTIONS: &[AppOption] = &[
         flag: Some(Flag {
             key: "registration",
             title: "registration",
-            help: "Give this app's client ID to clients that register dynamically with its redirect URIs; this makes \
-                the app public and requires user consent",
+            help: "Use this app for dynamic client registration: clients with matching redirect URIs get its client \
+                ID. The app becomes a public client and requires user consent",
             heading: Some(heading::CLIENT_IDS),
             takes_value: false,
         }),
@@ -280,8 +280,8 @@ pub const OPTIONS: &[AppOption] = &[
         flag: Some(Flag {
             key: "saml_strict",
             title: "SAML strict",
-            help: "Reject requests that cannot be satisfied, and take indexes and attributes from metadata [default: \
-                true for a new app]",
+            help: "Reject SAML requests with unsupported options instead of ignoring the options, and use the ACS \
+                indexes and attributes in the app's metadata [default: true for a new app]",
             heading: Some(heading::SAML),
             takes_value: true,
         }),
@@ -462,8 +462,8 @@ pub const OPTIONS: &[AppOption] = &[
         flag: Some(Flag {
             key: "endpoint_audience",
             title: "endpoint audience",
-            help: "Accept the token endpoint as aud in client assertions; another server that the client uses could \
-                then impersonate the client here",
+            help: "Accept client assertions whose aud is the token endpoint URL. Risk: if the client also uses \
+                another authorization server, that server could impersonate the client",
             heading: Some(heading::APIS),
             takes_value: true,
         }),

@@ -32,8 +32,8 @@ pub(crate) const ENABLE_EXAMPLES: &str = "\
 Examples:
   quorid user enable ana                  ana can log in again, with the same password
 
-This enables the account, whoever disabled it. If a source or SCIM client still lists the user as inactive, it will disable the
-account again. The output names any such source or client.";
+This enables the account, whoever disabled it. If a source or SCIM client still lists the user as inactive, it will
+disable the account again. The output names any such source or client.";
 
 #[derive(Args, Debug)]
 pub(crate) struct ActivationArgs {

@@ -27,8 +27,8 @@ use crate::shared::{
 };
 
 /// Advice for a key that is shown once.
-pub(crate) const KEY_ADVICE: &str = "save this key now, somewhere other than this host: no server has a copy, and backups cannot \
-     be decrypted without it";
+pub(crate) const KEY_ADVICE: &str = "save this key now, somewhere other than this host: no server has a copy, \
+     and backups cannot be decrypted without it";
 /// Interval at which `now` asks for the result. The servers cache their reports as long.
 const ASK_EVERY: Duration = Duration::from_secs(1);
 /// Time after which `now` stops waiting.

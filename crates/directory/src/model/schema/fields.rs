@@ -203,7 +203,7 @@ const FIELDS: &[Field] = {
         field(Provider, "provider_client_id", "Client ID"),
         field(Provider, "provider_scope", "Scopes"),
         field(Provider, "provider_admits", "Required claims")
-            .hint("Such as hd=example.org, one per line."),
+            .hint("One per line, for example hd=example.org."),
         field(Provider, "provider_creates", "Create users")
             .hint("Admitted users get an account at their first login."),
         field(Provider, "provider_links_by", "Link by claim").hint(

@@ -115,7 +115,7 @@ fn form_fields(
     let mut bound = BoundFields::new(visit.is_form().then_some(&visit.form));
     bound
         .text("server", "Host and port", &mut mail.server)
-        .help("Such as mail.example.org:587. Leave it empty to turn off email.");
+        .help("For example, mail.example.org:587. Leave it empty to turn off email.");
     bound
         .text("tls", "Encryption", &mut mail.tls)
         .input(FormInputType::choice([
@@ -125,7 +125,7 @@ fn form_fields(
         ]));
     bound
         .text("from", "Sender", &mut mail.from)
-        .help("Such as id@example.org.");
+        .help("For example, id@example.org.");
     bound
         .text("user", "Username", &mut mail.user)
         .help("Leave it empty if the SMTP server needs no login.");
