@@ -12,7 +12,7 @@ use quorid_api::{Endpoint, proto};
 use quorid_directory::{ObjectKind, SearchFilter, has_second_factor};
 use quorid_net::tls::client_config_probe;
 use quorid_oidc::OidcIssuerUrl;
-use quorid_service::{Caller, ReadConsistency, ServiceError};
+use quorid_service::{Caller, ReadConsistency, ServiceError, SsoAvailability};
 use tokio::time::timeout;
 
 pub use self::findings::{Check, Status, Topic};
@@ -81,10 +81,15 @@ impl Frontend {
             }
         }
         admins.retain(|admin| !has_second_factor(admin));
+        let backup_keys = self.backup_recipients(&report)?;
         let now = self.clock.now();
         Ok(findings::judge(&Facts {
             now,
             has_leader: all.cluster.leader.is_some(),
+            lacks_secret: matches!(
+                self.service.sso().availability(),
+                Ok(SsoAvailability::SecretMissing)
+            ),
             host: url.map(|url| url.host().to_owned()),
             dns,
             servers,
@@ -99,7 +104,8 @@ impl Frontend {
                 .ca_key
                 .iter()
                 .any(|key| self.expiry.trusts(&key.ca_fingerprint)),
-            backup_key_opens_ca: stored.is_sealed_to(&self.backup_recipients(&report)?),
+            has_backup_key: !backup_keys.is_empty(),
+            backup_key_opens_ca: stored.is_sealed_to(&backup_keys),
             backup_gap: self.backup_gap(&report.places),
             archive_problem: report.places.iter().find_map(|place| {
                 Some(format!(

@@ -169,6 +169,10 @@ async fn an_unencrypted_backup_restores_apps_apis_and_machines_and_needs_new_key
 
     let shown = directory.succeed(&["sso", "show"]);
     assert!(shown.contains("`quorid sso rekey`"), "{shown}");
+    let doctor = directory.run(&["doctor"]);
+    let checks = String::from_utf8_lossy(&doctor.stdout);
+    assert!(checks.contains("the cluster secret is missing"), "{checks}");
+    assert!(!checks.contains("sso init"), "{checks}");
     let renewed = json(&directory.succeed(&["sso", "rekey", "--yes", "--output", "json"]));
     assert_eq!(renewed["ready"], true);
     assert_eq!(show(&directory), apps);

@@ -11,6 +11,7 @@ use crate::certificates::sentence;
 /// Maximum number of names in a finding.
 const NAMES_MAX: usize = 5;
 const FAILOVER_PAGE: &str = "docs/operations/failover.md";
+const SECRET_PAGE: &str = "docs/operations/backup.md#the-cluster-secret-is-missing";
 
 use crate::backups::DRILL;
 
@@ -69,6 +70,8 @@ pub enum Status {
 pub(super) struct Facts {
     pub(super) now: Time,
     pub(super) has_leader: bool,
+    /// Whether this server cannot decrypt the keys for single sign-on.
+    pub(super) lacks_secret: bool,
     /// Host name of the public URL.
     pub(super) host: Option<String>,
     /// Its addresses.
@@ -80,6 +83,7 @@ pub(super) struct Facts {
     pub(super) acme: Option<AcmeStatus>,
     pub(super) expiring: Vec<Expiring>,
     pub(super) has_ca_key: bool,
+    pub(super) has_backup_key: bool,
     pub(super) backup_key_opens_ca: bool,
     pub(super) backup_gap: Option<&'static str>,
     pub(super) backup_error: Option<BackupPlace>,
@@ -243,13 +247,26 @@ fn quorum(facts: &Facts) -> Finding {
     ))
 }
 
-fn public_url(facts: &Facts) -> Finding {
-    let Some(host) = &facts.host else {
-        return problem(
+/// Explains why no public URL is served.
+fn sso_unavailable(facts: &Facts) -> Finding {
+    if facts.lacks_secret {
+        problem(
+            Status::Failed,
+            "single sign-on does not work, because the cluster secret is missing",
+            format!("see {SECRET_PAGE}"),
+        )
+    } else {
+        problem(
             Status::Todo,
             "there is no public URL",
             "quorid sso init URL",
-        );
+        )
+    }
+}
+
+fn public_url(facts: &Facts) -> Finding {
+    let Some(host) = &facts.host else {
+        return sso_unavailable(facts);
     };
     for (name, own) in facts.certificates() {
         if !own.port_error.is_empty() {
@@ -296,11 +313,7 @@ fn public_url(facts: &Facts) -> Finding {
 
 fn failover(facts: &Facts) -> Finding {
     let Some(host) = &facts.host else {
-        return problem(
-            Status::Todo,
-            "there is no public URL",
-            "quorid sso init URL",
-        );
+        return sso_unavailable(facts);
     };
     let set_up =
         format!("on each host: quorid keepalived ADDRESS --install; or see {FAILOVER_PAGE}");
@@ -439,11 +452,16 @@ fn certificates(facts: &Facts) -> Finding {
 
 fn ca_recovery(facts: &Facts) -> Finding {
     if !facts.has_ca_key {
+        let first = if facts.has_backup_key {
+            ""
+        } else {
+            "quorid backup set --new-key; "
+        };
         problem(
             Status::Warning,
             "the CA key is not stored in the cluster, so it will be lost if the host that has \
              ca.key is lost",
-            facts.manage_command(),
+            format!("{first}{}", facts.manage_command()),
         )
     } else if !facts.backup_key_opens_ca {
         problem(
@@ -504,7 +522,7 @@ fn email(facts: &Facts) -> Finding {
         problem(
             Status::Todo,
             "no admin has an email address, so no one receives expiry warnings",
-            "quorid modify NAME --set mail=ADDRESS",
+            "quorid user modify NAME --set email=ADDRESS",
         )
     } else {
         Ok("every server has email settings".to_owned())

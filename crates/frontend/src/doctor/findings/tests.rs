@@ -33,6 +33,7 @@ fn healthy() -> Facts {
         dns: vec![address(100)],
         servers: (1..=3).map(server).collect(),
         has_ca_key: true,
+        has_backup_key: true,
         backup_key_opens_ca: true,
         has_site_email: true,
         has_admin_email: true,
@@ -226,4 +227,19 @@ fn sources_are_checked_only_if_one_exists() {
         let check = check(&facts).unwrap();
         assert_eq!((check.status, check.fix.as_str()), (status, fix));
     }
+}
+
+#[test]
+fn the_ca_key_cannot_be_stored_before_there_is_a_backup_key() {
+    let fix = |has_backup_key| {
+        let checks = judge(&Facts {
+            has_ca_key: false,
+            has_backup_key,
+            ..healthy()
+        });
+        let check = checks.iter().find(|check| check.topic == Topic::CaRecovery);
+        check.unwrap().fix.clone()
+    };
+    assert!(fix(false).starts_with("quorid backup set --new-key"));
+    assert!(!fix(true).contains("--new-key"));
 }
