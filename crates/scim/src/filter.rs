@@ -348,7 +348,7 @@ mod tests {
             ("(title pr", "position 10: expected `)`"),
             ("title pr title pr", "position 10: expected `and`"),
             ("emails[type eq 1", "position 17: expected `]`"),
-            (deep.as_str(), "16 deep"),
+            (deep.as_str(), "16 levels deep"),
             (many.as_str(), "32 conditions"),
         ] {
             let refusal = filter(text).expect_err(text);

@@ -200,7 +200,7 @@ async fn a_damaged_file_is_not_synchronised() {
         (whole.replace("lisbon", ""), "--approve 5"),
         (whole.replace("p4,P", "p4,P,Q"), "line 6"),
         (whole.replace("e4", "e3"), "has the same user"),
-        (whole.replace("e4", "e9"), "another employee number"),
+        (whole.replace("e4", "e9"), "different employee number"),
         (format!("{whole}kim,Kim,,,\n"), "managed by keycloak:office"),
         (whole.replace("e4,Sales,lisbon", "e4"), "3 of 5 fields"),
         (whole.replace("p4,P,e4", "a b!,P,e7"), "line 6"),

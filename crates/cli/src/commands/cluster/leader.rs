@@ -176,7 +176,7 @@ mod tests {
         );
         assert_eq!(
             told.to_text(),
-            "2026-11-22T11:00:00Z  term 4  no leader  reported by #9 (asked after s1 fell silent)"
+            "2026-11-22T11:00:00Z  term 4  no leader  reported by #9 (asked after s1 stopped responding)"
         );
     }
 }

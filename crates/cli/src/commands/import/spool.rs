@@ -70,10 +70,7 @@ impl ImportBlockStorage for EncryptedSpool {
 
     fn read(&mut self, number: usize) -> io::Result<Vec<u8>> {
         let failed = |why: String| {
-            io::Error::other(format!(
-                "cannot read the import's temporary \
-            file: {why}"
-            ))
+            io::Error::other(format!("cannot read the import's temporary file: {why}"))
         };
         let mut block = match &self.blocks[number] {
             EncryptedBlock::InMemory(block) => block.clone(),
@@ -136,6 +133,9 @@ mod tests {
         let mut spool = filled(file.reopen().ok());
         file.as_file().write_all_at(b"damage", 0).expect("written");
         let error = blocks(&mut spool).expect_err("damaged").to_string();
-        assert_eq!(error, "the import's temporary file: it is damaged");
+        assert_eq!(
+            error,
+            "cannot read the import's temporary file: it is damaged"
+        );
     }
 }

@@ -45,7 +45,7 @@ async fn a_removed_line_revokes_only_in_a_whole_file_and_is_named_otherwise() {
     };
     let (exit, errors) = directory.try_text(FILE, &["--check"]);
     assert!(
-        exit == Some(0) && errors.contains("leaves out: calls_api, roles"),
+        exit == Some(0) && errors.contains("not in the file: calls_api, roles"),
         "{errors}"
     );
     directory.apply_text(FILE, &[]);
@@ -83,7 +83,7 @@ async fn the_secret_file_of_a_whole_file_ends_the_secret_that_the_first_run_prin
     let printed = wiki["client_secret"].as_str().expect("a secret");
     assert!(directory.accepts_secret(printed).await);
     let (_, errors) = directory.try_text(FILE, &[]);
-    assert!(errors.contains("leaves out: the secrets"), "{errors}");
+    assert!(errors.contains("not in the file: the secrets"), "{errors}");
     directory.apply_text(&whole(FILE), &[]);
     assert!(
         !directory.accepts_secret(printed).await && directory.accepts_secret(super::SECRET).await

@@ -180,7 +180,7 @@ async fn the_page_about_sessions_shows_their_limits() {
     let (server, cookie, _) = start().await;
     let page = server.get_with("/console/sessions", &[&cookie]).await;
     assert!(
-        page.contains("after 1 hour of inactivity, and after 12 hours"),
+        page.contains("after 1 hour of inactivity, and lasts at most 12 hours"),
         "{page}"
     );
     let set = |name: &str, minutes: u64| SettingChange {

@@ -176,6 +176,6 @@ pub(super) fn assert_is(end: End, login_name: &str) {
     assert_page(
         end,
         200,
-        &format!("<bdi>{login_name}</bdi>\n<form method=\"post\" action=\"/console/logout"),
+        &format!("<bdi>{login_name}</bdi>\n<button class=\"quiet\">Log out"),
     );
 }

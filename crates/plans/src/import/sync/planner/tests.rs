@@ -131,8 +131,8 @@ fn a_record_gets_only_its_own_account() {
         (" employee_number=9", "no username", "no username"),
         (
             "ana employee_number=9",
-            "another employee",
-            "another employee",
+            "different employee",
+            "different employee",
         ),
         ("ben employee_number=2", "update", "update"),
         ("zoe employee_number=2", "rename and enable", "update"),
@@ -196,7 +196,7 @@ fn a_migration_matches_by_the_id_at_its_source() {
     for (record, expected) in [
         ("ana source_id=1", "keep"),
         ("anna source_id=1", "update"),
-        ("ana source_id=9", "another id"),
+        ("ana source_id=9", "has a different"),
         ("ben source_id=2", "update"),
     ] {
         let planner = plan(writer(Mode::Migration), &accounts, &[record]);
