@@ -50,6 +50,8 @@ cluster: init create new = quorid init s1 --host HOST
 cluster: join = quorid join TOKEN
 cluster: delete rm leave = quorid cluster remove {}
 cluster: check digest = quorid cluster verify
+user: restore undelete = quorid restore {}
+group: restore undelete = quorid restore group:{}
 group: ls = quorid group list
 group: get members lookup info = quorid group show {}
 group: new = quorid group create {}
@@ -222,7 +224,11 @@ fn too_many(cli: &Command, words: &[String], at: usize) -> Option<String> {
     if let Some(option) = word.strip_prefix("--") {
         let later = named(command, &words[at..]).0;
         let option = option.split('=').next();
-        let is_there = later.get_arguments().any(|it| it.get_long() == option);
+        let has = |long| later.get_arguments().any(|it| it.get_long() == long);
+        if option == Some("email") && has(Some("set")) {
+            return Some("--set email=ADDRESS".to_owned());
+        }
+        let is_there = has(option);
         return (is_there && count == 0)
             .then(|| format!("options of `{}` go after its name", later.get_name()));
     }
@@ -278,6 +284,11 @@ mod tests {
             (&["add", "ben"][..], "quorid user create ben\n"),
             (&["users", "create", "ben"], "quorid user create ben\n"),
             (&["user", "add", "ben"], "quorid user create ben\n"),
+            (&["user", "restore", "ben"], "quorid restore ben\n"),
+            (
+                &["user", "create", "ben", "--email", "b@example.org"],
+                "--set email=ADDRESS\n",
+            ),
             (&["users"], "quorid user list\n"),
             (
                 &["passwd", "ben"],
@@ -341,9 +352,14 @@ mod tests {
                 let mut tips = commands(&cli, &[name.to_owned()], &[(*verb).to_owned()]);
                 // These rows of the table lead elsewhere on purpose.
                 tips.retain(|tip| {
-                    !["quorid init", "quorid join", "quorid cluster revoke admin"]
-                        .iter()
-                        .any(|start| tip.starts_with(start))
+                    ![
+                        "quorid init",
+                        "quorid join",
+                        "quorid restore",
+                        "quorid cluster revoke admin",
+                    ]
+                    .iter()
+                    .any(|start| tip.starts_with(start))
                 });
                 tips.retain(|tip| !tip.starts_with(&format!("quorid {name} ")));
                 assert_eq!(tips, [""; 0], "{name} {verb}");

@@ -150,7 +150,7 @@ impl Impact {
         }
         if !self.tokens.is_empty() {
             warnings.push(format!(
-                "existing tokens of these users stay valid ({}), and may have been created with a password alone; \
+                "these users have tokens ({} in total) that stay valid, and may have been created without MFA; \
                  list them with `quorid token list NAME`, and revoke one with `quorid token revoke ID`",
                 self.tokens.len()
             ));

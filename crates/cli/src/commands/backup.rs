@@ -254,10 +254,19 @@ pub(crate) async fn run(args: CreateBackupArgs, context: &Context) -> CommandRes
     to.finish()?;
     progress.finish_and_clear();
     if has_sso && !wants_secret {
+        let remedy = if args.without_secret {
+            "pass --recipient AGE1... and omit --without-secret"
+        } else {
+            "encrypt the backup with --recipient AGE1..."
+        };
         context.out.warn(&format!(
-            "this backup does not contain the cluster secret, {CONSEQUENCE}; to include it, \
-            pass --recipient AGE1... and omit --without-secret"
+            "this backup does not contain the cluster secret, {CONSEQUENCE}; to include it, {remedy}"
         ));
+    }
+    if file.as_deref() == Some(Path::new("create")) {
+        context.out.warn(
+            "`create` is not a subcommand, so the backup was written to a file named `create`",
+        );
     }
     let (Some(path), Some((checked, bytes))) = (&file, checked) else {
         return Ok(());
@@ -304,8 +313,8 @@ fn to_text(backup: &VerifiedBackupSummary) -> String {
         ""
     };
     let mail = if backup.issuer.is_some() && !backup.has_mail {
-        "\nwithout   email settings: they are backed up only if they were saved with `quorid email \
-         set`"
+        "\nemail     not included: backups contain only email settings that were saved with \
+         `quorid email set`"
     } else {
         ""
     };

@@ -305,4 +305,7 @@ async fn a_subcommand_is_never_the_name_of_a_backup_file() {
     }
     site.json("backup ./list");
     site.json("backup verify list");
+    // Released versions accept this name, so it only gets a warning.
+    let (_, warnings) = site.run("backup create");
+    assert!(warnings.contains("a file named `create`"), "{warnings}");
 }

@@ -28,7 +28,7 @@ impl Kind {
         match self {
             Self::App => "app",
             Self::Api => "API",
-            Self::Machine => "machine",
+            Self::Machine => "M2M app",
         }
     }
 
@@ -37,7 +37,7 @@ impl Kind {
         match self {
             Self::App => "App",
             Self::Api => "API",
-            Self::Machine => "Machine",
+            Self::Machine => "M2M app",
         }
     }
 }

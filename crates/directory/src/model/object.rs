@@ -231,8 +231,8 @@ pub enum SchemaViolation {
     OwnerCycle,
     /// The text is no rule. The cause is not stored, because it depends on the attributes that a server's version knows.
     #[error(
-        "a rule must be a filter, such as department=Sales, and can use a user attribute only if \
-         setting it is restricted to managers"
+        "a rule must be a filter, such as department=Sales, and can refer only to attributes \
+         that no one but managers can set"
     )]
     InvalidRule,
     /// A group would have a rule and another source of members.

@@ -7,5 +7,5 @@ invitation-again-subject = Your invitation to { $site } has a new link
 invitation-again-lead = We have moved our login page from { $from } to { $to }. Use this invitation instead of the earlier one.
 invitation-moved-subject = Your { $site } login has moved
 invitation-moved-lead = We have moved our login page from { $from } to { $to }. Your account and your access stay the same.
-invitation-moved-why = Passkeys only work on the domain where they were created, so your old passkeys and any password have been removed. Set up a new passkey or password to log in again.
+invitation-moved-why = Passkeys only work on the domain where they were created, so your old passkeys have been removed. If you had a password, it has also been removed. Set up a new passkey or password to log in again.
 invitation-moved-button = Set up login

@@ -46,7 +46,7 @@ pub(crate) fn of_refusal(rejected: &Rejected) -> Option<String> {
             )
         }
         Reason::NotPermitted if detail("unconfirmed").is_some() => {
-            "as a user manager, if no host has a local account with that name: quorid modify NAME --set \
+            "as a user manager, if no host has a local account with that name: quorid user modify NAME --set \
              confirmed_login_name=NAME"
         }
         // The message says what to do.
@@ -86,8 +86,8 @@ pub(crate) fn of_refusal(rejected: &Rejected) -> Option<String> {
                 "quorid get reserved, to see when the reservation expires; an admin can release \
                  the name now with quorid free-name"
             }
-            (None, Some(holder)) => &format!("quorid reverse-lookup {holder}"),
-            (None, None) => "quorid get groups --output json",
+            (None, Some(holder)) => &format!("quorid user show {holder}"),
+            (None, None) => "quorid group list --output json",
         },
         Reason::ChangesGone => {
             let floor = detail("floor_revision")?;
@@ -97,11 +97,12 @@ pub(crate) fn of_refusal(rejected: &Rejected) -> Option<String> {
             let id = detail("account_id").or(detail("group_id"))?;
             &format!("quorid history {id}")
         }
-        Reason::DeletedNotFound => "quorid get deleted, to see what can be restored",
+        Reason::DeletedNotFound => "quorid get deleted, then use a name or UUID from that list",
         Reason::NotReserved => "quorid get reserved, to list the reserved names",
         Reason::ChangeNotFound => "quorid changes, to list the changes",
-        Reason::AccountNotFound | Reason::ReferenceInvalid => "quorid user list, to see all users",
-        Reason::GroupNotFound => "quorid get groups, to list the groups",
+        Reason::AccountNotFound => "quorid user list or quorid app list, to see all names",
+        Reason::ReferenceInvalid => "quorid user list, to see all usernames",
+        Reason::GroupNotFound => "quorid group list, to see all groups",
         Reason::UnknownAttribute | Reason::AttributeExists => "quorid schema list",
         _ if rejected.code == quorid_api::Code::Unimplemented => {
             "upgrade all servers to this version, then run: quorid cluster raise-level"

@@ -51,8 +51,8 @@ pub enum InvalidRule {
     Filter(#[from] InvalidSearchFilter),
     /// The filter has a condition that managers do not decide alone.
     #[error(
-        "`{0}` cannot be in a rule: a rule can use a user attribute only if setting it is \
-         restricted to managers, as with department and title"
+        "`{0}` cannot be in a rule: rules can refer only to attributes that no one but managers \
+         can set, such as department and title"
     )]
     Attribute(String),
     /// A value is not in the form in which accounts store it.
