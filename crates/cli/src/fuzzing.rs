@@ -7,3 +7,4 @@ pub mod keycloak_exports;
 pub mod names;
 pub mod operator_files;
 pub mod server_answers;
+pub mod sync_sources;

@@ -4,7 +4,10 @@ use std::collections::BTreeMap;
 
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 
-use crate::{Assertion, AuthnRequest, Certificate, NameFormat, ServiceProvider};
+use crate::{
+    Assertion, AuthnRequest, Certificate, LogoutRequest, NameFormat, QuerySignature,
+    ServiceProvider, reports_logout,
+};
 
 pub(crate) const REQUEST: &str = r#"<p:AuthnRequest xmlns:p="urn:oasis:names:tc:SAML:2.0:protocol"
   xmlns="urn:oasis:names:tc:SAML:2.0:assertion" ID="_1" Version="2.0" ForceAuthn="true"
@@ -33,17 +36,33 @@ pub(crate) const SERVICE_PROVIDER: &str = r#"<?xml version="1.0" encoding="UTF-8
   </SPSSODescriptor>
 </EntityDescriptor>"#;
 
+const LOGOUT_REQUEST: &str = r#"<p:LogoutRequest xmlns:p="urn:oasis:names:tc:SAML:2.0:protocol"
+  xmlns="urn:oasis:names:tc:SAML:2.0:assertion" ID="_1" Version="2.0" Destination="https://id.example.org/"
+  IssueInstant="2026-12-31T12:00:00Z" NotOnOrAfter="2026-12-31T12:05:00Z">
+  <Issuer>urn:wiki</Issuer><NameID>ana</NameID><p:SessionIndex>1</p:SessionIndex>
+</p:LogoutRequest>"#;
+
+const SIGNED_QUERY: &str = "SAMLRequest=AA%3D%3D&RelayState=a+b&Signature=AA%3D%3D\
+    &SigAlg=http%3A%2F%2Fwww.w3.org%2F2001%2F04%2Fxmldsig-more%23rsa-sha256";
+
 /// The initial inputs.
 pub fn seeds() -> Vec<Vec<u8>> {
     let deflated = miniz_oxide::deflate::compress_to_vec(REQUEST.as_bytes(), 6);
-    vec![REQUEST.into(), SERVICE_PROVIDER.into(), deflated]
+    let texts = [REQUEST, SERVICE_PROVIDER, LOGOUT_REQUEST, SIGNED_QUERY];
+    texts.map(Vec::from).into_iter().chain([deflated]).collect()
 }
 
 /// Checks that no input makes a reader panic, and that any text comes back from a response as it went in.
 pub fn check(data: &[u8]) {
     let text = String::from_utf8_lossy(data);
+    let encoded = BASE64_STANDARD.encode(data);
+    if let Ok(request) = LogoutRequest::decode(&encoded) {
+        let _ = request.check("https://id.example.org/", 0);
+    }
     let _ = (
-        AuthnRequest::decode(&BASE64_STANDARD.encode(data)),
+        reports_logout(&encoded),
+        QuerySignature::find(&text),
+        AuthnRequest::decode(&encoded),
         AuthnRequest::decode(&text),
         ServiceProvider::parse(&text),
     );

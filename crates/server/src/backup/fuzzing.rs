@@ -1,12 +1,13 @@
 //! Fuzz target for backup files. The first input byte selects whether the rest is a complete backup
-//! file, the uncompressed content of one, or that of a log segment.
+//! file, the uncompressed content of one, or that of a log segment. The rest is also parsed as a
+//! file name.
 
 use std::{io::Write as _, sync::Arc};
 
 use prost::Message as _;
 use quorid_api::proto::{BackupHead, BackupPart, BackupTail, backup_part::Part};
 use quorid_directory::{
-    AttributeEdit, FeatureLevel, LoginName, ObjectId, ObjectKind, Operation, RealName,
+    AttributeEdit, FeatureLevel, LoginName, ObjectId, ObjectKind, Operation, RealName, Time,
 };
 use quorid_grpc::backup::rows_of;
 use quorid_node::{AppliedEntries, apply_entries};
@@ -18,6 +19,7 @@ use quorid_storage::{
 
 use super::{
     BackupDecryptionKeys, BackupReader, MAGIC, check as check_backup,
+    names::{Made, SegmentName},
     segment::{self, Segment},
 };
 
@@ -32,6 +34,9 @@ pub fn check(data: &[u8]) {
     let Some((kind, bytes)) = data.split_first() else {
         return;
     };
+    if let Ok(name) = str::from_utf8(bytes) {
+        let _ = (Made::named(name, ""), SegmentName::parse(name, "", 0));
+    }
     if kind & SEGMENT != 0 {
         return replay(bytes);
     }
@@ -120,6 +125,10 @@ pub fn seeds() -> Vec<Vec<u8>> {
         secrets: Vec::new(),
     };
     let segment = Segment::new(String::new(), applied, None).encode_to_vec();
+    let names = [
+        Made::at(Time(0), 2, "").name,
+        SegmentName::format("", 1, 2, Time(0)),
+    ];
     let of_each = [empty(), filled].into_iter().flat_map(|state| {
         let content = content_of(&state);
         let file = compressed(MAGIC, &content);
@@ -130,6 +139,7 @@ pub fn seeds() -> Vec<Vec<u8>> {
     });
     of_each
         .chain([[&[SEGMENT], &segment[..]].concat()])
+        .chain(names.map(|name| [&[0], name.as_bytes()].concat()))
         .collect()
 }
 
