@@ -565,7 +565,7 @@ def check_apps(chromium, cluster, issuer, scripts):
         ben.shows(answer)
 
     # The most common mistake: the app sends another redirect URI than the registered one.
-    open_app(ben, app, "an admin who is logged in here", redirect_uri=f"{app.address}/callback/")
+    open_app(ben, app, "log in here as an admin", redirect_uri=f"{app.address}/callback/")
     open_app(ana, app, "Difference", redirect_uri=f"{app.address}/callback/")
     ana.press("Allow this URL")
     ana.shows("Saved.")
