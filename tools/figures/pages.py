@@ -90,7 +90,6 @@ PASSAGES = {
         "**{memory_mib} MiB** of memory for all three servers",
     ],
     "docs/whitepaper.md": [
-        "look up {stale_lookups.others.linearizable} accounts a second, and {stale_lookups} by stale reads",
         "{stale_p50_ms} ms (median), {stale_p99_ms} ms (p99) and {stale_max_ms} ms (maximum)",
         "100,000 accounts take {disk_mib} MiB on disk",
         "a leader after {election_elected_ms} ms",
