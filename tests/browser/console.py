@@ -856,7 +856,7 @@ def check_failover(chromium, cluster):
     ana.shows("Log in")
     report("the leader was killed: nobody is logged out, nothing is lost; a logout holds at every server")
 
-    newest = watching.page.locator("tbody tr").first.filter(has_text="leads").filter(has_not_text=lost)
+    newest = watching.page.locator("tbody tr").first.filter(has_text="is the leader").filter(has_not_text=lost)
     newest.wait_for()
     report(f"who watched saw it without loading the page: {newest.inner_text()!r}")
 

@@ -165,7 +165,7 @@ async fn a_new_machine_gets_the_scopes_that_the_page_of_the_api_grants() {
     let expected = [
         "<i>Billing</i>|API|billing|everybody with a scope|active",
         "portal|OpenID Connect|portal|everybody|active",
-        "reports|Machine|reports|active",
+        "reports|M2M app|reports|active",
     ];
     assert_rows(&console.get("/console/apps/all").await, &expected);
 }

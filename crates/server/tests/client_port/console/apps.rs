@@ -198,7 +198,7 @@ async fn the_page_about_sessions_shows_their_limits() {
     cluster.change_settings(change).await.expect("changed");
     let page = server.get_with("/console/sessions", &[&cookie]).await;
     assert!(
-        page.contains("after 90 minutes of inactivity, and after 7 days"),
+        page.contains("after 90 minutes of inactivity, and lasts at most 7 days"),
         "{page}"
     );
 }
