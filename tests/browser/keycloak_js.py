@@ -11,6 +11,7 @@ from __future__ import annotations
 
 import json
 import os
+import re
 import ssl
 import subprocess
 import tempfile
@@ -37,6 +38,8 @@ SILENT = "<!doctype html><script>parent.postMessage(location.href, location.orig
 def serve(cluster: Cluster, library: Path) -> int:
     """Starts a single-page app, which has its page at every path. Returns its port."""
     files = {"/keycloak.js": ("text/javascript", library.read_text()), "/silent.html": ("text/html", SILENT)}
+    for module in re.findall(r"^import .* from '\./(.*)'", library.read_text(), re.MULTILINE):
+        files[f"/{module}"] = ("text/javascript", (library.parent / module).read_text())
 
     class Handler(BaseHTTPRequestHandler):
         def do_GET(self) -> None:
