@@ -453,9 +453,9 @@ fn certificates(facts: &Facts) -> Finding {
 fn ca_recovery(facts: &Facts) -> Finding {
     if !facts.has_ca_key {
         let first = if facts.has_backup_key {
-            ""
+            String::new()
         } else {
-            "quorid backup set --new-key; "
+            facts.after_sso_init("quorid backup set --new-key; ")
         };
         problem(
             Status::Warning,
@@ -500,7 +500,7 @@ fn backups(facts: &Facts) -> Finding {
         problem(
             Status::Warning,
             gap,
-            "quorid backup show; quorid backup set --bucket URL",
+            facts.after_sso_init("quorid backup show; quorid backup set --bucket URL"),
         )
     } else {
         Ok("a recent backup was verified and would survive the loss of a host".to_owned())
@@ -516,7 +516,7 @@ fn email(facts: &Facts) -> Finding {
             format!(
                 "invitations, password resets and expiry warnings cannot be sent from {without}"
             ),
-            "quorid email set",
+            facts.after_sso_init("quorid email set"),
         )
     } else if !facts.has_admin_email {
         problem(
@@ -613,6 +613,15 @@ impl Facts {
     fn names(&self, matches: impl Fn(&Server) -> bool) -> String {
         let servers = self.servers.iter().filter(|server| matches(server));
         list(servers.map(|server| &server.name))
+    }
+
+    /// Backup and email settings can be stored only after single sign-on is set up.
+    fn after_sso_init(&self, fix: &str) -> String {
+        if self.host.is_none() && !self.lacks_secret {
+            format!("quorid sso init URL; {fix}")
+        } else {
+            fix.to_owned()
+        }
     }
 
     fn manage_command(&self) -> &'static str {

@@ -36,6 +36,33 @@ async fn wait_until_sealed_to(machine: &JoiningTestServerFixture, key: &Path) {
     }
 }
 
+/// Returns the result of one check of `quorid doctor`.
+fn doctor_check(machine: &JoiningTestServerFixture, id: &str) -> Value {
+    let doctor = quorid(&machine.dir).arg("doctor").output().expect("run");
+    assert_eq!(doctor.status.code(), Some(1), "one server is not enough");
+    let doctor: Value = serde_json::from_slice(&doctor.stdout).expect("JSON");
+    let mut checks = doctor["checks"].as_array().expect("checks").iter();
+    checks.find(|check| check["id"] == id).expect(id).clone()
+}
+
+#[test]
+fn the_fix_that_doctor_prints_stores_the_ca_key_on_a_cluster_without_a_public_url() {
+    let folder = tempfile::tempdir().expect("a directory");
+    let machine = JoiningTestServerFixture::new(folder.path().join("first"));
+    let port = free_ports(1).expect("a port")[0];
+    let init = format!("init --host 127.0.0.1 --timing busy --proxy-port {port} --no-backups");
+    let _started = Started::by(&machine, &init);
+
+    let check = doctor_check(&machine, "ca_recovery");
+    assert_eq!(check["status"], "warning", "{check}");
+    let fix = check["fix"].as_str().expect("a fix");
+    for line in fix.replace("URL", "https://id.example.org").split("; ") {
+        operate(&machine, line.strip_prefix("quorid ").expect(line));
+    }
+    let check = doctor_check(&machine, "ca_recovery");
+    assert_eq!(check["status"], "ok", "{check}");
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn the_current_backup_key_recovers_admin_access_and_a_restore_keeps_the_ca() {
     let folder = tempfile::tempdir().expect("a directory");
@@ -95,16 +122,12 @@ async fn the_current_backup_key_recovers_admin_access_and_a_restore_keeps_the_ca
             .contains("does not decrypt")
     );
     recover(&new_key).expect("the current key");
-    let doctor = quorid(&first.dir).arg("doctor").output().expect("run");
-    assert_eq!(doctor.status.code(), Some(1), "one server is not enough");
-    let doctor: Value = serde_json::from_slice(&doctor.stdout).expect("JSON");
     for (id, expected) in [
         ("quorum", "warning"),
         ("certificates", "ok"),
         ("ca_recovery", "ok"),
     ] {
-        let mut checks = doctor["checks"].as_array().expect("checks").iter();
-        let check = checks.find(|check| check["id"] == id).expect(id);
+        let check = doctor_check(&first, id);
         assert_eq!(check["status"], expected, "{check}");
     }
 
