@@ -32,6 +32,8 @@ ONE_MACHINE = "docs/operations/one-machine.md"
 FIRST_CLUSTER = "docs/operations/first-cluster.md"
 LDAP = "docs/integrations/README.md"
 CERTIFICATES = "docs/operations/certificates.md"
+# Its commands need an ACME server, so the suite `first-day` runs them.
+ONE_SERVER = "docs/operations/one-server.md"
 
 # The README and a page both have this command. It takes a minute, so it runs once: in the second order, between other
 # pages. In the first order it would meet an unused machine, as it does everywhere else.
@@ -128,6 +130,8 @@ def check_unmarked_blocks(page: str) -> None:
         mark, command = block["mark"] or "", block["first_line"]
         if re.fullmatch(r"try \S+: run", mark):
             print(f"Skipped: the block `{command}`: `make ldap-test` runs it", flush=True)
+        elif not mark and page == README and f"\n    {command} " in Path(ONE_SERVER).read_text():
+            print(f"Skipped: {command}: `make first-day-test` runs it, with more options", flush=True)
         elif not mark and command.startswith(("quorid ", "make ", "systemctl ", "scp ", "ssh ")):
             sys.exit(f"error: {page} does not say where `{command}` runs; try: tests/pages/run.py --help")
 
