@@ -49,11 +49,7 @@ async fn a_slow_search_is_logged_without_its_values() {
 
     // The command reads page by page.
     directory.succeed(&words("get users --where phone=555*"));
-    let mut count = 0;
-    for server in (0..3).map(|number| Server(&directory.cluster, number)) {
-        let metrics = server.send("/metrics", &[], &[]).await.into_body();
-        let value = between(&metrics, "\nquorid_slow_searches_total ", "\n");
-        count += value.parse::<u64>().expect("a number");
-    }
-    assert_eq!(count, 2);
+    let metrics = server.send("/metrics", &[], &[]).await.into_body();
+    let count = between(&metrics, "\nquorid_slow_searches_total ", "\n");
+    assert_eq!(count, "2");
 }
