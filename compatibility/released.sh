@@ -1,37 +1,26 @@
 #!/usr/bin/env bash
-# Builds the program of a released version from this repository's history, and prints its path.
+# Builds the program of the last release from this repository's history, and prints its path.
 #
-#   released.sh [VERSION]          builds it, unless it is there; the default is $QUORID_RELEASED, or the last release
-#   released.sh --deb [VERSION]    also makes its Debian package, by that version's own script, and prints that path
-#   released.sh --tests [VERSION]  builds its CLI tests instead, and prints the path of its source
-#   released.sh --can [VERSION]    ends with 77 and the reason if there is nothing to build it from
+#   released.sh          builds it, unless it is there or $QUORID_RELEASED names it
+#   released.sh --deb    also makes its Debian package, by that version's own script, and prints that path
+#   released.sh --can    ends with 77 and the reason if there is nothing to build it from
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
-last=0.4.0
-declare -A commits=(
-    [0.1.0]=d7c6f7ed5373a1b84dae2cedaa001d75943195e9
-    [0.2.0]=385408f9131c2ee8405769f7934b179215f3e84f
-    [0.3.0]=ac7736e06ea4a4cd200a6d07a209e48c3f5068cc
-    [0.4.0]=c52e359bb47affe0cef126dc2f322734785dac8c
-)
-# Changes the messages that the last release's tests expect to today's wording.
-reworded=$PWD/compatibility/reworded.patch
+version=0.5.0
+commit=b7ef95c594007aeaf9c3f3c1347dc7aacefd6d02
 # Matches the names of openraft's crates in a lock file.
 openraft_crates='^"(openraft|quorum-set)'
 
 main() {
-    local mode=''
-    case ${1:-} in --deb | --tests | --can) mode=$1 && shift ;; esac
-    if [ -n "${QUORID_RELEASED:-}" ] && [[ -z $mode || $mode == --can ]] && (($# == 0)); then
+    local mode=$*
+    if [[ -n $mode && $mode != --deb && $mode != --can ]]; then
+        echo "Usage: compatibility/released.sh [--deb | --can]" >&2
+        exit 2
+    fi
+    if [[ -n ${QUORID_RELEASED:-} && $mode != --deb ]]; then
         realpath -e -- "$QUORID_RELEASED"
         return
-    fi
-    version=${1:-$last}
-    commit=${commits[$version]:-}
-    if [ -z "$commit" ] || (($# > 1)); then
-        echo "Usage: compatibility/released.sh [--deb | --tests | --can] [VERSION], with one of: ${!commits[*]}" >&2
-        exit 2
     fi
     if ! git cat-file -e "$commit^{commit}" 2>/dev/null; then
         echo "error: this copy has no history with version $version, commit ${commit:0:7}" \
@@ -46,12 +35,6 @@ main() {
     # A second caller waits for the first one's build.
     exec 8>"$released/lock"
     flock 8
-    if [ "$mode" = --tests ]; then
-        work=$released/tests
-        cmp -s "$reworded" "$work/applied.patch" || build_tests >&2
-        echo "$work"
-        return
-    fi
     work=$released/work
     rm -rf "$work"
     trap 'rm -rf "$work"' EXIT
@@ -77,22 +60,6 @@ build() (
         exit 1
     fi
     mv target/debug/examples/released "$released/quorid"
-)
-
-# Builds in the released workspace, whose source stays because the tests read it.
-build_tests() (
-    rm -rf "$work"
-    mkdir "$work"
-    share_dependencies
-    # New timestamps keep Cargo from reusing our own crates from before the release.
-    git archive "$commit" | tar x --touch -C "$work"
-    cd "$work"
-    [ "$version" != "$last" ] || patch --quiet --no-backup-if-mismatch -p1 <"$reworded"
-    QUORID_COMMIT=${commit:0:9} CARGO_TARGET_DIR=target CARGO_INCREMENTAL=0 \
-        cargo test --locked --workspace --test commands --no-run
-    find target/debug/deps -name 'commands-*' -executable -exec mv {} target/debug/commands \;
-    rm -rf target/debug/{.fingerprint,build,deps,quorid}
-    cp "$reworded" applied.patch
 )
 
 openraft_versions() { # args: lock file

@@ -35,8 +35,8 @@ class Cluster:
 
     def __init__(self, program: Path, directory: Path) -> None:
         self.items: dict[str, Json] = {}
-        # The items of the released program; empty while they are being recorded.
-        self.recorded: dict[str, Json] = {}
+        # The values that the items must have; empty while they are being recorded.
+        self.expected: dict[str, Json] = {}
         self.directory = directory
         kept = directory / "kept.json"
         # Secrets, tokens and cookies that the released program gave out.
@@ -201,17 +201,22 @@ class Cluster:
             self.serve(name)
         self.wait_ready()
 
-    def start_from_backup(self, backup: str, key: str) -> None:
+    def start_from_backup(self, backup: str, key: str, *serve_options: str) -> None:
         """Replaces s1 with a server from `quorid init`, which has a new CA and admin certificate."""
         ports = {kind: self.reserve_port() for kind in ("client", "peer", "proxy")}
         options = "--host 127.0.0.1 --timing wan --no-start --dir . --data-dir data --client-dir admin"
         options += "".join(f" --{kind}-port {port}" for kind, port in ports.items())
         self.json("init", "--from-backup", backup, "--identity", key, *options.split())
-        self._environment["QUORID_CONFIG"] = str(self.directory / "admin/client.toml")
-        self._ca = self.directory / "admin/ca.crt"
+        self.use_client("admin")
         (self.directory / "quorid.toml").replace(self.directory / "s1.toml")
-        self.serve("s1", *(f"--{kind}-listen=127.0.0.1:{ports[kind]}" for kind in ("client", "peer")))
+        listen = [f"--{kind}-listen=127.0.0.1:{ports[kind]}" for kind in ("client", "peer")]
+        self.serve("s1", *listen, *serve_options)
         self.wait_ready()
+
+    def use_client(self, folder: str) -> None:
+        """Runs later commands with the configuration, certificate and CA in this folder."""
+        self._environment["QUORID_CONFIG"] = str(self.directory / folder / "client.toml")
+        self._ca = self.directory / folder / "ca.crt"
 
     def serve(self, name: str, *options: str, config: str = "") -> None:
         """Starts one server, and waits until it listens."""
@@ -233,6 +238,15 @@ class Cluster:
 
         self._wait("the servers to be ready", lambda: all(map(is_ready, self.running)))
 
+    def wait_moved(self) -> None:
+        """Waits until the cluster lists the addresses from `move`, which the leader records after the start."""
+
+        def are_reachable() -> bool:
+            servers = self.json("cluster", "status")[0]["servers"]
+            return all(server["reachable"] for server in servers if server["name"] in self.running)
+
+        self._wait("the new addresses", are_reachable)
+
     def wait_comparable(self) -> None:
         """Waits until the servers have a revision in common, which they may lack just after a start."""
         self._wait("a common revision", lambda: self.run("cluster", "verify").returncode != 5)
@@ -250,9 +264,9 @@ class Cluster:
         for holder in self._reserved:
             holder.close()
 
-    def trust(self) -> ssl.SSLContext:
-        """Settings of TLS that accept the servers' certificates on any date."""
-        context = ssl.create_default_context(cafile=self._ca)
+    def trust(self, ca: str = "") -> ssl.SSLContext:
+        """Settings of TLS that accept certificates on any date, by default those of the cluster's CA."""
+        context = ssl.create_default_context(cafile=self.directory / (ca or self._ca))
         context.verify_flags |= NO_CHECK_TIME
         return context
 

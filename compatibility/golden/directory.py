@@ -165,7 +165,7 @@ def commands(cluster: Cluster) -> None:
     item("import --dry-run", "import", "people.csv", "--update", "--dry-run")
     item("import", "import", "people.csv", "--update")
     item("import without changes", "import", "people.csv", "--update", "--rejected", "rejected.csv")
-    item("backup", "backup", "new.backup", run_keys=EVERY_KEY)
+    item("backup", "backup", "new.backup", "--unencrypted", run_keys=EVERY_KEY)
 
     for workload in ("create", "lookup", "mixed"):
         load = ("--count", "20", "--clients", "2", "--names", "10")
@@ -181,7 +181,7 @@ def cluster_commands(cluster: Cluster) -> None:
     item("cluster leader", "cluster", "leader", run_keys=EVERY_KEY)
     item("cluster settings", "cluster", "settings", "--set", "lockout=10m")
     item("cluster settings --reset", "cluster", "settings", "--reset", "lockout")
-    item("cluster revoke", "cluster", "revoke", "operator", "gone")
+    item("cluster revoke", "cluster", "revoke", "operator", "gone", "--yes")
     item("cluster transfer", "cluster", "transfer", run_keys=EVERY_KEY)
     item("health", "health", "--config", "s1.toml")
 
@@ -203,7 +203,7 @@ def cluster_commands(cluster: Cluster) -> None:
     item("cluster replace", "cluster", "replace", "s4", run_keys=EVERY_KEY)
     item("cluster remove", "cluster", "remove", "s4", "--yes", run_keys=EVERY_KEY)
     cluster.stop("s4")
-    item("cluster raise-level", "cluster", "raise-level", run_keys=EVERY_KEY)
+    item("cluster raise-level", "cluster", "raise-level", "--yes", run_keys=EVERY_KEY)
 
 
 def stopped_servers(cluster: Cluster) -> None:

@@ -1,9 +1,7 @@
 """Items of the archives `governance-*`: access reports, delegated groups, lifecycle, DPoP, email and backups."""
 
 import json
-import shlex
 import shutil
-from collections.abc import Callable
 from functools import partial
 
 from answers import Json, digest
@@ -11,7 +9,8 @@ from authenticators import ISSUER
 from client import OF_RUN
 from cluster import Cluster
 from dpop import DpopClient
-from integrations import item_without, members, note_settled, receivers
+from integrations import item_without, members, receivers, task_status
+from items import Items
 from logins import DAY_S, verify
 from site_peers import SitePeers
 
@@ -78,13 +77,12 @@ def later(cluster: Cluster) -> None:
 PARTS = [whole, recovered, scheduled_backup, later]
 
 
-class Site:
-    """A running cluster, whose item names share a prefix."""
+class Site(Items):
+    """A running cluster and its peers."""
 
     def __init__(self, peers: SitePeers, prefix: str) -> None:
-        self.cluster = peers.cluster
+        super().__init__(peers.cluster, prefix)
         self.peers = peers
-        self.prefix = prefix
 
     def contents(self) -> None:
         """The directory before anything is changed."""
@@ -128,7 +126,9 @@ class Site:
             renewed = client.renew("phone", kept["phone"], key)
             self.note(f"bound refresh token, key of {key}", access, renewed)
         self.note("replaced refresh token", access, client.renew("phone", kept["replaced"], "phone"))
-        self.note("its successor afterwards", lambda: access(client.renew("phone", renewed, "phone")))
+        # After a restore, the stored token has got no successor.
+        newest = renewed if "refresh_token" in renewed else kept["phone"]
+        self.note("its successor afterwards", access, client.renew("phone", newest, "phone"))
 
     def logins(self) -> None:
         new = partial(DpopClient, self.cluster)
@@ -184,18 +184,6 @@ class Site:
         (self.cluster.directory / "next.backup").write_bytes(peers.backups()[-1])
         self.note("next backup", self.exit_code, "backup verify next.backup --identity backup-key.txt")
 
-    def note(self, name: str, read: Callable[..., Json], *arguments: object) -> None:
-        self.cluster.note(self.prefix + name, read, *arguments)
-
-    def note_settled(self, name: str, read: Callable[..., Json], *arguments: object) -> None:
-        note_settled(self.cluster, self.prefix + name, read, *arguments)
-
-    def json(self, line: str, user: str | None = None) -> list[Json]:
-        return self.cluster.json(*command(line, user))
-
-    def exit_code(self, line: str, user: str | None = None) -> int:
-        return self.cluster.run(*command(line, user)).returncode
-
     def members_after(self, group: str, line: str, user: str | None = None) -> Json:
         return [self.exit_code(line, user), members(self.cluster, group)]
 
@@ -205,7 +193,7 @@ class Site:
 
     def receipt(self, part: str) -> Json:
         rows = json.loads(self.cluster.run("delivery", "receipt", "eve").stdout)[part]
-        return {row["app"]: [row["confirmed"], row["ticked_by"], row["tick_time"]] for row in rows}
+        return {row["app"]: [task_status(row), row["ticked_by"], row["tick_time"]] for row in rows}
 
     def requests(self, user: str) -> Json:
         return self.json("group requests", user)[0]["requests"]
@@ -215,8 +203,3 @@ class Site:
 
     def has_lease(self, server: str) -> bool:
         return "quorid_read_lease_held 1" in DpopClient(self.cluster, server).request("/metrics").text
-
-
-def command(line: str, user: str | None) -> list[str]:
-    """Arguments that run a command as this user, or with the admin certificate."""
-    return shlex.split(line) + (["--user", user, "--user-password-file", "password"] if user else [])

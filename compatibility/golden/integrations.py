@@ -225,12 +225,12 @@ def deliveries(cluster: Cluster, peers: Peers, at: str) -> None:
     note(f"{at}at hr", peers.at_app, "hr")
     note(f"{at}at idle", peers.at_app, "idle")
 
-    def receipt() -> dict[str, bool]:
+    def receipt() -> dict[str, str]:
         rows = json.loads(cluster.run("delivery", "receipt", "eve").stdout)["receipt"]
-        return {row["app"]: row["confirmed"] for row in rows if row["protocol"] == "scim"}
+        return {row["app"]: task_status(row) for row in rows if row["protocol"] == "scim"}
 
     # After a restore, an app confirms nothing until its lists are read.
-    note(f"{at}receipt for eve", settled, "the receipt", receipt, lambda apps: all(apps.values()))
+    note(f"{at}receipt for eve", settled, "the receipt", receipt, lambda apps: "open" not in apps.values())
     if needless := peers.needless_changes():
         raise Failed(f"the directory has no change for {needless}")
 
@@ -355,15 +355,20 @@ def wait_for_receivers(cluster: Cluster, **states: str) -> dict[str, Json]:
 
 
 def note_settled(cluster: Cluster, name: str, read: Callable[..., Json], *arguments: object) -> None:
-    """Waits for the recorded value, and notes the last one. A receiver is also `current` while a round is under way."""
-    recorded = cluster.recorded
+    """Waits for the expected value, and notes the last one. A receiver is also `current` while a round is under way."""
+    expected = cluster.expected
 
-    def is_recorded() -> bool:
+    def is_expected() -> bool:
         cluster.note(name, read, *arguments)
-        return name not in recorded or not any(compare(recorded[name], cluster.items[name], name))
+        return name not in expected or not any(compare(expected[name], cluster.items[name], name))
 
     with suppress(TimeoutError):
-        wait_for(is_recorded, name)
+        wait_for(is_expected, name)
+
+
+def task_status(row: Json) -> str:
+    """The status of an offboarding task. Whether an app that has not confirmed still may depends on the moment."""
+    return "open" if row["status"] in ("pending", "not_confirmed") else str(row["status"])
 
 
 def settled(what: str, read: Callable[[], Json], is_final: Callable[[Json], bool]) -> Json:

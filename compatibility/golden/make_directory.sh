@@ -160,7 +160,7 @@ yes=()
 [[ $("$Q" cluster revoke --help) != *--yes* ]] || yes=(--yes)
 "$Q" cluster revoke operator gone "${yes[@]}" >/dev/null
 wait_for "$Q" cluster verify
-"$Q" backup golden.backup >/dev/null
+"$Q" backup golden.backup --unencrypted >/dev/null
 log_is_cut() { "$Q" cluster status --output json | jq -e '.servers[] | select(.name == "s2").purged > 0'; }
 wait_for log_is_cut
 

@@ -70,7 +70,7 @@ def make(cluster: Cluster) -> None:
     wait_for(lambda: cluster.run("cluster", "transfer", "s1").returncode == 0, "s1 to lead")
     settings = [f"{name}={FOREVER}d" for name in ("history", "tombstones", "reserved_names")]
     settings += ["visible_attributes=mail,title", "session_idle=2h", "session_lifetime=3d", "remembered_devices=45d"]
-    settings += ["fresh_login=7m", "lockout=1d", "lockout_failures=3", "confirmations=1"]
+    settings += ["fresh_login=7m", "lockout=1d", "lockout_failures=3"]
     q("cluster", "settings", *(word for setting in settings for word in ("--set", setting)))
 
     crowd = [f"m{number:04}" for number in range(CROWD)]
@@ -100,7 +100,7 @@ def make(cluster: Cluster) -> None:
     subprocess.run(["age-keygen", "-o", cluster.directory / "backup-key.txt"], check=True, capture_output=True)
     recipient = re.findall(r"age1\w+", (cluster.directory / "backup-key.txt").read_text())[0]
     q("backup", "encrypted.backup", "--recipient", recipient)
-    q("backup", "plain.backup")
+    q("backup", "plain.backup", "--unencrypted")
     wait_for(lambda: cluster.run("cluster", "verify").returncode == 0, "equal servers")
     cluster.stop("s3", signal.SIGKILL)
     q("modify", "bob", "--set", "title=Not on s3")

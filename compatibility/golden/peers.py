@@ -10,6 +10,7 @@ import re
 import socketserver
 import ssl
 import threading
+from collections.abc import Callable
 from email.message import Message
 from functools import partial
 from http.server import BaseHTTPRequestHandler
@@ -50,11 +51,12 @@ class Peers:
         self.webhooks: dict[int, Json] = {}
         self._apps = cluster.kept["at the apps"]
         self._lock = threading.Lock()
-        self._web = Listener(("127.0.0.1", 0), partial(WebHandler, self))
-        self._mail = Listener(("127.0.0.1", 0), partial(MailHandler, self))
+        self._listeners: dict[int, Listener] = {}
+        self._listen(STORED_WEB_PORT, partial(WebHandler, self))
+        self._listen(STORED_MAIL_PORT, partial(MailHandler, self))
 
     def __enter__(self) -> Self:
-        for port, listener in ((STORED_WEB_PORT, self._web), (STORED_MAIL_PORT, self._mail)):
+        for port, listener in self._listeners.items():
             self.cluster.redirect(self.STORED_HOST, port, listener.server_address[1])
             threading.Thread(target=listener.serve_forever, args=(0.05,), daemon=True).start()
         return self
@@ -62,7 +64,7 @@ class Peers:
     def __exit__(self, *_: object) -> None:
         # The servers end first, because another part may get these ports.
         self.cluster.close()
-        for listener in (self._web, self._mail):
+        for listener in self._listeners.values():
             listener.shutdown()
             listener.server_close()
 
@@ -71,7 +73,7 @@ class Peers:
         return {
             recipient: link[0]
             for recipient, texts in list(self.emails.items())
-            if (link := re.search(r"/console/new-password/[\w.-]*\w", "\n".join(texts)))
+            if (link := re.search(r"/console/new-password/[\w-]+(\.[\w-]+)*", "\n".join(texts)))
         }
 
     def at_app(self, app: str) -> Json:
@@ -117,6 +119,9 @@ class Peers:
             else:
                 response = 401, {}
             return response[0], json.dumps(response[1]).encode()
+
+    def _listen(self, stored_port: int, handler: Callable[..., "Handler"]) -> None:
+        self._listeners[stored_port] = Listener(("127.0.0.1", 0), handler)
 
     def _scim(self, app: str, method: str, path: str, query: Fields, body: Json) -> Response:
         """Searches find nothing, so a server that has lost the id of a copy makes a second one."""
