@@ -84,6 +84,7 @@ impl Operator {
             attributes: vec![
                 attribute("scim_address", format!("http://{HOST}")),
                 attribute("webhook_address", format!("http://{HOST}/hook")),
+                attribute("allows_plain_http", "true".to_owned()),
             ],
             ..NewAccount::default()
         };

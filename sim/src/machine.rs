@@ -10,7 +10,10 @@ use quorid_history::chance::SeededRandomGenerator;
 use quorid_net::{named_server::NamedServer, tls::ServerTls};
 use quorid_runtime::{access::AccessMode, seams::Seams};
 use quorid_server::{
-    config::{PasswordConfigSection, ServerSettings, TlsConfigSection, ValidatedServerConfig},
+    config::{
+        FallbackConfigSection, PasswordConfigSection, ServerSettings, TlsConfigSection,
+        ValidatedServerConfig,
+    },
     serve::RunningServer,
 };
 
@@ -86,7 +89,13 @@ impl SimMachine {
                 memory_kib: Some(8),
                 iterations: Some(1),
                 threads: Some(1),
+                length_min: Some(8),
                 ..PasswordConfigSection::default()
+            },
+            // Backups and the audit log bypass the simulated disk.
+            fallback: FallbackConfigSection {
+                defaults: Some(false),
+                ..FallbackConfigSection::default()
             },
             ..ServerSettings::default()
         })?;
@@ -141,7 +150,12 @@ impl SimMachine {
             public_authorities: Vec::new(),
         };
         let ended = match RunningServer::start(self.config, &self.tls, outside, || {}).await {
-            Ok(mut server) => server.failed().await,
+            // As `quorid serve` does, a server ends when the others deny its certificate.
+            Ok(mut server) => tokio::select! {
+                biased;
+                error = server.failed() => error,
+                () = self.tls.until_revoked() => anyhow::anyhow!("it was removed or revoked"),
+            },
             Err(error) => error,
         };
         note!("{} ends: {ended:#}", self.name);

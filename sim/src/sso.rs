@@ -9,9 +9,9 @@ use base64::{Engine as _, prelude::BASE64_URL_SAFE_NO_PAD};
 use futures_util::future::{join, join3};
 use quorid_api::{
     AccountName, Attribute, AttributeEdit, ChangeSsoRequest, Client, Error, NewAccount, Reason,
-    TokenName, UpdateAccount,
+    SettingChange, TokenName, UpdateAccount,
 };
-use quorid_directory::FeatureLevel;
+use quorid_directory::{DirectorySetting, FeatureLevel};
 use quorid_history::chance::SeededRandomGenerator;
 use serde_json::Value as Json;
 use tokio::time::{sleep, timeout};
@@ -125,6 +125,14 @@ impl SimSsoWorkload {
         let status = self.operator.server_status(&address, false, 0).await?;
         if status.level < FeatureLevel::SSO.0 {
             return Ok(false);
+        }
+        // The clients with roles have only passwords. Raising the level to 16 undoes this.
+        if status.level >= FeatureLevel::SECOND_FACTORS.0 {
+            let waiver = SettingChange {
+                name: DirectorySetting::RolesNeedSecondFactor.as_str().to_owned(),
+                value: Some(0),
+            };
+            self.operator.change_settings(vec![waiver], None).await?;
         }
         let issuer = ChangeSsoRequest {
             issuer: ISSUER.to_owned(),

@@ -146,7 +146,7 @@ def api(site: Site) -> Iterator[Api]:
 
 
 def test_a_disabled_person_is_refused_until_a_new_login(site: Site, api: Api) -> None:
-    site.add("portal", "--redirect-uri", CALLBACK, "--calls", "billing")
+    site.add("portal", "--redirect-uri", CALLBACK, "--everybody", "--calls", "billing")
     site.operator.update_account("billing", attributes={"subject": "login_name"})
     of_ana, of_ben = site.person_token("ana", "portal"), site.person_token("ben", "portal")
     api.accepts(of_ana)
@@ -178,7 +178,7 @@ def test_a_machine_is_refused_after_its_end_or_that_of_its_secret(site: Site, ap
 @pytest.mark.parametrize("end", ["disable", "delete"])
 def test_a_person_is_refused_after_the_end_of_an_app_with_an_alias(site: Site, api: Api, end: str) -> None:
     name, alias = f"desktop-{end}", f"Desktop/{end}"
-    site.add(name, "--redirect-uri", CALLBACK, "--calls", "billing", "--client-id", alias)
+    site.add(name, "--everybody", "--redirect-uri", CALLBACK, "--calls", "billing", "--client-id", alias)
     token, other = site.person_token("cleo", alias), site.machine_token("bystander")
     api.accepts(token)
     if end == "disable":

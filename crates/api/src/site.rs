@@ -30,8 +30,16 @@ impl Client {
 
     /// Returns the state of ACME, of the servers' certificates and of CA recovery. Only for admins.
     pub async fn certificates(&self) -> Result<CertificateStatus, Error> {
-        self.read(Read::Linearizable, GetCertificatesRequest {})
+        self.read(Read::Linearizable, GetCertificatesRequest::default())
             .await
+    }
+
+    /// Returns the public keys to which backups are encrypted. Only a linearizable read needs a
+    /// leader; any other may be stale. Only for admins.
+    pub async fn backup_recipients(&self, read: Read) -> Result<Vec<String>, Error> {
+        let stale = read != Read::Linearizable;
+        let status = self.read(read, GetCertificatesRequest { stale }).await?;
+        Ok(status.backup_recipients)
     }
 
     /// Changes the settings for certificates, and returns the new state. Only for admins.

@@ -4,5 +4,6 @@
 pub(crate) mod factor;
 pub(crate) mod methods;
 pub(crate) mod password;
+pub(crate) mod remedies;
 pub(crate) mod revocation;
 pub(crate) mod token;

@@ -14,7 +14,7 @@
 //! | a password: set, or a link to set it | yes | of ordinary accounts | of ordinary accounts | yes | of ordinary accounts without one |
 //! | invite, cancel an invitation | yes | ordinary accounts | ordinary accounts | | |
 //! | a password: remove | yes | of ordinary accounts | | yes | |
-//! | delete | yes | ordinary objects | | yes | ordinary accounts without a password |
+//! | delete | yes | ordinary objects | | in an open directory | ordinary accounts without a password |
 //! | restore what was deleted | yes | what was ordinary | | | what was an ordinary account without a password |
 //! | erase what was deleted, free a name | yes | | | | |
 //! | members of a group | yes | of ordinary groups | | | |
@@ -40,9 +40,11 @@
 //!
 //! Only operators change the login name of a privileged account, although its owner can change other attributes of that
 //! kind. A directory is open if the server's configuration has `access = "open"`. In a closed directory, the server
-//! itself refuses what the last column allows, because the state does not contain that configuration.
+//! itself refuses what needs an open directory, and what the last column allows, because
+//! the state does not contain that configuration.
 //!
-//! A client with a token has the rights of the token's account, as far as the token's scope allows. No token can change
+//! A client with a token has the rights of the token's account, as far as the token's scope allows. An API token
+//! that a password alone has created carries no role. No token can change
 //! the password of its own account, create other tokens or delete its own account, because the effect would outlive the
 //! token. But a person without a password sets one, and creates tokens, in a session that has just begun.
 
@@ -230,6 +232,36 @@ pub fn roles_of<O: ObjectView>(objects: &O, id: &ObjectId) -> Result<BTreeSet<Ro
     Ok(roles)
 }
 
+/// The roles that a client may use: those of its account, unless it has a password-only API token.
+pub fn roles_in_use<O: ObjectView>(
+    objects: &O,
+    principal: &Principal,
+) -> Result<BTreeSet<Role>, O::Error> {
+    let Some(account) = principal.account() else {
+        return Ok(BTreeSet::new());
+    };
+    let mut roles = roles_of(objects, &account)?;
+    if let Principal::Token { id, .. } = principal
+        && !roles.is_empty()
+        && objects
+            .token(id)?
+            .is_some_and(|token| token.is_password_only())
+    {
+        roles.clear();
+    }
+    Ok(roles)
+}
+
+/// Whether an account has any role. Every login asks this, so it reads none of the account's groups.
+pub(crate) fn has_role<O: ObjectView>(objects: &O, account: &ObjectId) -> Result<bool, O::Error> {
+    let mut groups = Vec::new();
+    for role in Role::ALL {
+        let value = AttributeValue::Text(role.as_str().to_owned());
+        groups.extend(objects.indexed(&SearchKey::of(ROLE, &value))?);
+    }
+    Ok(!groups.is_empty() && is_member_of_any(objects, account, groups)?)
+}
+
 /// Reason why the search for the groups of an object ended early.
 enum GroupRoleLookupError<E> {
     Unreadable(E),
@@ -365,7 +397,7 @@ fn check_roles<O: ObjectView>(
             }
             check_edits(schema, level, edits)
         }
-        // A restored account has no second factors, so its password alone must not be enough to delete it.
+        // The password alone must not be enough to delete an account with MFA.
         Action::Delete(target)
             if has_second_factor(target) && principal.account() == Some(target.id) =>
         {
@@ -483,7 +515,7 @@ pub(crate) fn may_set_password<O: ObjectView>(
     let is_active = objects
         .object(account)?
         .is_some_and(|account| account.may_log_in(now));
-    let client = ClientWithRoles::of_account(objects, *account)?;
+    let client = ClientWithRoles::of_account(*account, roles_of(objects, account)?);
     Ok(is_active && client.level(objects, target)? >= ObjectAccessLevel::Password)
 }
 
@@ -535,16 +567,15 @@ impl ClientWithRoles {
         if !object.as_ref().is_some_and(is_as_checked) {
             return reject(ended);
         }
-        Ok(Self::of_account(objects, account)?)
+        Ok(Self::of_account(account, roles_in_use(objects, principal)?))
     }
 
-    fn of_account<O: ObjectView>(objects: &O, account: ObjectId) -> Result<Self, O::Error> {
-        let roles = roles_of(objects, &account)?;
-        Ok(if roles.contains(&Role::Operator) {
+    fn of_account(account: ObjectId, roles: BTreeSet<Role>) -> Self {
+        if roles.contains(&Role::Operator) {
             Self::Operator
         } else {
             Self::Account(account, roles)
-        })
+        }
     }
 
     fn has(&self, role: Role) -> bool {

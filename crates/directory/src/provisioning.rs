@@ -34,7 +34,9 @@ use crate::{
 };
 
 pub use checklist::{Checklist, Departure, Line, Tick, has_left};
-pub(crate) use checklist::{follow_departure, forget as forget_checklist, note_login};
+pub(crate) use checklist::{
+    follow_departure, follow_rename, forget as forget_checklist, note_login,
+};
 pub use consequences::{Consequences, brakes, ended_members, is_urgent};
 pub use evidence::{Deprovisioning, Observation, SentNames};
 pub use options::{Feature, Features, OauthClient, Options, UserName};

@@ -2,7 +2,7 @@
 //!
 //! **Invariant:** while a user's `password_source` names a stored LDAP source, only that source
 //! checks the password. Nobody can set one here, and the stored hash is not used. Linking a user
-//! replaces the hash with one that matches nothing.
+//! replaces the hash with one that matches nothing, and so does a new password at the source.
 
 use crate::{
     engine::{
@@ -16,7 +16,7 @@ use crate::{
     model::{
         CommonName, Revision, StoredHash, Time,
         object::{DirectoryObject, SchemaViolation},
-        schema::PASSWORD_SOURCE,
+        schema::{PASSWORD_SOURCE, SOURCE_PASSWORD_TIME},
     },
     permissions::Action,
 };
@@ -106,7 +106,7 @@ pub struct SourceRun {
     pub error: String,
     /// One line with the numbers of created, updated and unchanged objects.
     pub summary: String,
-    /// Number of users who lose access, which `approved` must reach above the threshold.
+    /// Number of users who lose access or regain a role, which `approved` must reach above the threshold.
     pub losses: u32,
     /// Number of rejected records.
     pub rejected: u32,
@@ -357,22 +357,30 @@ pub(crate) fn check_local_password<V: StateView>(
     })
 }
 
-/// The hash for a user whom this change links to an entry at a source; `None` for other changes.
-/// It matches no password, and differs for each revision, so that earlier logins end.
+/// The hash for a user whom this change links to an entry at a source, or whose password has
+/// changed there; `None` for other changes.
 pub(crate) fn hash_for_link(
     before: Option<&DirectoryObject>,
     after: &DirectoryObject,
     revision: Revision,
 ) -> Option<StoredHash> {
     let link = after.text(PASSWORD_SOURCE);
-    if link.is_empty() || before.is_some_and(|before| before.text(PASSWORD_SOURCE) == link) {
-        return None;
-    }
+    let keeps_password = |before: &DirectoryObject| {
+        // The first sync only records the time.
+        let time = before.text(SOURCE_PASSWORD_TIME);
+        before.text(PASSWORD_SOURCE) == link
+            && (time.is_empty() || time == after.text(SOURCE_PASSWORD_TIME))
+    };
+    (!link.is_empty() && !before.is_some_and(keeps_password)).then(|| unmatched_hash(revision))
+}
+
+/// A hash that matches no password. It differs for each revision, so that earlier logins end.
+pub(crate) fn unmatched_hash(revision: Revision) -> StoredHash {
     let text = format!(
         "$argon2id$v=19$m=19456,t=2,p=1${:016x}${NO_DIGEST}",
         revision.0
     );
-    Some(StoredHash::parse(&text).expect("the text is a hash"))
+    StoredHash::parse(&text).expect("the text is a hash")
 }
 
 /// The end of a hash that matches no password: 32 zero bytes.

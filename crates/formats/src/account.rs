@@ -5,7 +5,7 @@ use std::fmt;
 use quorid_api::{Attribute, proto::ImportedCredentials};
 use quorid_directory::{AttributeSyntax, LOGIN_NAME, REAL_NAME, Schema, SchemaAttribute, is_true};
 use quorid_factors::TotpSeed;
-use quorid_passwords::is_hash;
+use quorid_passwords::{is_bare_digest, is_hash};
 use uuid::Uuid;
 
 use super::{
@@ -309,22 +309,34 @@ impl ParsedAccount {
         }
     }
 
+    /// Whether the clear-text password looks like a hash without a scheme. As a password, it would
+    /// admit every reader of the file.
+    pub fn has_digest_as_password(&self) -> bool {
+        self.password.as_deref().is_some_and(is_bare_digest)
+    }
+
+    /// Drops the clear-text password, so that an existing account keeps its own.
+    pub fn drop_password(&mut self) {
+        self.password = None;
+        self.invalid_attributes.push("password".to_owned());
+    }
+
+    /// Whether the line has come with a password or a hash, usable or not.
+    pub fn states_password(&self) -> bool {
+        self.password.is_some()
+            || self.password_hash.is_some()
+            || self
+                .invalid_attributes
+                .iter()
+                .any(|name| name == "password")
+    }
+
     /// Returns a warning if the line is valid, but has something that people seldom intend and that is easy to overlook.
     pub fn warning(&self) -> Option<&'static str> {
         let name = &self.login_name;
         if name.len() > 1 && name.starts_with('\'') && name.ends_with('\'') {
             return Some(
                 "the single quotes are part of the username; use double quotes to enclose a value",
-            );
-        }
-        // Generated passwords have this form too, so the line is not refused.
-        let is_digest = |text: &String| {
-            [32, 40, 64, 128].contains(&text.len()) && text.bytes().all(|it| it.is_ascii_hexdigit())
-        };
-        if self.password.as_ref().is_some_and(is_digest) {
-            return Some(
-                "the password looks like a hexadecimal hash, but is treated as plain text; to \
-                 import a hash, put it in password_hash with its scheme prefix",
             );
         }
         let time = |name| AttributeSyntax::Time.parse(self.value(name)?).ok();

@@ -530,7 +530,10 @@ impl<'s> ImportLineParser for ImportColumnRules<'s> {
     fn values_in(field: AccountField<'s>, cell: &str) -> Vec<String> {
         let cell = if matches!(
             field,
-            AccountField::Attribute(_) | AccountField::LastDay | AccountField::ManagerNumber
+            AccountField::Attribute(_)
+                | AccountField::Groups
+                | AccountField::LastDay
+                | AccountField::ManagerNumber
         ) {
             super::values::without_text_mark(cell.trim())
         } else {

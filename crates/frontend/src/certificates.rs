@@ -75,6 +75,14 @@ impl Frontend {
         caller: &Caller,
     ) -> Result<AtRevision<CertificateStatus>, ServiceError> {
         let stored = self.service.certificates().current(caller).await?;
+        self.certificate_status(stored).await
+    }
+
+    /// Adds the reports of the servers to the certificates that an admin has read.
+    pub async fn certificate_status(
+        &self,
+        stored: AtRevision<Certificates>,
+    ) -> Result<AtRevision<CertificateStatus>, ServiceError> {
         let report = self.all_servers_within(Duration::ZERO).await?.site();
         let backup_recipients = self.backup_recipients(&report)?;
         let mut servers = report.certificates;

@@ -9,7 +9,7 @@ use std::{net::IpAddr, time::Duration};
 use futures_util::future::join_all;
 use http::Request;
 use quorid_api::{Endpoint, proto};
-use quorid_directory::{ObjectKind, SearchFilter, has_second_factor};
+use quorid_directory::{ObjectKind, SearchFilter};
 use quorid_net::tls::client_config_probe;
 use quorid_oidc::OidcIssuerUrl;
 use quorid_service::{Caller, ReadConsistency, ServiceError, SsoAvailability};
@@ -65,7 +65,7 @@ impl Frontend {
             .await?;
         let has_apps = !reader.clients(1).await?.is_empty();
         drop(reader);
-        let mut admins = certificates.admins().await?;
+        let admins = certificates.admins().await?;
         let has_admin_email = admins
             .iter()
             .any(|admin| !admin.text(quorid_directory::MAIL).is_empty());
@@ -80,7 +80,6 @@ impl Frontend {
                 admins_without_recovery.push(admin.name().to_owned());
             }
         }
-        admins.retain(|admin| !has_second_factor(admin));
         let backup_keys = self.backup_recipients(&report)?;
         let now = self.clock.now();
         Ok(findings::judge(&Facts {
@@ -100,6 +99,7 @@ impl Frontend {
             supports_certificates: certificates.are_supported()?,
             acme: stored.acme.clone().map(|acme| self.acme_status(acme)),
             expiring: self.expiring(&all).await?,
+            unrevoked_replacements: self.service.cluster().unrevoked_replacements()?,
             has_ca_key: stored
                 .ca_key
                 .iter()
@@ -133,7 +133,7 @@ impl Frontend {
             has_users: users.len() > 1,
             has_apps,
             sources: self.service.sources().stored()?,
-            admins_without_mfa: admins.iter().map(|admin| admin.name().to_owned()).collect(),
+            upgrade: self.service.upgrade_effects()?,
             admins_without_recovery,
         }))
     }
@@ -198,6 +198,7 @@ impl From<Check> for proto::Check {
             status: <&str>::from(check.status).to_owned(),
             summary: check.summary,
             fix: check.fix,
+            details: check.details,
         }
     }
 }

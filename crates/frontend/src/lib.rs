@@ -119,9 +119,7 @@ pub struct ClusterWideSettings {
     /// Port numbers of the LDAP interface.
     pub ldap_ports: Vec<u32>,
     /// Minimum length of a new password, in characters.
-    pub password_length_min: usize,
-    /// Whether new passwords follow NIST SP 800-63B-4.
-    pub password_nist: bool,
+    pub password_length_min: Option<usize>,
     /// Address at which this server listens for clients. A new server derives its own from it.
     pub client_listen: String,
     /// Address at which this server listens for other servers.

@@ -453,7 +453,6 @@ pub(super) fn account(shown: &VisibleObject) -> proto::Account {
         attributes: other_attributes(shown),
         groups: Vec::new(),
         last_login_day: None,
-        warnings: shown.weakness.iter().map(ToString::to_string).collect(),
         kind: match account.kind {
             ObjectKind::Service => SERVICE,
             ObjectKind::Person | ObjectKind::Group => PERSON,

@@ -238,13 +238,13 @@ fn confirmation(line: Confirmation) -> proto::Confirmation {
             .protocol
             .map(|protocol| protocol.to_string())
             .unwrap_or_default(),
-        confirmed: line.answer.obstacle().is_none(),
-        no_account_found: matches!(line.answer, Answer::NoAccountFound(_)),
+        confirmed: matches!(line.answer, Answer::Confirmed(_)),
+        no_account_found: matches!(line.answer, Answer::NoAccountFound { .. }),
         pending: line.is_pending(),
         reason: line.answer.obstacle().unwrap_or_default().to_owned(),
         remark: match line.answer {
-            Answer::Confirmed(remark) | Answer::NoAccountFound(remark) => remark,
-            Answer::Pending(_) | Answer::Unasked | Answer::Open(_) => String::new(),
+            Answer::Confirmed(remark) | Answer::NoAccountFound { remark, .. } => remark,
+            Answer::Pending(_) | Answer::Unasked { .. } | Answer::Open(_) => String::new(),
         },
         tick_time: line.tick.as_ref().map(|tick| timestamp(tick.time)),
         ticked_by: line.tick.map(|tick| tick.by).unwrap_or_default(),

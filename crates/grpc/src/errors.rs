@@ -379,7 +379,12 @@ fn denied_as(denied: &AccessDenied) -> GrpcErrorInfo {
         AccessDenied::WrongPassword | AccessDenied::PasswordChanged => {
             info(Code::Unauthenticated, Reason::WrongPassword)
         }
-        AccessDenied::SecondFactorNeeded | AccessDenied::BarePassword => {
+        AccessDenied::OwnDeletion => {
+            info(Code::PermissionDenied, Reason::NotPermitted).with("role", "user_manager")
+        }
+        AccessDenied::SecondFactorNeeded
+        | AccessDenied::BarePassword
+        | AccessDenied::PasswordOnlyToken => {
             info(Code::PermissionDenied, Reason::SecondFactorNeeded)
         }
         AccessDenied::WrongToken => info(Code::Unauthenticated, Reason::WrongToken),

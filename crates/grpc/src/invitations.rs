@@ -92,8 +92,8 @@ impl Invitations for GrpcApiServices {
                 election_max_ms: shared.timing.election_max_ms,
                 ldap_base: shared.ldap_base.clone(),
                 ldap_ports: shared.ldap_ports.clone(),
-                password_length_min: shared.password_length_min as u64,
-                password_nist: shared.password_nist,
+                password_length_min: shared.password_length_min.unwrap_or_default() as u64,
+                has_password_length_min: shared.password_length_min.is_some(),
                 ..listening
             }),
         }))

@@ -36,7 +36,7 @@ mod validate;
 
 use std::sync::Arc;
 
-use axum::middleware;
+use axum::{middleware, response::IntoResponse as _};
 use quorid_api::proto::{
     account_invitations_server::AccountInvitationsServer, accounts_server::AccountsServer,
     certificates_server::CertificatesServer, changes_server::ChangesServer,
@@ -138,6 +138,27 @@ pub fn router(frontend: &Arc<Frontend>) -> axum::Router {
             Arc::clone(frontend),
             call_middleware::wrap,
         ))
+        .route_layer(middleware::from_fn(reject_other_protocols))
+}
+
+/// Whether a request has a content type of gRPC.
+#[must_use]
+pub fn is_grpc(headers: &http::HeaderMap) -> bool {
+    let kind = headers.get(http::header::CONTENT_TYPE);
+    kind.is_some_and(|kind| kind.as_bytes().starts_with(b"application/grpc"))
+}
+
+/// A gRPC error has the HTTP status 200, which any other client would take for a success.
+async fn reject_other_protocols(
+    request: axum::extract::Request,
+    next: middleware::Next,
+) -> axum::response::Response {
+    if is_grpc(request.headers()) {
+        return next.run(request).await;
+    }
+    let text = "nothing was done: this is a gRPC method, which needs the content type \
+        application/grpc\n";
+    (http::StatusCode::UNSUPPORTED_MEDIA_TYPE, text).into_response()
 }
 
 /// Identifies the client of a gRPC call by its certificate and its `authorization` header, or as a local one.

@@ -26,8 +26,17 @@ grpc_service!(Doctor {
 });
 
 impl GrpcCall<'_> {
-    async fn get_certificates(self, _: GetCertificatesRequest) -> GrpcResult<CertificateStatus> {
-        Ok(self.frontend.certificates(self.caller).await?)
+    async fn get_certificates(
+        self,
+        request: GetCertificatesRequest,
+    ) -> GrpcResult<CertificateStatus> {
+        let certificates = self.service.certificates();
+        let stored = if request.stale {
+            certificates.local(self.caller).await?
+        } else {
+            certificates.current(self.caller).await?
+        };
+        Ok(self.frontend.certificate_status(stored).await?)
     }
 
     async fn change_certificates(

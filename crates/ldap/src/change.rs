@@ -61,7 +61,7 @@ impl LdapServerSession {
         let group = self.primary_group(asked.primary_group).await?;
         let added = service.objects().create(&self.caller()?, new).await?.value;
         self.join(group, &added.object).await?;
-        let result = success_with_warnings(&added, &asked.left_out);
+        let result = success_with_warnings(&asked.left_out);
         let before = ReadControlState::new_entry(request_controls);
         Ok((result, self.response_controls(before, &added.object).await))
     }
@@ -195,7 +195,7 @@ impl LdapServerSession {
                     let changed = changed?;
                     self.join(group, &changed.object).await?;
                     let controls = self.response_controls(before, &changed.object).await;
-                    return Ok((success_with_warnings(&changed, &[]), controls));
+                    return Ok((success(), controls));
                 }
             }
         }
@@ -323,8 +323,8 @@ impl LdapServerSession {
             current_password: asked.old_password.as_deref().map(password).transpose()?,
             ..LdapEntryChanges::default()
         };
-        let changed = self.change_object(change.into_request(named)).await?;
-        Ok(success_with_warnings(&changed, &[]))
+        self.change_object(change.into_request(named)).await?;
+        Ok(success())
     }
 
     async fn change_object(
@@ -366,18 +366,13 @@ impl LdapServerSession {
     }
 }
 
-/// Result of a successful change. Its diagnostic message names a weak password and the values that were left out.
-fn success_with_warnings(changed: &VisibleObject, left_out: &[String]) -> LdapResult {
-    let mut warnings = Vec::new();
-    if !left_out.is_empty() {
-        warnings.push(format!(
-            "some values were not stored: {}",
-            left_out.join("; ")
-        ));
+/// Result of a successful change. Its diagnostic message names the values that were left out.
+fn success_with_warnings(left_out: &[String]) -> LdapResult {
+    if left_out.is_empty() {
+        return success();
     }
-    warnings.extend(changed.weakness.map(|it| format!("warning: {it}")));
     LdapResult {
-        message: warnings.join("; "),
+        message: format!("some values were not stored: {}", left_out.join("; ")),
         ..success()
     }
 }

@@ -86,10 +86,12 @@ impl From<ServiceError> for LdapError {
                 | AccessDenied::OperatorNeeded { .. }
                 | AccessDenied::HiddenAttribute { .. }
                 | AccessDenied::BarePassword
+                | AccessDenied::OwnDeletion
                 | AccessDenied::PasswordNeeded => LdapResultCode::InsufficentAccessRights,
                 AccessDenied::WrongPassword
                 | AccessDenied::PasswordChanged
                 | AccessDenied::SecondFactorNeeded
+                | AccessDenied::PasswordOnlyToken
                 | AccessDenied::MalformedLogin
                 | AccessDenied::WrongToken
                 | AccessDenied::CertificateRevoked => LdapResultCode::InvalidCredentials,
@@ -142,6 +144,8 @@ fn policy(error: &ServiceError) -> Option<PolicyError> {
             WeakPasswordReason::Common
             | WeakPasswordReason::LoginName
             | WeakPasswordReason::RealName
+            | WeakPasswordReason::Email
+            | WeakPasswordReason::SiteName
             | WeakPasswordReason::Predictable,
         )) => PolicyError::TooEasy,
         ServiceError::Denied(AccessDenied::PasswordNeeded)

@@ -235,6 +235,7 @@ pub struct ServerTls {
     for_ldap: watch::Sender<Arc<ServerConfig>>,
     for_peers: watch::Sender<Arc<ServerConfig>>,
     to_peers: watch::Sender<Arc<ClientConfig>>,
+    denied: watch::Sender<Option<Arc<ClientConfig>>>,
 }
 
 /// TLS configuration of this server for its connections to other servers.
@@ -245,6 +246,19 @@ pub struct PeerTlsClientConfig {
     pub config: watch::Receiver<Arc<ClientConfig>>,
     /// List of revoked certificates. Connections to their owners are refused.
     pub revoked: RevocationList,
+    /// The last configuration whose certificate another server has denied as revoked.
+    pub denied: watch::Sender<Option<Arc<ClientConfig>>>,
+}
+
+impl PeerTlsClientConfig {
+    /// Records it if an authenticated peer has closed a connection because this server's certificate
+    /// is revoked. The log cannot tell it so, because no server replicates to it any more.
+    pub fn note_failure(&self, config: &Arc<ClientConfig>, error: &std::io::Error) {
+        let revoked = rustls::Error::AlertReceived(rustls::AlertDescription::CertificateRevoked);
+        if error.get_ref().and_then(|cause| cause.downcast_ref()) == Some(&revoked) {
+            self.denied.send_replace(Some(Arc::clone(config)));
+        }
+    }
 }
 
 impl std::fmt::Debug for ServerTls {
@@ -278,6 +292,7 @@ impl ServerTls {
             for_ldap: watch::Sender::new(loaded.config_for_ldap(&revoked)?),
             for_peers: watch::Sender::new(loaded.config_for_peers(&revoked)?),
             to_peers: watch::Sender::new(loaded.config_to_peers()?),
+            denied: watch::Sender::new(None),
             loaded: watch::Sender::new(Arc::new(loaded)),
             revoked,
         })
@@ -338,20 +353,23 @@ impl ServerTls {
     /// Returns true if this server's own certificate was revoked.
     #[must_use]
     pub fn is_revoked(&self) -> bool {
-        self.loaded()
-            .own()
-            .is_some_and(|own| self.revoked.has(&own))
+        let denied = self.denied.borrow().clone();
+        let is_denied = denied.is_some_and(|config| Arc::ptr_eq(&config, &self.to_peers.borrow()));
+        let own = self.loaded().own();
+        is_denied || own.is_some_and(|own| self.revoked.has(&own))
     }
 
     /// Waits until this server's own certificate is revoked.
     pub async fn until_revoked(&self) {
         let mut loaded = self.loaded.subscribe();
-        loop {
+        let mut denied = self.denied.subscribe();
+        while !self.is_revoked() {
             let own = loaded.borrow_and_update().own();
+            // `changed` cannot fail here, because `self` owns the senders.
             tokio::select! {
                 () = self.revoked.until(own.as_ref()) => return,
-                // `changed` cannot fail here, because `self` owns the sender.
                 _ = loaded.changed() => {}
+                _ = denied.changed() => {}
             }
         }
     }
@@ -410,6 +428,7 @@ impl ServerTls {
     pub fn client_config_peers(&self) -> PeerTlsClientConfig {
         PeerTlsClientConfig {
             config: self.to_peers.subscribe(),
+            denied: self.denied.clone(),
             revoked: self.revoked.clone(),
         }
     }

@@ -72,7 +72,10 @@ pub use self::{
         },
         leader_operations::IfNotLeader,
     },
-    membership::{addresses, changes::MembershipError},
+    membership::{
+        addresses,
+        changes::{Departure, MembershipError},
+    },
     peer::{
         peer_port,
         peer_service::{PeerCertificateName, PeerService},

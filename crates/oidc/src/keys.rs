@@ -358,20 +358,44 @@ impl JwtVerificationKey {
 
     /// Whether this key has made the signature of a message.
     pub fn verifies(&self, message: &[u8], signature: &[u8]) -> bool {
-        let result = match &self.key {
-            PublicKey::Rsa { modulus, exponent } => signature::RsaPublicKeyComponents {
-                n: modulus,
-                e: exponent,
-            }
-            .verify(&signature::RSA_PKCS1_2048_8192_SHA256, message, signature),
+        match &self.key {
+            PublicKey::Rsa { .. } => self.verifies_rsa(RsaHash::Sha256, message, signature),
             PublicKey::P256 { x, y } => {
                 let point = PublicKey::to_point(x, y);
                 signature::UnparsedPublicKey::new(&signature::ECDSA_P256_SHA256_FIXED, point)
                     .verify(message, signature)
+                    .is_ok()
             }
-        };
-        result.is_ok()
+        }
     }
+
+    /// Whether this is an RSA key that has made the PKCS #1 v1.5 signature of a message.
+    pub fn verifies_rsa(&self, hash: RsaHash, message: &[u8], signature: &[u8]) -> bool {
+        let PublicKey::Rsa { modulus, exponent } = &self.key else {
+            return false;
+        };
+        let padding = match hash {
+            RsaHash::Sha256 => &signature::RSA_PKCS1_2048_8192_SHA256,
+            RsaHash::Sha384 => &signature::RSA_PKCS1_2048_8192_SHA384,
+            RsaHash::Sha512 => &signature::RSA_PKCS1_2048_8192_SHA512,
+        };
+        let key = signature::RsaPublicKeyComponents {
+            n: modulus,
+            e: exponent,
+        };
+        key.verify(padding, message, signature).is_ok()
+    }
+}
+
+/// The hash function of an RSA signature.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum RsaHash {
+    /// SHA-256.
+    Sha256,
+    /// SHA-384.
+    Sha384,
+    /// SHA-512.
+    Sha512,
 }
 
 /// JSON Web Key Set: the document at [`crate::JWKS_PATH`].

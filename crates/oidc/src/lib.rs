@@ -68,8 +68,8 @@ pub use issuer::{
 };
 pub use jwt::{ACCESS_TOKEN_TYPE, ID_TOKEN_TYPE, LOGOUT_TOKEN_TYPE, verify};
 pub use keys::{
-    InvalidJwtSigningKey, JwtSigningAlgorithm, JwtSigningKey, JwtVerificationKey, SignatureNonces,
-    generate_key, key_set,
+    InvalidJwtSigningKey, JwtSigningAlgorithm, JwtSigningKey, JwtVerificationKey, RsaHash,
+    SignatureNonces, generate_key, key_set,
 };
 pub use logout::{OidcLogoutRequest, logout_token_claims};
 pub use pushed::{PushedRequest, PushedSubmission};

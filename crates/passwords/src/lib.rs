@@ -37,7 +37,7 @@ pub use self::{
     queue::PasswordHashPriority,
     scheme::{
         BCRYPT_COST_MAX, PBKDF2_ITERATIONS_MAX, SCRYPT_BYTES_MAX, SHA512_CRYPT_ROUNDS_MAX,
-        UnsupportedHash, given_hash, has_hash_scheme, is_hash,
+        UnsupportedHash, given_hash, has_hash_scheme, is_bare_digest, is_hash,
     },
 };
 
@@ -51,8 +51,10 @@ pub const ITERATIONS_MAX: u32 = 16;
 /// Maximum parallelism (lanes) of one Argon2 hash.
 pub const PARALLELISM_MAX: u32 = 16;
 
-/// Minimum length of a password that is the only factor of a login, in characters (NIST SP 800-63B-4, 3.1.1.2).
-pub const NIST_LENGTH_MIN: usize = 15;
+/// Minimum length of a new password in characters, without and with MFA (NIST SP 800-63B-4,
+/// 3.1.1.2).
+const LENGTH_MIN: usize = 15;
+const LENGTH_MIN_WITH_MFA: usize = 8;
 
 const SALT_BYTES: usize = 16;
 
@@ -75,10 +77,8 @@ pub struct PasswordSettings {
     /// Maximum number of login and password-change requests that wait for a thread to hash their
     /// password.
     pub queue: usize,
-    /// Minimum length of a new password, in characters.
-    pub length_min: usize,
-    /// Whether new passwords follow NIST SP 800-63B-4, which also refuses predictable ones.
-    pub nist: bool,
+    /// Minimum length of every new password, in characters. By default it depends on MFA.
+    pub length_min: Option<usize>,
     /// Client networks in which many people share an IP address, such as those of HTTP proxies.
     pub shared_networks: Vec<IpNetwork>,
 }
@@ -95,8 +95,7 @@ impl PasswordSettings {
             parallelism: 1,
             threads: cores.saturating_sub(1).max(1),
             queue: 64,
-            length_min: 8,
-            nist: false,
+            length_min: None,
             shared_networks: Vec::new(),
         }
     }
@@ -132,8 +131,7 @@ pub struct HashPool {
     /// Number of all permits of `free_memory`.
     concurrent_kib_max: u32,
     server_memory_kib: u32,
-    length_min: usize,
-    nist: bool,
+    length_min: Option<usize>,
     shared_networks: Vec<IpNetwork>,
     /// Dummy password hash. A login to an account that does not exist or has no password is checked
     /// against it, so that the response time reveals nothing.
@@ -182,7 +180,6 @@ impl HashPool {
             concurrent_kib_max,
             server_memory_kib,
             length_min: settings.length_min,
-            nist: settings.nist,
             shared_networks: settings.shared_networks,
             dummy_hash: nobody,
         })
@@ -193,41 +190,15 @@ impl HashPool {
         self.dummy_hash.clone()
     }
 
-    /// Returns an error if a new password is too easy to guess. The names are those that its account has before and
-    /// after the change.
-    ///
-    /// A name in the password is an error only in a browser or with `nist`. Otherwise it is returned as a warning,
-    /// because a script cannot choose another password.
-    pub fn check_strength(
-        &self,
-        password: &ClearTextPassword,
-        login_names: &[&str],
-        real_names: &[&str],
-        in_browser: bool,
-    ) -> Result<Option<WeakPasswordReason>, PasswordHashingError> {
-        password.strength(self.length_min)?;
-        let logins = login_names
-            .iter()
-            .map(|it| password.check_without_login_name(it));
-        let reals = real_names.iter().map(|it| password.check_not_real_name(it));
-        let weakness = logins.chain(reals).find_map(Result::err);
-        if let Some(weakness) = weakness
-            && (in_browser || self.nist)
-        {
-            return Err(weakness.into());
-        }
-        if self.nist {
-            for login_name in login_names {
-                password.check_not_predictable(login_name)?;
-            }
-        }
-        Ok(weakness)
-    }
-
-    /// Minimum length of a new password, in characters.
+    /// Minimum length of a new password for an account with or without MFA, in characters.
     #[must_use]
-    pub fn length_min(&self) -> usize {
-        self.length_min
+    pub fn length_min(&self, has_mfa: bool) -> usize {
+        let default = if has_mfa {
+            LENGTH_MIN_WITH_MFA
+        } else {
+            LENGTH_MIN
+        };
+        self.length_min.unwrap_or(default)
     }
 
     /// Hashes a password with Argon2id and a random salt.
@@ -339,6 +310,9 @@ impl HashPool {
         let [account, _, input] = fields.map(|field| {
             digest.update(&field.len().to_be_bytes());
             digest.update(field);
+            // Overwrites the 64 bytes of the digest's buffer, whose copies stay on the stack.
+            digest.update(&[0; 32]);
+            digest.update(&[0; 32]);
             <[u8; 32]>::from(digest.clone().finalize().into_bytes())
         });
         jobs::Key {
@@ -483,8 +457,7 @@ mod tests {
             parallelism: 1,
             threads,
             queue,
-            length_min: 8,
-            nist: false,
+            length_min: None,
             shared_networks: Vec::new(),
         };
         let passwords = HashPool::new(

@@ -25,7 +25,7 @@ use sha2::{Sha256, Sha384, Sha512};
 use subtle::ConstantTimeEq as _;
 use zeroize::Zeroizing;
 
-pub use self::recognize::is_hash;
+pub use self::recognize::{is_bare_digest, is_hash};
 use self::{apr1::Apr1Hash, phpass::PhpassHash};
 use super::{IMPORTED_MEMORY_KIB_MAX, over_bounds, workspace::Workspace};
 

@@ -10,7 +10,6 @@ use quorid_api::{
         ListAccessRequest, LostPeriod,
     },
 };
-use quorid_formats::with_text_mark;
 
 use crate::{Error, Result, document::authors::author};
 
@@ -153,14 +152,10 @@ impl Table {
         )
     }
 
-    /// The header and the records of a CSV file. A spreadsheet runs no cell as a formula. Purged
-    /// accounts and lost periods have records of their own, so that the file shows what it lacks.
+    /// The header and the records of a CSV file. Purged accounts and lost periods have records of
+    /// their own, so that the file shows what it lacks.
     pub fn records(&self) -> impl Iterator<Item = Vec<String>> {
         let names = || self.columns.iter().map(|(name, _)| *name);
-        let rows = self
-            .rows
-            .iter()
-            .map(|row| row.iter().map(|cell| with_text_mark(cell)).collect());
         let purged = self.state.purged.iter().map(move |id| {
             let cell = |name| match name {
                 "account_id" => id.clone(),
@@ -179,7 +174,7 @@ impl Table {
         });
         [names().map(str::to_owned).collect()]
             .into_iter()
-            .chain(rows)
+            .chain(self.rows.iter().cloned())
             .chain(purged)
             .chain(lost)
     }

@@ -91,6 +91,14 @@ impl Error {
         self.concerns_one_object() || rejects_denied && self.is_denied()
     }
 
+    /// Whether a server has rejected a request for this reason.
+    pub(crate) fn is_rejection(&self, reason: &Reason) -> bool {
+        let ErrorKind::Request(error) = &self.kind else {
+            return false;
+        };
+        matches!(&**error, quorid_api::Error::Rejected(rejected) if rejected.reason == *reason)
+    }
+
     /// Whether the client lacks the rights for a request.
     #[must_use]
     pub fn is_denied(&self) -> bool {

@@ -155,11 +155,9 @@ async fn report_lines<R: Report>(
         };
         let login_name = object.name.clone();
         report.accepted(&login_name);
-        for warning in object
-            .warnings
-            .iter()
-            .map(String::as_str)
-            .chain(line.warning())
+        for warning in [object.warning.as_deref(), line.warning()]
+            .into_iter()
+            .flatten()
         {
             report.warn(position, &login_name, warning);
         }

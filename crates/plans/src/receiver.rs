@@ -126,12 +126,6 @@ impl ReceiverSpec {
     /// Tests the added receiver if it uses SCIM, and returns what the operator should know.
     pub async fn warnings(&self, client: &Client) -> Result<Vec<String>> {
         let mut warnings = Vec::new();
-        if is_exposed(self.address.trim()) {
-            warnings.push(
-                "the URL does not use TLS, so others on the network can read the traffic"
-                    .to_owned(),
-            );
-        }
         let app = AccountName::meant_by(&self.app);
         if self.protocol == Protocol::Scim {
             let findings = client
@@ -178,15 +172,4 @@ fn existing_users(findings: &TestReceiverResponse) -> Option<String> {
             ({named}{rest}); Quorid takes over these accounts only if scim_adopts is set"
         )
     })
-}
-
-fn is_exposed(address: &str) -> bool {
-    let is_local = |rest: &str| {
-        ["localhost", "127.", "[::1]"]
-            .iter()
-            .any(|host| rest.starts_with(host))
-    };
-    address
-        .strip_prefix("http://")
-        .is_some_and(|rest| !is_local(rest))
 }

@@ -1,11 +1,11 @@
 //! Finds the persons whom a requirement for logins affects, and words the warnings about them.
 
-use std::{collections::BTreeSet, future::ready};
+use std::collections::BTreeSet;
 
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use quorid_api::{
     Account, AccountKinds, AccountName, AttributeEdit, Client, Error as ApiError, Group, GroupName,
-    MemberChanges, MemberName, Read, Reason, SettingChange, Token, proto::attribute_edit::Action,
+    MemberChanges, MemberName, Read, Reason, SettingChange, proto::attribute_edit::Action,
 };
 use quorid_directory::{
     AttributeSyntax, DirectorySetting, LoginRequirement, OPEN_TO, OPENS_APP, ROLE, SECOND_FACTORS,
@@ -53,8 +53,6 @@ pub struct Impact {
     is_of_app: bool,
     /// The affected persons, in the order of their login names.
     pub persons: Vec<AffectedPerson>,
-    /// Tokens of these persons. They stay valid, although a password alone may have created them.
-    pub tokens: Vec<Token>,
 }
 
 impl Impact {
@@ -78,21 +76,10 @@ impl Impact {
             }
         };
         let is_of_app = matches!(scope, Scope::App(_));
-        let mut affected = Self::among(persons, requirement, is_of_app);
-        if affected.need_tokens() {
-            let names: BTreeSet<_> = affected
-                .persons
-                .iter()
-                .map(|person| &person.login_name)
-                .collect();
-            let all = client.tokens(None, Read::Linearizable);
-            let theirs = all.try_filter(|token| ready(names.contains(&token.login_name)));
-            affected.tokens = theirs.try_collect().await?;
-        }
-        Ok(affected)
+        Ok(Self::among(persons, requirement, is_of_app))
     }
 
-    /// Whom a requirement affects among the persons for whom it is set. It reads no tokens.
+    /// Whom a requirement affects among the persons for whom it is set.
     #[must_use]
     pub fn among(
         mut persons: Vec<AffectedPerson>,
@@ -109,7 +96,6 @@ impl Impact {
             requirement,
             is_of_app,
             persons,
-            tokens: Vec::new(),
         }
     }
 
@@ -144,16 +130,8 @@ impl Impact {
         };
         let mut warnings = Vec::from_iter(warning(consequence, persons));
         if self.need_tokens() {
-            let tokens =
-                "must use a token for LDAP, SCIM and the API, where a password alone is rejected";
+            let tokens = "must use a token for LDAP, SCIM and the API, which reject a password alone, and tokens that were created with one";
             warnings.extend(warning(tokens, &all));
-        }
-        if !self.tokens.is_empty() {
-            warnings.push(format!(
-                "these users have tokens ({} in total) that stay valid, and may have been created without MFA; \
-                 list them with `quorid token list NAME`, and revoke one with `quorid token revoke ID`",
-                self.tokens.len()
-            ));
         }
         warnings
     }

@@ -95,6 +95,15 @@ pub enum AccessDenied {
          and use it instead of the password"
     )]
     SecondFactorNeeded,
+    /// The token is valid, but a password alone has created it, and its user needs MFA.
+    #[error(
+        "this account requires MFA, and the token was created without it; log in to the web console, \
+         and create a new token there"
+    )]
+    PasswordOnlyToken,
+    /// Users can delete their own account only in an open directory.
+    #[error("you cannot delete your own account; ask a user manager or another admin")]
+    OwnDeletion,
     /// The password is right, but the person has a second factor, without which this action is refused.
     #[error(
         "this account has MFA enabled, so its password alone is not enough for this action; use \

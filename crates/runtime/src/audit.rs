@@ -4,6 +4,9 @@
 //! Requests never wait for the audit log. They put their lines in a bounded queue, and a thread
 //! writes the lines. If the disk or syslog does not accept lines, the queue fills up; further lines
 //! are dropped and counted. The history of the directory has every change in any case.
+//!
+//! **Invariant:** denied requests fill at most a quarter of a file with a size limit, so that they
+//! cannot push out other lines. The rest of them go to a second file, with its own limit.
 
 mod line;
 mod sink;
@@ -235,11 +238,23 @@ impl AuditLogWriter {
     fn run(mut self, lines: &Receiver<QueuedAuditLine>) {
         while let Some(first) = self.next(lines) {
             let mut text = Vec::new();
+            let mut overflow = Vec::new();
             let mut told = Vec::new();
             let more = lines.try_iter().take(BATCH_MAX - 1);
             for waiting in [first].into_iter().chain(more) {
-                text.extend(waiting.line.encode(waiting.time, &self.server));
+                let line = waiting.line.encode(waiting.time, &self.server);
+                if waiting.line.can_flood() && !self.sink.admit_denial(line.len()) {
+                    overflow.extend(line);
+                } else {
+                    text.extend(line);
+                }
                 told.extend(waiting.written);
+            }
+            if self.sink.write_overflow(&mut overflow).is_err()
+                && let Some(health) = self.health.upgrade()
+            {
+                let lines = overflow.split_inclusive(|byte| *byte == b'\n');
+                health.lost.inc_by(lines.count() as u64);
             }
             if let Err(error) = self.sink.write(&mut text) {
                 if let Some(health) = self.health.upgrade() {

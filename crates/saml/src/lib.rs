@@ -23,7 +23,8 @@ pub use self::{
     certificate::Certificate,
     context::{Comparison, authn_context},
     logout::{
-        Binding, Content, LogoutMessage, LogoutRequest, QuerySignature, Signed, reports_logout,
+        Binding, Content, LogoutMessage, LogoutRequest, LogoutStatus, QuerySignature,
+        SignatureAlgorithm, Signed, reports_logout,
     },
     metadata::{LogoutEndpoint, RequestedAttribute, ServiceProvider, identity_provider},
     reader::Error,

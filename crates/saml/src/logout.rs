@@ -21,6 +21,10 @@ const SESSIONS_MAX: usize = 16;
 const COMPRESSION_LEVEL: u8 = 6;
 const SUCCESS: &str = "urn:oasis:names:tc:SAML:2.0:status:Success";
 const PARTIAL: &str = "urn:oasis:names:tc:SAML:2.0:status:PartialLogout";
+const REQUESTER: &str = "urn:oasis:names:tc:SAML:2.0:status:Requester";
+const DENIED: &str = "urn:oasis:names:tc:SAML:2.0:status:RequestDenied";
+const RSA_SHA384: &str = "http://www.w3.org/2001/04/xmldsig-more#rsa-sha384";
+const RSA_SHA512: &str = "http://www.w3.org/2001/04/xmldsig-more#rsa-sha512";
 
 /// An app's `LogoutRequest`. Without a [`QuerySignature`], anybody can have written it.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -55,11 +59,16 @@ impl LogoutRequest {
             let time: Timestamp = request.attribute(name)?.trim().parse().ok()?;
             u64::try_from(time.as_millisecond()).ok()
         };
-        let sessions = children(request, (PROTOCOL, "SessionIndex")).take(SESSIONS_MAX);
+        let sessions: Vec<_> = children(request, (PROTOCOL, "SessionIndex"))
+            .map(text)
+            .collect();
+        if sessions.len() > SESSIONS_MAX {
+            return Err(Error::Content("it names too many sessions"));
+        }
         Ok(Self {
             id,
             issuer,
-            sessions: sessions.map(text).collect(),
+            sessions,
             destination: request.attribute("Destination").map(str::to_owned),
             issued_at_ms: time_ms("IssueInstant"),
             expires_at_ms: time_ms("NotOnOrAfter"),
@@ -99,8 +108,21 @@ pub fn reports_logout(parameter: &str) -> bool {
 pub struct QuerySignature {
     /// The signed parameters, encoded as the app has sent them.
     pub message: String,
-    /// The RSA-SHA256 signature.
+    /// The value of `SigAlg`.
+    pub algorithm: SignatureAlgorithm,
+    /// The decoded value of `Signature`.
     pub signature: Vec<u8>,
+}
+
+/// An algorithm by which an app can sign a query.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum SignatureAlgorithm {
+    /// RSA with SHA-256.
+    RsaSha256,
+    /// RSA with SHA-384.
+    RsaSha384,
+    /// RSA with SHA-512.
+    RsaSha512,
 }
 
 impl QuerySignature {
@@ -123,13 +145,17 @@ impl QuerySignature {
         else {
             return Ok(None);
         };
-        if algorithm.1 != RSA_SHA256 {
-            return Ok(None);
-        }
+        let known = match &*algorithm.1 {
+            RSA_SHA256 => SignatureAlgorithm::RsaSha256,
+            RSA_SHA384 => SignatureAlgorithm::RsaSha384,
+            RSA_SHA512 => SignatureAlgorithm::RsaSha512,
+            _ => return Ok(None),
+        };
         let signature = signature.1.replace(['\r', '\n'], "").replace(' ', "+");
         let parts = [Some(request), relay_state, Some(algorithm)].into_iter();
         Ok(Some(Self {
             message: Vec::from_iter(parts.flatten().map(|(pair, _)| pair)).join("&"),
+            algorithm: known,
             signature: BASE64_STANDARD.decode(signature).unwrap_or_default(),
         }))
     }
@@ -171,15 +197,26 @@ pub enum Content {
         /// The `SessionIndex` that it has got.
         session: String,
     },
-    /// Tells the app that the session here has ended.
+    /// Answers the app's request.
     Response {
         /// Id of the app's request.
         request: String,
         /// The `RelayState` of that request; empty for none.
         relay_state: String,
-        /// Whether another app may still have a session.
-        is_partial: bool,
+        /// The outcome.
+        status: LogoutStatus,
     },
+}
+
+/// The outcome of an app's logout request.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum LogoutStatus {
+    /// The session has ended, here and in the other apps.
+    Success,
+    /// The session here has ended, but another app may still have its own.
+    Partial,
+    /// The session here may still be active.
+    Denied,
 }
 
 /// A signed message, ready for the browser.
@@ -256,15 +293,17 @@ impl LogoutMessage {
                     Element::new(SAMLP, "SessionIndex").text(session),
                 ]),
             Content::Response {
-                request,
-                is_partial,
-                ..
+                request, status, ..
             } => {
                 let code = |value| Element::new(SAMLP, "StatusCode").attribute("Value", value);
-                let success = code(SUCCESS).children(is_partial.then(|| code(PARTIAL)));
+                let code = match status {
+                    LogoutStatus::Success => code(SUCCESS),
+                    LogoutStatus::Partial => code(SUCCESS).child(code(PARTIAL)),
+                    LogoutStatus::Denied => code(REQUESTER).child(code(DENIED)),
+                };
                 message("LogoutResponse")
                     .attribute("InResponseTo", request)
-                    .child(Element::new(SAMLP, "Status").child(success))
+                    .child(Element::new(SAMLP, "Status").child(code))
             }
         }
     }
@@ -282,6 +321,7 @@ mod tests {
         let query = format!("Signature=AQID&{ALGORITHM}&x=1&RelayState=%2f&SAMLRequest=a%2Bb");
         let expected = QuerySignature {
             message: format!("SAMLRequest=a%2Bb&RelayState=%2f&{ALGORITHM}"),
+            algorithm: SignatureAlgorithm::RsaSha256,
             signature: vec![1, 2, 3],
         };
         assert_eq!(QuerySignature::find(&query), Ok(Some(expected)));

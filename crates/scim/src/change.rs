@@ -6,11 +6,12 @@ use axum::response::Response;
 use http::{HeaderMap, HeaderValue, StatusCode, header};
 use quorid_directory::{
     AttributeEdit, DISABLED, DirectoryObject, GroupMemberEdits, HOLDS, Hold, ObjectId,
-    ObjectSelector, Revision, WeakPasswordReason,
+    ObjectSelector, Revision,
 };
+use quorid_passwords::PasswordHashingError;
 use quorid_service::{
     ChangeRequest, CreateRequest, DeleteRequest, PasswordChange, ReadConsistency, Reader,
-    VisibleObject,
+    ServiceError, VisibleObject,
 };
 use serde_json::{Map, Value as Json};
 use tracing::warn;
@@ -140,12 +141,22 @@ impl ScimRequest {
             },
             ..CreateRequest::new(of.kinds()[0], changes.edits)
         };
-        let made = self
-            .frontend
-            .service
-            .objects()
-            .create(&self.caller, new)
-            .await?;
+        let mut left_out = changes.left_out;
+        let is_open = self.frontend.shared.access.anonymous_can_write();
+        let objects = self.frontend.service.objects();
+        let made = match objects.create(&self.caller, new.clone()).await {
+            // Okta sends a short placeholder for each new user. In an open directory, anybody
+            // could take over the account without a password.
+            Err(ServiceError::Password(PasswordHashingError::Weak(why))) if !is_open => {
+                left_out.push(format!("password: {why}"));
+                let new = CreateRequest {
+                    password: None,
+                    ..new
+                };
+                objects.create(&self.caller, new).await?
+            }
+            made => made?,
+        };
         let reading = match of {
             ScimResourceType::User => reading,
             // The response to the creation of a group lists its members, so they are read after the creation.
@@ -154,9 +165,9 @@ impl ScimRequest {
                 self.reading(newest).await?
             }
         };
-        let (made, weakness) = (&made.value.object, made.value.weakness);
+        let made = &made.value.object;
         let response = self.shown(StatusCode::CREATED, of, &reading, made).await?;
-        Ok(with_warnings(response, made, &changes.left_out, weakness))
+        Ok(with_warnings(response, made, &left_out))
     }
 
     /// Changes a SCIM user or group for a PUT or PATCH request.
@@ -186,23 +197,25 @@ impl ScimRequest {
             {
                 return Err(ScimError::invalid_value(why.clone()));
             }
+            let has_password = matches!(changes.password, PasswordChange::Set(_));
             let mut changed = self.apply_changes(&reading, of, &object, changes).await;
-            // Nor may an attribute that the client cannot change keep a leaver in.
+            // Nor may a weak password, or an attribute that the client cannot change, keep a leaver in.
             if let (Err(refusal), Some(hold), Some(false)) = (&changed, &hold, is_active)
-                && refusal.status == StatusCode::FORBIDDEN
+                && (refusal.status == StatusCode::FORBIDDEN
+                    || has_password && refusal.status == StatusCode::BAD_REQUEST)
             {
                 left_out.push(format!("all attributes except active: {}", refusal.detail));
                 changed = self.deactivate(id, hold).await.map(Some);
             }
-            let (object, weakness, reading) = match changed {
-                Ok(None) => (object, None, reading),
+            let (object, reading) = match changed {
+                Ok(None) => (object, reading),
                 Ok(Some((changed, revision))) if of == ScimResourceType::Group => {
                     let newest = ReadConsistency::AtLeast(revision);
-                    (changed.object, None, self.reading(newest).await?)
+                    (changed.object, self.reading(newest).await?)
                 }
                 // The changed user is not read again: clients who just changed their own password would be refused with
                 // the old one.
-                Ok(Some((changed, _))) => (changed.object, changed.weakness, reading),
+                Ok(Some((changed, _))) => (changed.object, reading),
                 // Another change of the resource intervened, so the edits are computed again from the current state. If
                 // the request has an `If-Match` header, the client has to decide whether to repeat it.
                 Err(refusal)
@@ -224,7 +237,7 @@ impl ScimRequest {
             } else {
                 self.shown(StatusCode::OK, of, &reading, &object).await?
             };
-            let mut response = with_warnings(response, &object, &left_out, weakness);
+            let mut response = with_warnings(response, &object, &left_out);
             if is_active == Some(true) && object.is_set(DISABLED) {
                 add_warning(&mut response, STILL_DISABLED);
             }
@@ -308,24 +321,19 @@ impl ScimRequest {
     }
 }
 
-/// Names a weak password and the values that were left out, in `Warning` headers. Identity providers do not show these,
-/// so the log has the values too. It must not help its readers to guess a password.
+/// Names the values that were left out, in `Warning` headers. Identity providers do not show these,
+/// so the log has the values too.
 fn with_warnings(
     mut response: Response,
     object: &DirectoryObject,
     left_out: &[String],
-    weakness: Option<WeakPasswordReason>,
 ) -> Response {
-    let mut warnings = Vec::from_iter(weakness.map(|it| it.to_string()));
     for why in left_out.iter().take(WARNINGS_MAX) {
         warn!(
             "SCIM: saved {} {}, but skipped a value of {why}",
             object.kind, object.id
         );
-        warnings.push(format!("left out: {why}"));
-    }
-    for warning in warnings {
-        add_warning(&mut response, &warning);
+        add_warning(&mut response, &format!("left out: {why}"));
     }
     response
 }

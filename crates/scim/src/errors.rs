@@ -184,11 +184,13 @@ impl From<ServiceError> for ScimError {
                     AccessDenied::OperatorNeeded { .. }
                     | AccessDenied::HiddenAttribute { .. }
                     | AccessDenied::BarePassword
+                    | AccessDenied::OwnDeletion
                     | AccessDenied::PasswordNeeded => StatusCode::FORBIDDEN,
                     AccessDenied::LoginNeeded
                     | AccessDenied::WrongPassword
                     | AccessDenied::PasswordChanged
                     | AccessDenied::SecondFactorNeeded
+                    | AccessDenied::PasswordOnlyToken
                     | AccessDenied::MalformedLogin
                     | AccessDenied::WrongToken
                     | AccessDenied::CertificateRevoked => StatusCode::UNAUTHORIZED,

@@ -137,7 +137,6 @@ pub struct ValidatedServerConfig {
     pub proxy_protocol_from: Vec<IpNetwork>,
     /// Settings of the port for reverse proxies; none if it is disabled.
     pub http: Option<ReverseProxyPortSettings>,
-    pub http_public: bool,
     /// Number of threads that replicate and serve connections. At least 1.
     pub server_threads: usize,
     pub cache_bytes: u64,
@@ -189,7 +188,6 @@ impl ValidatedServerConfig {
             ldap_base: ldap.map_or_else(String::new, |it| it.tree.to_string()),
             ldap_ports: addresses.filter_map(port).collect(),
             password_length_min: self.password.length_min,
-            password_nist: self.password.nist,
             client_listen: self.client_listen.clone(),
             peer_listen: self.peer_listen.clone(),
             ldap_listen: ldap.map_or_else(Vec::new, |it| it.listen.clone()),
@@ -202,6 +200,7 @@ impl ValidatedServerConfig {
                 has_url: self.has_fallback_url,
                 backup_recipients: self.fallback.backup_recipients.clone().unwrap_or_default(),
                 has_audit_log: self.fallback.audit_log.is_some(),
+                without_defaults: self.fallback.defaults == Some(false),
             },
         }
     }
@@ -262,7 +261,9 @@ impl ValidatedServerConfig {
         let url = settings.url.as_deref().map(OidcIssuerUrl::normalize);
         let url = url.transpose().map_err(of("url"))?;
         let mut fallback = settings.fallback;
-        if let (Some(true), Some(data_dir)) = (fallback.defaults.take(), &settings.data_dir) {
+        if fallback.defaults != Some(false)
+            && let Some(data_dir) = &settings.data_dir
+        {
             fallback = fallback.or_in(data_dir);
         }
         let fallback_url = fallback.url.as_deref().map(OidcIssuerUrl::normalize);
@@ -333,7 +334,6 @@ impl ValidatedServerConfig {
             connections_max: bounded!(connections_max, 350, 16..=1_000_000),
             proxy_protocol_from: parse_all("proxy_protocol_from", &settings.proxy_protocol_from)?,
             http: http(settings.http_listen, settings.http_proxies)?,
-            http_public: settings.http_public.unwrap_or(false),
             server_threads: server_threads(settings.server_threads)?,
             cache_bytes: bounded!(cache_bytes, state_cache, MEBIBYTE..=TEBIBYTE),
             log_cache_bytes: bounded!(log_cache_bytes, MEBIBYTE, MEBIBYTE..=TEBIBYTE),

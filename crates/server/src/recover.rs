@@ -146,11 +146,11 @@ pub fn look(
 /// of them may have been acknowledged to clients. The old content of the data directory is replaced
 /// only when the new content is complete. With `accept_loss`, the log may end at a damaged entry.
 ///
-/// With `end_sessions`, the present time, all sessions end.
+/// All logins and links end, because the server may have missed their revocation.
 pub fn recover(
     path: &Path,
     accept_loss: bool,
-    end_sessions: Option<Time>,
+    now: Time,
 ) -> Result<ClusterRecoverySummary, ClusterRecoveryError> {
     let replacement = DataDirectoryReplacement::begin(path)?;
     replacement.copy_state().or_fault("copying the state")?;
@@ -182,9 +182,7 @@ pub fn recover(
     let (accounts, groups) = view.count_accounts_and_groups()?;
     let last_change = view.last_time()?;
     drop(view);
-    if let Some(now) = end_sessions {
-        sessions::end_all(&state, now)?;
-    }
+    sessions::end_all(&state, now)?;
     let identity = begin_new_cluster(&*disk, &*log, &state, own, &ThreadRandom)?;
     let revision = state.read()?.revision()?.0;
     drop((log, state, disk, content));

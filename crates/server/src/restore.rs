@@ -5,6 +5,7 @@ mod certificates;
 mod deliveries;
 mod format_one;
 mod invitations;
+mod later;
 pub mod rebuild;
 pub(crate) mod sessions;
 
@@ -31,6 +32,7 @@ use crate::backup::{
 };
 use crate::certificate_files;
 pub use format_one::NonCanonicalAccount;
+pub use later::LaterRevocations;
 
 /// Size of the cache for pages of the state during a restore, in bytes. A smaller cache makes the
 /// restore slower.
@@ -47,11 +49,9 @@ pub struct RestoreOptions {
     pub revocations: Revocations,
 }
 
-/// What a restore revokes.
+/// What a restore revokes, besides all logins and links.
 #[derive(Debug, Clone, Default)]
 pub struct Revocations {
-    /// The current time, if all sessions in the backup end.
-    pub sessions: Option<Time>,
     /// The time of issue up to which the certificates of all servers are revoked. This covers
     /// servers that joined after the backup. It needs feature level 15.
     pub servers: Option<Time>,
@@ -263,9 +263,7 @@ fn install(
         deliveries::pause_all(state)?;
         certificates::revoke(state, &options.revocations)?;
         restored_certificates = state.read()?.certificates()?;
-        if let Some(now) = options.revocations.sessions {
-            sessions::end_all(state, now)?;
-        }
+        sessions::end_all(state, options.now)?;
         Ok(RestoredDirectorySummary {
             revision: backup.head.revision,
             time: Time(backup.head.time_ms),

@@ -12,7 +12,7 @@ use axum::{
 };
 use http::{StatusCode, Uri, header};
 use quorid_frontend::Frontend;
-use quorid_grpc::errors;
+use quorid_grpc::{errors, is_grpc};
 use quorid_net::{
     ports::{Remote, ShutdownPhase, until_taken},
     tls::Holder,
@@ -47,7 +47,8 @@ pub(crate) fn router(frontend: &Arc<Frontend>, web: &Arc<Web>) -> Router {
         .merge(fail_fast::wrap(web.router(), frontend))
 }
 
-/// Creates the routes of the HTTPS port: those of the client port, without gRPC and metrics.
+/// Creates the routes of the HTTPS and proxy ports: those of the client port, without gRPC and
+/// metrics.
 pub(crate) fn public_router(frontend: &Arc<Frontend>, web: &Arc<Web>) -> Router {
     let probes = probes().into_iter().filter(|(path, _)| *path != "/metrics");
     let probes = probes.fold(Router::new(), |all, (path, answer)| all.route(path, answer));
@@ -129,7 +130,7 @@ impl LateRouter {
 }
 
 fn starting(request: &Request, is_empty: bool) -> Response {
-    if is_grpc(request) {
+    if is_grpc(request.headers()) {
         return errors::starting().into_http();
     }
     match request.uri().path() {
@@ -137,11 +138,6 @@ fn starting(request: &Request, is_empty: bool) -> Response {
         JOINABLE_PATH if is_empty => "this server has no data yet\n".into_response(),
         _ => (StatusCode::SERVICE_UNAVAILABLE, errors::STARTING).into_response(),
     }
-}
-
-fn is_grpc(request: &Request) -> bool {
-    let kind = request.headers().get(header::CONTENT_TYPE);
-    kind.is_some_and(|kind| kind.as_bytes().starts_with(b"application/grpc"))
 }
 
 /// HTTP paths of the health checks and of `/metrics`, all for the method `GET`.
@@ -291,7 +287,7 @@ fn fault(error: &ServiceError) -> Response {
 
 /// Responds to a request with an unknown path: with a gRPC status for gRPC clients, else with HTTP status 404.
 async fn elsewhere(request: Request) -> Response {
-    if is_grpc(&request) {
+    if is_grpc(request.headers()) {
         let path = request.uri().path();
         return Status::unimplemented(format!("there is no method {path} here")).into_http();
     }

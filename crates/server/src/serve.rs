@@ -68,7 +68,10 @@ struct RevokedError {
 
 impl RevokedError {
     fn hint(&self) -> String {
-        format!("{}; then start the server again", self.remedy)
+        format!(
+            "unless this server was removed from the cluster or replaced, {}; then start the server again",
+            self.remedy
+        )
     }
 }
 

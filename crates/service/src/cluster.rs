@@ -1,18 +1,18 @@
 //! Operations on the Raft cluster: members, leadership, replicated settings, certificate
 //! revocations and backups.
 
+mod flows;
 pub(crate) mod invitations;
 
 use std::{collections::BTreeMap, sync::Arc};
 
 use quorid_directory::{
-    Action, DirectorySetting, FeatureLevel, HolderName, HolderRevocation, Operation, RequestId,
-    Revision, SettingChange, Time,
+    Action, CommonName, DirectorySetting, FeatureLevel, HolderName, HolderRevocation, Operation,
+    RequestId, Revision, SettingChange, Time,
 };
 use quorid_net::named_server::NamedServer;
 use quorid_node::{
-    MembershipError, ObservedCluster, ServerStatus, ServerStatusCallback, ServerStatusForPeers,
-    StateBackupReader,
+    ObservedCluster, ServerStatus, ServerStatusCallback, ServerStatusForPeers, StateBackupReader,
 };
 use quorid_runtime::audit::AuditLine;
 use quorid_state::ReadView;
@@ -229,19 +229,28 @@ impl Cluster<'_> {
         self.change_members(caller, "add_server", &name, add).await
     }
 
-    /// Removes a server from the Raft cluster permanently. Its server id is never used again.
+    /// Removes a server from the Raft cluster permanently, and revokes its certificates. Its server
+    /// id is never used again.
     pub async fn remove_server(
         self,
         caller: &Caller,
         name: &str,
     ) -> Result<Arc<ObservedCluster>, ServiceError> {
-        let remove = self.service.node.remove_server(name);
+        let remove = async {
+            let departure = self.service.node.begin_removal(name).await?;
+            // An unreachable namesake, left by an interrupted replacement, must not block this. Its
+            // own removal revokes the certificates of both.
+            if let Ok(kept) = departure.namesake_issued().await {
+                self.revoke_departing(caller, name, kept).await?;
+            }
+            Ok::<_, ServiceError>(departure.finish().await?)
+        };
         self.change_members(caller, "remove_server", name, remove)
             .await
     }
 
-    /// Replaces a lost server of the Raft cluster by a new one. The new server is a voter if the
-    /// lost one was.
+    /// Replaces a lost server of the Raft cluster by a new one, and revokes the lost server's
+    /// certificates. The new server is a voter if the lost one was.
     pub async fn replace_server(
         self,
         caller: &Caller,
@@ -255,10 +264,57 @@ impl Cluster<'_> {
                 peer_address: replacement.peer_address.unwrap_or(old.peer_address),
                 client_address: replacement.client_address.unwrap_or(old.client_address),
             };
-            self.service.node.replace_server(&lost, new).await
+            let departure = self.service.node.begin_replacement(&lost, new).await?;
+            let kept = departure.namesake_issued().await?;
+            self.revoke_departing(caller, &lost, kept).await?;
+            Ok::<_, ServiceError>(departure.finish().await?)
         };
         self.change_members(caller, "replace_server", &lost, replace)
             .await
+    }
+
+    /// Revokes the certificates of a server's name, and thereby their renewals: those issued before
+    /// `kept`, or else all.
+    async fn revoke_departing(
+        self,
+        caller: &Caller,
+        name: &str,
+        kept: Option<Time>,
+    ) -> Result<(), ServiceError> {
+        if self.service.node.read()?.level()? < FeatureLevel::REVOCATIONS {
+            return Ok(());
+        }
+        let now = self.service.clock.now();
+        let until = kept.map_or(now, |issued| Time(issued.0.saturating_sub(1)));
+        let holder = HolderName::Server(CommonName::of_certificate(name));
+        self.revoke_certificates(caller, holder, Some(until), None)
+            .await?;
+        Ok(())
+    }
+
+    /// Returns the members that may have replaced a server whose certificates are still valid, as
+    /// versions before 0.6 left them. Names of former members are not stored, so this infers them
+    /// from gaps in the server ids. A restore leaves gaps too, so it then returns none.
+    pub fn unrevoked_replacements(self) -> Result<Vec<String>, ServiceError> {
+        let view = self.service.node.read()?;
+        if !view.restores()?.is_empty() {
+            return Ok(Vec::new());
+        }
+        let revoked = view.revoked()?;
+        let names: Vec<_> = revoked.keys().filter_map(HolderName::server).collect();
+        let members = &self.observed().servers;
+        let newest = members.last().map_or(0, |member| member.id);
+        if newest <= (members.len() + names.len()) as u64 {
+            return Ok(Vec::new());
+        }
+        let after_gap = members
+            .iter()
+            .zip(1..)
+            .filter(|(member, id)| member.id > *id);
+        let after_gap = after_gap.map(|(member, _)| member.server.name.clone());
+        Ok(after_gap
+            .filter(|name| !names.contains(&name.as_str()))
+            .collect())
     }
 
     /// Changes the addresses of a server in the cluster. Missing addresses stay as they are.
@@ -404,12 +460,13 @@ impl Cluster<'_> {
         let command = |to| {
             self.service.command(
                 &caller.address,
-                principal,
+                principal.clone(),
                 None,
                 Operation::RaiseLevel { to },
             )
         };
         let raise = async {
+            self.keep_used_flows(caller, &principal, to).await?;
             let (value, outcome) = self.service.node.raise_level(to, command).await?;
             let revision = outcome.revision;
             match outcome.result {
@@ -451,7 +508,7 @@ impl Cluster<'_> {
         caller: &Caller,
         action: &'static str,
         server: &str,
-        change: impl Future<Output = Result<(), MembershipError>>,
+        change: impl Future<Output = Result<(), impl Into<ServiceError>>>,
     ) -> Result<Arc<ObservedCluster>, ServiceError> {
         let principal = self
             .service
@@ -463,7 +520,7 @@ impl Cluster<'_> {
             .audit()
             .cluster_line(caller, &principal, action, server);
         // The future of a membership change is boxed, because it is large and would be copied.
-        let change = Box::pin(async { Ok(change.await?) });
+        let change = Box::pin(async { change.await.map_err(Into::into) });
         self.service
             .audit()
             .execute(line, change, |(), _| {})
@@ -493,12 +550,12 @@ pub struct SettingValue {
 
 fn settings_in(view: &ReadView) -> Result<AtRevision<Vec<SettingValue>>, ServiceError> {
     let level = view.level()?;
-    let values = DirectorySetting::ALL.map(|setting| {
+    let values = DirectorySetting::offered().map(|setting| {
         Ok(SettingValue {
             setting,
             value: view.setting_in_effect(setting)?,
             default: setting.default_at(level),
         })
     });
-    AtRevision::read_from(view, values.into_iter().collect::<Result<_, Fault>>()?)
+    AtRevision::read_from(view, values.collect::<Result<_, Fault>>()?)
 }

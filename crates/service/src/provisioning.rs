@@ -18,6 +18,7 @@ use zeroize::Zeroizing;
 
 pub(crate) use self::offboardings::KnownDepartures;
 pub use self::{
+    offboardings::{OffboardingCursor, Offboardings},
     preview::{Intention, Preview},
     receipt::{Answer, Confirmation, Receipt, TickedOff},
     sending::{Backlog, Outlook, ReceiverView, Target},

@@ -4,7 +4,7 @@ use quorid_directory::{
     AttributeEdit, AttributeNumber, ChangeAuthor, ChangeMetadata, ClearTextPassword, ClientAddress,
     CommonName, DirectoryObject, EditAction, GroupMemberEdits, LOGIN_NAME, LoginName, ObjectId,
     ObjectKind, ObjectSelector, ObjectView as _, PasswordAction, PresentedToken, Principal,
-    RequestId, Revision, Schema, StoredHash, Time, TokenPurpose, WeakPasswordReason,
+    RequestId, Revision, Schema, StoredHash, Time, TokenPurpose,
 };
 use quorid_node::{Freshness, IfNotLeader};
 use quorid_passwords::Scope;
@@ -371,8 +371,6 @@ pub struct VisibleObject {
     /// Login names of the accounts that created the object and last changed it. `None` for other authors, and for deleted
     /// accounts.
     pub actors: [Option<String>; 2],
-    /// Weakness of the password that this request has set. The front end passes it on as a warning.
-    pub weakness: Option<WeakPasswordReason>,
 }
 
 /// Account to which an attribute of an object refers, for example the manager of a person.

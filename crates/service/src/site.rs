@@ -1,6 +1,8 @@
-//! The cluster's certificates: reads and changes them, and encrypts the keys for ACME.
+//! The cluster's certificates: reads and changes them, and encrypts the keys for ACME. `upgrade`
+//! previews the next feature level.
 
 mod expiring;
+mod upgrade;
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -63,6 +65,20 @@ impl<'a> ClusterCertificates<'a> {
             .authorize_operator(caller, "reading the cluster's certificates")
             .await?;
         self.service.read_barrier(caller).await?;
+        let view = self.service.node.read()?;
+        AtRevision::read_from(&view, view.certificates()?)
+    }
+
+    /// Returns the certificates to an admin from this server's own state, as a stale backup does.
+    pub async fn local(self, caller: &Caller) -> Result<AtRevision<Certificates>, ServiceError> {
+        let permissions = self.service.permissions();
+        permissions
+            .authorize(
+                caller,
+                Action::Operate,
+                "reading the cluster's certificates",
+            )
+            .await?;
         let view = self.service.node.read()?;
         AtRevision::read_from(&view, view.certificates()?)
     }

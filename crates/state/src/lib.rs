@@ -50,7 +50,7 @@ use self::{
     groups::{delegation, group_cache::GroupCache, member, rule_cache, staged},
     history::{change, expirations, redaction, tombstone},
     model::{counts, index, object, schema, search_index::SearchIndex, unique},
-    provisioning::checklist,
+    provisioning::{checklist, touched::Touched},
 };
 pub use self::{
     engine::{
@@ -157,6 +157,7 @@ pub struct DirectoryStore {
     /// The cache that belongs to the view which was read last.
     group_cache: Mutex<(Weak<StateReadView>, Arc<GroupCache>)>,
     search_index: Arc<SearchIndex>,
+    touched: Arc<Touched>,
     /// The list of revoked certificates that the TLS listeners use, if one was registered.
     revoked: OnceLock<RevocationList>,
     /// Fingerprint of the cluster secret that single sign-on uses, after the last change.
@@ -183,6 +184,7 @@ impl DirectoryStore {
             rule_cache: rule_cache::RuleCache::default(),
             group_cache: Mutex::default(),
             search_index: Arc::new(search_index),
+            touched: Arc::default(),
             revoked: OnceLock::new(),
             current_secret: watch::Sender::new(current_secret),
         })
@@ -203,6 +205,7 @@ impl DirectoryStore {
             self.rule_cache.clone(),
             Arc::clone(&last.1),
             Arc::clone(&self.search_index),
+            Arc::clone(&self.touched),
         ))
     }
 
@@ -256,10 +259,12 @@ impl DirectoryStore {
         self.is_drill
             .send_replace(is_drill(&self.store.view_of(&loaded)?)?);
         self.search_index.reset(None);
+        self.touched.reset(Revision(u64::MAX));
         let position = self.store.install(loaded)?;
         let view = self.store.view()?;
-        self.search_index
-            .reset(Some(Revision(view.applied()?.map_or(0, |at| at.index))));
+        let revision = Revision(view.applied()?.map_or(0, |at| at.index));
+        self.search_index.reset(Some(revision));
+        self.touched.reset(revision);
         self.keep_schema(schema::read(&*view)?);
         self.keep_current_secret(current_secret(&*view)?);
         if let Some(revoked) = self.revoked.get() {
@@ -331,7 +336,7 @@ impl DirectoryStore {
             let schema = schema::as_of(batch, self.schema())?;
             let mut changes = StateWriteBatch::begin(batch, schema, self.rule_cache.clone())?;
             let result = work(&mut changes)?;
-            Ok((result, changes.finish(&self.search_index)?))
+            Ok((result, changes.finish(&self.search_index, &self.touched)?))
         })?;
         if let Some(schema) = renewed.schema {
             self.keep_schema(schema);

@@ -1,6 +1,7 @@
 //! Tables of the receivers of deliveries, and of their copies.
 
 pub(crate) mod checklist;
+pub(crate) mod touched;
 
 use std::collections::BTreeMap;
 

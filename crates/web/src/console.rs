@@ -34,6 +34,7 @@ use axum::{
     routing::{any, get},
 };
 use http::{HeaderMap, HeaderValue, Method, StatusCode, header, request::Parts};
+use quorid_formats::with_text_mark;
 use quorid_frontend::{
     envelope::{EnvelopeError, RequestEnvelope},
     http_status, metrics,
@@ -120,13 +121,14 @@ impl From<Page> for Reply {
 }
 
 impl Reply {
-    /// A CSV file for spreadsheets. All records must have the same length.
+    /// A CSV file of which a spreadsheet runs no value as a formula. All records must have the same length.
     fn csv(name: &'static str, records: impl IntoIterator<Item = Vec<String>>) -> Self {
         const MEMORY: &str = "a vector accepts records of equal length";
         // Without a byte order mark, Excel does not read the file as UTF-8.
         let mut writer = csv::Writer::from_writer(Vec::from("\u{feff}"));
         for record in records {
-            writer.write_record(record).expect(MEMORY);
+            let cells = record.iter().map(|cell| with_text_mark(cell));
+            writer.write_record(cells).expect(MEMORY);
         }
         Self::Csv {
             name,
@@ -407,13 +409,7 @@ async fn respond_unauthenticated(
         }
         // The apps of a session that has timed out may still be open.
         (Some(Path::ConsoleLogout), Some(_)) => {
-            if let Some((cookie, _)) = session::token(&parts.headers)
-                && let Some(session) = web.service.sessions().cookie_session(&cookie)?
-            {
-                web.service.sso().end_login(&caller, &session).await?;
-            }
-            web.service.await_settled().await;
-            Ok(Reply::LoggedOut)
+            self_service::own::log_out(web, &caller, &parts.headers, false).await
         }
         (_, None) => {
             let next = parts.uri.path_and_query();

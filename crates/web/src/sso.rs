@@ -511,7 +511,7 @@ async fn respond(
         || Fault::new("reading a request", "its connection details are missing").into();
     let caller = caller.unwrap_or_else(|| Err(no_connection()));
     let known = caller.and_then(|caller| Ok((caller, web.service.sso().availability()?)));
-    let (mut caller, sso) = match known {
+    let (caller, sso) = match known {
         Ok((caller, SsoAvailability::Ready(sso))) => (caller, sso),
         Ok((_, SsoAvailability::Off)) if endpoint == SsoEndpoint::LogIn && web.console => {
             return pages::redirect(CONSOLE);
@@ -542,8 +542,7 @@ async fn respond(
         }
         Some(Err(fault)) => return pages::failed(&fault.into(), web, web.language(&parts.headers)),
     }
-    caller.freshness = endpoint.freshness();
-    let request = SsoHttpRequest {
+    let mut request = SsoHttpRequest {
         web: Arc::clone(web),
         sso,
         current: OnceLock::new(),
@@ -554,6 +553,12 @@ async fn respond(
         is_post,
         parameters,
     };
+    let endpoint = if endpoint == SsoEndpoint::SamlLogin && saml_logout::is_logout(&request) {
+        SsoEndpoint::SamlLogout
+    } else {
+        endpoint
+    };
+    request.caller.freshness = endpoint.freshness();
     // The large futures are boxed, so that the frequent requests of proxies and APIs do not copy and wipe their memory.
     let page = match endpoint {
         SsoEndpoint::Discovery => {
@@ -582,7 +587,7 @@ async fn respond(
         SsoEndpoint::LogOut
             if realm.is_some() && is_post && !request.parameter("refresh_token").is_empty() =>
         {
-            return Box::pin(keycloak::revoke(request)).await;
+            return Box::pin(keycloak::log_out(&request)).await;
         }
         SsoEndpoint::CookieCheck => return keycloak::cookie_check(&request.headers),
         SsoEndpoint::SessionCheck => match Box::pin(keycloak::session_check(&request)).await {

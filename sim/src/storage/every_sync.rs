@@ -11,7 +11,7 @@ use std::{
 
 use anyhow::{Context as _, Result, ensure};
 use quorid_api::proto::{BackupHead, BackupPart, BackupRows, BackupTail, backup_part::Part};
-use quorid_directory::FeatureLevel;
+use quorid_directory::{FeatureLevel, Time};
 use quorid_history::{chance::SeededRandomGenerator, report::TestRunReport};
 use quorid_net::named_server::NamedServer;
 use quorid_server::{
@@ -128,7 +128,7 @@ pub(super) fn run(seed: u64, report: &mut TestRunReport) -> Result<()> {
     check("secrets", &|| save_secret(2))?;
     fs::write(data.join("cluster-secrets"), "damaged")?;
     check("secrets", &|| save_secret(3))?;
-    check("recover", &|| Ok(recover(&data, false, None).map(drop)?))?;
+    check("recover", &|| Ok(recover(&data, false, Time(0)).map(drop)?))?;
     check("state set aside", &|| {
         Ok(StateStore::rename_differing_state(&*open()?).map(drop)?)
     })

@@ -1,6 +1,6 @@
 """Client library for Quorid, a replicated identity server.
 
-    async with quorid.Client("10.0.0.1:7400", ca="ca.crt", user="ana", password="open sesame") as client:
+    async with quorid.Client("10.0.0.1:7400", ca="ca.crt", user="ana", password="correct horse battery") as client:
         ana = await client.get_account("ana")
 
 `Client` is for asyncio, `SyncClient` for programs without it. `quorid.errors` contains the exceptions. Accounts, groups

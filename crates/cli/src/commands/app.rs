@@ -33,7 +33,7 @@ use secret::SecretArgs;
 use show::ShowAppArgs;
 
 use crate::shared::{
-    app::record::SsoAppCliOutput,
+    app::record::{SsoAppCliOutput, feature_level},
     consistency::ConsistencyOptions,
     context::Context,
     errors::CommandResult,
@@ -46,13 +46,13 @@ use crate::shared::{
 const CREATE_EXAMPLES: &str = "\
 Examples:
   quorid app create gitea --url https://git.example.org --group engineers
-  quorid app create wiki --redirect-uri https://wiki.example.org/oidc/callback --display-name \"Our wiki\"
-  quorid app create kubelogin                an app without a client secret
-  quorid app create crm --metadata crm.xml   an app that uses SAML
-  quorid app create gitea --url https://git.example.org --output json | jq -r .client_secret
+  quorid app create wiki --redirect-uri https://wiki.example.org/oidc/callback --everybody
+  quorid app create kubelogin --group admins                an app without a client secret
+  quorid app create crm --metadata crm.xml --group sales    an app that uses SAML
+  quorid app create gitea --url https://git.example.org --everybody --output json | jq -r .client_secret
   quorid app create billing --api https://billing.example.org --scope billing:read=staff
   quorid app create reports --calls billing  an M2M app, which gets tokens for that API
-  quorid app create assistant --document https://assistant.example.org/client.json --calls billing
+  quorid app create assistant --document https://assistant.example.org/client.json --calls billing --group staff
 
 The command prints the settings to paste into the app. If the command is interrupted, run it again to resume.";
 
@@ -85,6 +85,7 @@ A file with two apps and an API:
   [[app]]
   name = \"wiki\"
   redirect_uris = [\"https://wiki.example.org/oidc/callback\"]
+  everybody = true
   calls = [\"billing\"]
   roles = { admin = [\"engineers\"] }
   claims = { dept = \"department\" }
@@ -221,7 +222,8 @@ async fn list(read: ConsistencyOptions, context: &Context) -> CommandResult {
     {
         context.out.warn(&warning);
     }
-    let apps = apps.map(|app| Ok(SsoAppCliOutput::new(app.clone(), &access, &services)));
+    let level = feature_level(&context.client).await;
+    let apps = apps.map(|app| Ok(SsoAppCliOutput::new(app.clone(), &access, &services, level)));
     context.out.table(stream::iter(apps), COLUMNS).await
 }
 

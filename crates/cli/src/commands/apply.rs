@@ -8,7 +8,7 @@ use quorid_plans::document::{
     authors,
     difference::{Action, Difference},
     file::Document,
-    plan::{Options, Plan},
+    plan::{Options, Plan, Progress},
 };
 use serde_json::json;
 
@@ -46,7 +46,7 @@ const NEVER_COMPARED: &str =
 const PARTLY_COMPARED: &str = "not compared: expiring memberships, passwords, tokens, and anything \
     not listed in the file; to compare more, set whole = \"directory\"";
 
-#[derive(Args, Debug)]
+#[derive(Args, Debug, Default)]
 pub(crate) struct ApplyArgs {
     /// TOML or JSON files, which are merged; `-` for standard input
     #[arg(required_unless_present = "schema")]
@@ -70,7 +70,25 @@ pub(crate) struct ApplyArgs {
     pub(crate) schema: bool,
 }
 
+impl ApplyArgs {
+    pub(crate) fn for_file(file: PathBuf, prune: bool) -> Self {
+        Self {
+            file: vec![file],
+            prune,
+            ..Self::default()
+        }
+    }
+}
+
 pub(crate) async fn run(args: ApplyArgs, context: &Context) -> CommandResult {
+    run_with(args, context, &mut Printer(context)).await
+}
+
+pub(crate) async fn run_with(
+    args: ApplyArgs,
+    context: &Context,
+    progress: &mut impl Progress<Error = CommandFailure>,
+) -> CommandResult {
     let mut document = Document::default();
     let mut is_foreign = false;
     for path in &args.file {
@@ -85,6 +103,7 @@ pub(crate) async fn run(args: ApplyArgs, context: &Context) -> CommandResult {
             }
             part.drop_leftovers();
         }
+        part.allow_plain_http(&context.client).await?;
         document = document.merge(part, &name)?;
     }
     if args.prune && document.managed_by.is_none() {
@@ -147,7 +166,7 @@ pub(crate) async fn run(args: ApplyArgs, context: &Context) -> CommandResult {
     if args.dry_run {
         return Ok(());
     }
-    let executed = plan.execute(&context.client, &mut Printer(context)).await;
+    let executed = plan.execute(&context.client, progress).await;
     executed.map_err(|failure| {
         if failure.hints.is_empty() {
             failure.hint("the same command again; it continues where it stopped")

@@ -15,7 +15,7 @@ use std::{
 
 use clap::{Args, Subcommand};
 use indicatif::{HumanBytes, ProgressBar};
-use quorid_api::{Code, Reason, Rejected, proto::backup_part::Part};
+use quorid_api::{Code, Read, Reason, Rejected, proto::backup_part::Part};
 use quorid_node::BackupError;
 use quorid_server::backup::{
     BackupDecryptionKeys, BackupFileError, BackupPublicKey, BackupWriter, VerifiedBackupSummary,
@@ -40,18 +40,15 @@ pub(crate) const EXAMPLES: &str = "\
 Examples:
   quorid backup show                                  the state of the scheduled backups
   quorid backup now
-  quorid backup monday.backup
-  quorid backup monday.backup --recipient age1...     encrypted: see `age-keygen`
+  quorid backup monday.backup                         encrypted to the cluster's backup key
+  quorid backup monday.backup --recipient age1...     to another key: see `age-keygen`
   quorid backup - | ssh archive 'cat > monday.backup'
   quorid backup verify monday.backup
   quorid init --from-backup monday.backup --identity key.txt
 
 A backup contains IDs, password hashes, groups and history, but no server private keys. Only an encrypted backup
 contains the cluster secret, which decrypts the single sign-on keys. The cluster keeps serving requests during a
-backup. The backup is taken from a follower whenever one is available. To write a file that is named like a
-subcommand, give its path, such as ./list.";
-
-const CONSEQUENCE: &str = "so it cannot restore signing keys or authenticator apps on its own";
+backup. The backup is taken from a follower whenever one is available.";
 
 const VERIFY_EXAMPLES: &str = "\
 Examples:
@@ -107,13 +104,17 @@ pub(crate) enum BackupSubcommand {
 
 #[derive(Args, Debug)]
 pub(crate) struct CreateBackupArgs {
-    /// Backup file to write, or `-` for standard output. The file appears only once the backup is
-    /// complete and verified
+    /// Backup file to write, or `-` for standard output. The name must contain `.` or `/`. The file
+    /// appears only once the backup is complete and verified
     #[arg(value_name = "FILE", required = true)]
     file: Option<PathBuf>,
-    /// Encrypt the backup to this age public key; can be repeated
+    /// Encrypt the backup to this age public key; can be repeated [default: the cluster's backup key]
     #[arg(long = "recipient", value_name = "AGE1...")]
     recipients: Vec<BackupPublicKey>,
+    /// Write the backup, including all password hashes, without encryption. It cannot restore signing
+    /// keys or authenticator apps
+    #[arg(long, conflicts_with = "recipients")]
+    unencrypted: bool,
     /// Omit the cluster secret from an encrypted backup. Without this option, the backup fails if
     /// no server has the secret
     #[arg(long)]
@@ -178,31 +179,27 @@ pub(crate) fn ask_key(keys: &mut BackupDecryptionKeys) -> CommandResult {
 }
 
 pub(crate) async fn run(args: CreateBackupArgs, context: &Context) -> CommandResult {
-    // After an option, clap takes a subcommand for the file's name.
-    let name = args.file.as_deref().and_then(Path::to_str);
-    if let Some(name) = name.filter(|name| BackupSubcommand::has_subcommand(name)) {
-        return Err(CommandFailure::usage(format!(
-            "`{name}` is a subcommand, so its options come after it"
-        ))
-        .hint(format!("quorid backup {name} [OPTIONS]"))
-        .hint(format!(
-            "./{name}, to write a backup to a file of that name"
-        )));
-    }
     let file = args.file.filter(|file| file != Path::new("-"));
+    if let Some(file) = &file {
+        reject_bare_word(file)?;
+    }
     let read = args.read.read(context)?;
+    let recipients = if args.recipients.is_empty() && !args.unencrypted {
+        cluster_recipients(read, context).await?
+    } else {
+        args.recipients
+    };
     let failed = |error| not_written(file.as_deref(), error);
     let to = CliOutputDestination::open(file.as_deref(), args.replace).await?;
-    let wants_secret = !args.recipients.is_empty() && !args.without_secret;
+    let wants_secret = !args.unencrypted && !args.without_secret;
     let mut backup = if wants_secret {
         context.client.backup_with_secret(read).await?
     } else {
         context.client.backup(read).await?
     };
-    let (mut writer, keys) = BackupWriter::new(to, &args.recipients).map_err(failed)?;
+    let (mut writer, keys) = BackupWriter::new(to, &recipients).map_err(failed)?;
     let progress = ProgressBar::new_spinner();
     let (mut rows, mut ended, mut lacks_secret) = (0, false, false);
-    let mut has_sso = false;
     while let Some(part) = backup.next().await? {
         writer.write(&part).map_err(failed)?;
         match part.part {
@@ -216,10 +213,7 @@ pub(crate) async fn run(args: CreateBackupArgs, context: &Context) -> CommandRes
                     metadata: BTreeMap::new(),
                 }));
             }
-            Some(Part::Rows(more)) => {
-                has_sso |= DirectoryStore::names_secret(more.table);
-                rows += more.keys.len();
-            }
+            Some(Part::Rows(more)) => rows += more.keys.len(),
             Some(Part::Tail(_)) => ended = true,
             None => {}
         }
@@ -253,21 +247,6 @@ pub(crate) async fn run(args: CreateBackupArgs, context: &Context) -> CommandRes
     };
     to.finish()?;
     progress.finish_and_clear();
-    if has_sso && !wants_secret {
-        let remedy = if args.without_secret {
-            "pass --recipient AGE1... and omit --without-secret"
-        } else {
-            "encrypt the backup with --recipient AGE1..."
-        };
-        context.out.warn(&format!(
-            "this backup does not contain the cluster secret, {CONSEQUENCE}; to include it, {remedy}"
-        ));
-    }
-    if file.as_deref() == Some(Path::new("create")) {
-        context.out.warn(
-            "`create` is not a subcommand, so the backup was written to a file named `create`",
-        );
-    }
     let (Some(path), Some((checked, bytes))) = (&file, checked) else {
         return Ok(());
     };
@@ -278,12 +257,53 @@ pub(crate) async fn run(args: CreateBackupArgs, context: &Context) -> CommandRes
         shown["file_bytes"] = json!(bytes);
         return out.json(&shown);
     }
+    let keys: String = recipients
+        .iter()
+        .map(|recipient| format!("\nkey       {recipient}"))
+        .collect();
     out.line(format!(
-        "{}\n{} written to {} and verified",
+        "{}{keys}\n{} written to {} and verified",
         to_text(&checked),
         HumanBytes(bytes),
         escape(&path.display().to_string())
     ))
+}
+
+/// Rejects a file name that is more likely a mistyped or misplaced subcommand.
+fn reject_bare_word(file: &Path) -> CommandResult {
+    let word = file.to_string_lossy();
+    if word.contains(['.', '/']) {
+        return Ok(());
+    }
+    // After an option, clap takes a subcommand for the file's name.
+    let failure = if BackupSubcommand::has_subcommand(&word) {
+        CommandFailure::usage(format!(
+            "`{word}` is a subcommand, so its options come after it"
+        ))
+        .hint(format!("quorid backup {word} [OPTIONS]"))
+    } else {
+        CommandFailure::usage(format!("`{}` is not a subcommand", escape(&word)))
+            .hint("quorid backup --help")
+    };
+    Err(failure.hint(format!(
+        "./{}, to write a backup to a file of that name",
+        escape(&word)
+    )))
+}
+
+/// Returns the public keys of the scheduled backups. Fails if there are none.
+async fn cluster_recipients(read: Read, context: &Context) -> CommandResult<Vec<BackupPublicKey>> {
+    let recipients = context.client.backup_recipients(read).await?;
+    if recipients.is_empty() {
+        return Err(CommandFailure::usage(
+            "the cluster has no backup key, and a backup contains all password hashes",
+        )
+        .hint("quorid backup set --new-key")
+        .hint("--recipient AGE1..., or --unencrypted"));
+    }
+    let keys = recipients.iter().map(|key| key.parse());
+    keys.collect::<Result<_, _>>()
+        .or_failure(CommandFailure::fault, "reading the cluster's backup key")
 }
 
 pub(crate) fn verify(args: &BackupVerifyArgs, out: CliOutputWriter) -> CommandResult {

@@ -28,12 +28,11 @@ use crate::{
 pub(crate) const RESTORE_EXAMPLES: &str = "\
 Examples:
   quorid get deleted                         lists what can be restored
-  quorid restore ana                         with her ID, password, groups and POSIX IDs
+  quorid restore ana                         with her ID, password, MFA methods, groups and POSIX IDs
   quorid restore group:staff                 with its members
   quorid restore 0199e0f2-7c3a-7b52-9a4e-0c5f3f1f2a10
 
   quorid restore monday.backup --server-config s1.toml
-  quorid restore monday.backup --server-config s1.toml --revoke-sessions
   quorid restore monday.backup --data-dir /var/lib/quorid --name s1 \\
       --client-address 10.0.0.1:7400 --peer-address 10.0.0.1:7401
 

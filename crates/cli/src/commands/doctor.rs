@@ -30,6 +30,9 @@ pub(crate) async fn run(_: NoArgs, context: &Context) -> CommandResult {
             escape(&check.title),
             escape(&check.summary)
         ));
+        for detail in &check.details {
+            lines.push(format!("{:<27} - {}", "", escape(detail)));
+        }
         if !check.fix.is_empty() {
             lines.push(format!("{:<27} fix: {}", "", escape(&check.fix)));
         }

@@ -18,7 +18,7 @@ use futures_util::TryStreamExt as _;
 pub(crate) use groups::with_members;
 use indicatif::ProgressBar;
 use quorid_api::Attribute;
-use quorid_formats::{AccountFileFormat, is_read_only_attribute, with_text_mark};
+use quorid_formats::{AccountFileFormat, is_read_only_attribute};
 use quorid_plans::document::export;
 use serde::Serialize;
 
@@ -37,7 +37,6 @@ pub(crate) const EXAMPLES: &str = "\
 Examples:
   quorid export > accounts.csv
   quorid export --out accounts.jsonl         the file appears when it is complete
-  quorid export --for-spreadsheet            no value is run as a formula
   quorid export --with groups,factors,last-login
   quorid export --report --out users.csv     for auditors
   quorid export --consistency stale          any server answers, not only the leader
@@ -83,10 +82,6 @@ pub(crate) struct ExportFileCliOptions {
     /// replaced only when the export is complete
     #[arg(long, value_name = "FILE")]
     pub(crate) out: Option<PathBuf>,
-    /// Put an apostrophe before CSV values that a spreadsheet would run as a formula; the
-    /// apostrophe is removed on import
-    #[arg(long)]
-    for_spreadsheet: bool,
     #[command(flatten)]
     pub(crate) read: ConsistencyOptions,
 }
@@ -108,18 +103,6 @@ pub(crate) struct ExportAccountsArgs {
 }
 
 impl ExportFileCliOptions {
-    /// Formats the values of an account or group as a line of CSV.
-    pub(crate) fn csv_record(&self, values: &[impl AsRef<str>]) -> Vec<u8> {
-        let cells = values.iter().map(|value| {
-            if self.for_spreadsheet {
-                with_text_mark(value.as_ref())
-            } else {
-                value.as_ref().to_owned()
-            }
-        });
-        csv_line(&cells.collect::<Vec<_>>())
-    }
-
     /// Format of the exported file: the one of `--format`, or else that of the file's extension, or else `usual`. Fails
     /// if the extension is that of a spreadsheet, such as `.xlsx`, because exports do not write spreadsheets.
     pub(crate) fn format(
@@ -171,7 +154,7 @@ pub(crate) async fn run(args: ExportAccountsArgs, context: &Context) -> Result<(
     let ExportAccountsArgs {
         file: args,
         base,
-        mut with,
+        with,
         report,
     } = args;
     if report {
@@ -182,10 +165,6 @@ pub(crate) async fn run(args: ExportAccountsArgs, context: &Context) -> Result<(
             return Err(CommandFailure::usage("--report writes only CSV"));
         }
         return report::write(args.out.as_deref(), args.read.read(context)?, context).await;
-    }
-    // A reader of the spreadsheet would take `groups` for the whole list.
-    if args.for_spreadsheet && with.contains(&Extra::Groups) {
-        with.push(Extra::ExpiringGroups);
     }
     if !with.is_empty()
         && (args.is_toml() || args.format(AccountFileFormat::Csv)? == AccountFileFormat::Ldif)
@@ -251,7 +230,7 @@ pub(crate) async fn run(args: ExportAccountsArgs, context: &Context) -> Result<(
             AccountFileFormat::Csv => {
                 let mut values = record.values(schema);
                 values.extend(cells.into_iter().map(Cell::into_text));
-                args.csv_record(&values)
+                csv_line(&values)
             }
             AccountFileFormat::Jsonl | AccountFileFormat::Ldif => json_line(&Line {
                 record,
@@ -281,14 +260,14 @@ mod tests {
     use crate::shared::record::tests::account;
 
     #[test]
-    fn csv_keeps_every_value_exactly() {
+    fn csv_quotes_values_and_marks_formulas() {
         let record = AccountCliOutput::from(account("=ana", "A \"B\", C"));
         let line = String::from_utf8(csv_line(
             &record.values(quorid_directory::Schema::builtin()),
         ))
         .unwrap();
         assert!(
-            line.starts_with("=ana,\"A \"\"B\"\", C\",") && line.contains(",,0199,2026-"),
+            line.starts_with("'=ana,\"A \"\"B\"\", C\",") && line.contains(",,0199,2026-"),
             "{line}"
         );
         assert!(line.contains(",true,7,"), "{line}");

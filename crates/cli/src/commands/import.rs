@@ -94,7 +94,7 @@ An LDIF file contains the entries of an LDAP server. Its users are imported, and
 Other entries are ignored. Attributes use their LDAP names.
 
 With --update, each line is matched to an account by its id, or else by its username. Empty fields do not change the
-account, and a password is set only if the account has none.
+account, a password is set only if the account has none, and a disabled account is never enabled.
 
 With --sync, the file is the source of truth for its users and for the groups in its groups column. Users missing from
 a later file are disabled, and users are removed from groups that their line no longer lists. An empty or truncated
@@ -271,7 +271,7 @@ pub(crate) async fn import_lines(
     let out = context.out;
     let import = async {
         if let Some(source) = sync.source() {
-            return sync::run(source, sync.approved(), lines, &import, &mut report, out).await;
+            return sync::run(source, &sync, lines, &import, &mut report, out).await;
         }
         let others = lines.others.take();
 

@@ -163,6 +163,7 @@ impl InitClusterArgs {
             language: self.language.clone().unwrap_or_default(),
             fallback: Some(SharedFallback {
                 has_url: url.is_some(),
+                without_defaults: backup_recipients.is_empty() || self.recovery.no_audit_log,
                 backup_recipients,
                 has_audit_log: !self.recovery.no_audit_log,
             }),

@@ -39,8 +39,9 @@ Users are copied with their password hashes, if the --bind user can read them. G
 Attributes are mapped in the same way as in an LDIF import with `quorid import`.
 
 You can repeat the migration until you switch to Quorid. Users are matched by the immutable ID of their LDAP entry
-(objectGUID, nsUniqueId or entryUUID), even after a rename. Nothing is deleted without --delete, and no password is
-replaced without --replace-passwords. If entries are rejected, the rest is still imported and the exit code is 7.";
+(objectGUID, nsUniqueId or entryUUID), even after a rename. Users who are gone from the LDAP server are disabled.
+Nothing is deleted without --delete, and no password is replaced without --replace-passwords.
+If entries are rejected, the rest is still imported and the exit code is 7.";
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum MigrateCliCommand {
@@ -98,8 +99,12 @@ pub(crate) struct LdapMigrationArgs {
     /// are not in the corresponding LDAP group
     #[arg(long)]
     delete: bool,
-    /// Allow --delete even if the LDAP server returns referrals to other servers, whose users are
-    /// not read
+    /// Allow up to this many users to be disabled as missing, or to regain a role. Required if more
+    /// than two users and more than 10% of users are missing, or if anyone would regain a role
+    #[arg(long, value_name = "NUMBER")]
+    approve: Option<usize>,
+    /// Disable or delete missing users even if the LDAP server returns referrals to other servers,
+    /// whose users are not read
     #[arg(long)]
     ignore_referrals: bool,
     /// Source name under which the users' LDAP entry IDs are stored; use a new name for a different
@@ -143,6 +148,7 @@ pub(crate) async fn ldap(args: LdapMigrationArgs, context: &Context) -> Result<(
         base,
         referrals,
     } = query.read(&mut server, converter).await?;
+    let has_referrals = !referrals.is_empty() && !args.ignore_referrals;
     for why in referrals {
         if args.delete && !args.ignore_referrals {
             return Err(CommandFailure::usage(format!(
@@ -198,7 +204,7 @@ pub(crate) async fn ldap(args: LdapMigrationArgs, context: &Context) -> Result<(
         args.how,
         &columns,
         None,
-        import::SyncOptions::for_migration(source),
+        import::SyncOptions::for_migration(source, args.approve, has_referrals),
         context,
     )
     .await

@@ -33,6 +33,9 @@ pub(crate) enum PlatformCommand {
     /// Runs the Kubernetes operator for certificates and scaling
     #[command(after_help = kubernetes::EXAMPLES)]
     Kubernetes(Box<OfflineCommandArgs<kubernetes::OperatorArgs>>),
+    /// Applies a file, and stores new client secrets in a Kubernetes Secret
+    #[command(after_help = kubernetes::apply::EXAMPLES)]
+    Apply(Box<ClientArgs<kubernetes::apply::JobArgs>>),
     /// Gets this server's certificate from a bucket
     #[command(after_help = bucket::CERTIFICATES_EXAMPLES)]
     Certificates(Box<OfflineCommandArgs<bucket::CertificatesArgs>>),
@@ -56,6 +59,7 @@ impl PlatformCommand {
             Self::Certificates(c) => offline(&outer, *c, |args, out| {
                 runtime()?.block_on(bucket::certificates(args, out))
             }),
+            Self::Apply(c) => client(outer, *c, kubernetes::apply::run),
             Self::Configure(c) => client(outer, *c, bucket::configure),
             Self::Restore(c) => offline(&outer, *c, restore::run),
             Self::Wait(c) => client(outer, *c, wait::run),

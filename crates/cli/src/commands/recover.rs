@@ -28,7 +28,6 @@ pub(crate) const EXAMPLES: &str = "\
 Examples:
   quorid recover /var/lib/quorid             explains which changes may be lost, and asks first
   quorid recover /var/lib/quorid --yes
-  quorid recover /var/lib/quorid --revoke-sessions
   quorid recover /var/lib/quorid --addresses s1=10.0.1.1:7401,10.0.1.1:7400 \\
       s2=10.0.1.2:7401,10.0.1.2:7400 s3=10.0.1.3:7401,10.0.1.3:7400
 
@@ -56,13 +55,6 @@ pub(crate) struct RecoverClusterArgs {
     /// damaged point onward
     #[arg(long, conflicts_with = "addresses")]
     accept_loss: bool,
-    /// Revoke all sessions, app logins, remembered devices and password reset links
-    #[arg(
-        long = "revoke-sessions",
-        alias = "end-sessions",
-        conflicts_with = "addresses"
-    )]
-    end_sessions: bool,
     /// Instead of recovering, record new addresses for all cluster members, each as
     /// NAME=PEER_ADDRESS,CLIENT_ADDRESS
     #[arg(long, num_args = 1.., value_name = "SERVER", conflicts_with = "yes")]
@@ -76,13 +68,13 @@ pub(crate) fn run(args: &RecoverClusterArgs, out: CliOutputWriter) -> CommandRes
     let failure =
         |error: ClusterRecoveryError| CommandFailure::usage(error.to_string()).hints(error.hint());
     let survivor = look(&args.directory, args.accept_loss).map_err(failure)?;
-    for line in warning(&survivor, args.end_sessions).lines() {
+    for line in warning(&survivor).lines() {
         out.note(line);
     }
     if !args.yes {
         confirm(survivor.others.is_empty())?;
     }
-    let now = args.end_sessions.then(|| SystemClock.now());
+    let now = SystemClock.now();
     let recovered = recover(&args.directory, args.accept_loss, now).map_err(failure)?;
     show(&recovered, args, out)
 }
@@ -100,7 +92,7 @@ fn tell_addresses(args: &RecoverClusterArgs, out: CliOutputWriter) -> CommandRes
     )
 }
 
-fn warning(survivor: &SurvivingServerSummary, ends_sessions: bool) -> String {
+fn warning(survivor: &SurvivingServerSummary) -> String {
     let last = survivor.last.unwrap_or_default();
     let committed = survivor.committed.map_or(0, |at| at.index);
     let cluster = match &survivor.cluster_id {
@@ -146,14 +138,7 @@ fn warning(survivor: &SurvivingServerSummary, ends_sessions: bool) -> String {
              the audit log."
         ));
     }
-    if ends_sessions {
-        lines.push(format!("- All {LOGINS} will be revoked."));
-    } else if survivor.may_lack_changes() {
-        lines.push(format!(
-            "- The same applies to {LOGINS}. To revoke all of these, run this command with --revoke-sessions before \
-             other servers join."
-        ));
-    }
+    lines.push(format!("- All {LOGINS} will be revoked."));
     lines.join("\n")
 }
 
@@ -208,7 +193,6 @@ fn show(
             "groups": groups,
             "digest": digest,
             "replaced": replaced,
-            "sessions_ended": args.end_sessions,
         }));
     }
     let replaced = replaced.as_deref().map_or_else(String::new, |replaced| {

@@ -4,7 +4,6 @@
 use std::path::{Path, PathBuf};
 
 use clap::Args;
-use quorid_directory::FeatureLevel;
 use quorid_net::named_server::NamedServer;
 use quorid_node::secrets::ADVICE;
 use quorid_runtime::seams::{Clock as _, SystemClock};
@@ -23,13 +22,13 @@ use crate::{
     },
 };
 
-/// The ways in that work again when the changes that ended them are lost, besides [`LOGINS`].
+/// The ways in that work again when the changes that ended them are lost.
 pub(crate) const REVIVED: &str = "old passwords, API tokens, client secrets, MFA methods, recovery codes, disabled \
     and deleted accounts, group memberships, revoked certificates and replaced signing keys";
 pub(crate) const DRILL: &str = "this is a drill: the restored server opens no outgoing connections \
     and makes no scheduled backups; it has the real signing keys, so protect it like production \
     and delete it afterwards";
-/// The credentials that `--revoke-sessions` ends.
+/// The credentials that every restore ends.
 pub(crate) const LOGINS: &str =
     "sessions, access and refresh tokens, remembered devices and password reset links";
 
@@ -60,9 +59,6 @@ pub(crate) struct TargetOptions {
 /// Options that open a backup, and choose what is restored.
 #[derive(Args, Debug, Default)]
 pub(crate) struct SourceOptions {
-    /// Revoke all sessions, app logins, remembered devices and password reset links in the backup
-    #[arg(long = "revoke-sessions", alias = "end-sessions")]
-    end_sessions: bool,
     /// Restore a test copy, which opens no outgoing connections and shows a drill banner on every
     /// page
     #[arg(long)]
@@ -78,7 +74,6 @@ impl TargetOptions {
     pub(crate) fn are_given(&self) -> bool {
         self.server_config.is_some()
             || self.data_dir.is_some()
-            || self.source.end_sessions
             || self.source.drill
             || self.source.archive.are_given()
     }
@@ -135,10 +130,7 @@ pub(crate) fn restore_as(
     let choices = RestoreOptions {
         now,
         is_drill: options.drill,
-        revocations: Revocations {
-            sessions: options.end_sessions.then_some(now),
-            ..Revocations::default()
-        },
+        revocations: Revocations::default(),
     };
     let restored = match &rebuilt {
         Some(rebuilt) => rebuilt.install(server, &choices),
@@ -149,7 +141,7 @@ pub(crate) fn restore_as(
     if options.drill {
         out.note(DRILL);
     } else {
-        advise(&restored, options.end_sessions, out);
+        advise(out);
     }
     if restored.lacks_secret {
         out.warn(&format!(
@@ -186,7 +178,6 @@ pub(crate) fn restore_as(
             "backup": rebuilt.as_ref().map_or(file, |rebuilt| &rebuilt.base.name),
             "restored_time": time_of_ms(content.time.0),
             "drill": options.drill,
-            "sessions_ended": options.end_sessions,
             "lacks_cluster_secret": lacks_secret,
         }));
     }
@@ -214,29 +205,11 @@ pub(crate) fn restore_as(
     ))
 }
 
-/// Says what works again after the restore, what does not, and what to do about each.
-fn advise(restored: &BackupRestoreSummary, ended_sessions: bool, out: CliOutputWriter) {
+/// Says what ends with a restore, and what works again.
+pub(crate) fn advise(out: CliOutputWriter) {
+    out.note(&format!("all {LOGINS} were revoked"));
     out.note(&format!(
-        "anything revoked or used up since the backup is valid again: {REVIVED}; repeat those changes from the audit \
-         log"
+        "anything else that was revoked or used up by a lost change is valid again: {REVIVED}; \
+         repeat those changes from the audit log"
     ));
-    if ended_sessions {
-        out.note(&format!("all {LOGINS} were revoked"));
-    } else {
-        out.note(&format!(
-            "the same applies to {LOGINS}; to revoke all of these, move the data directory aside and restore again \
-             with --revoke-sessions; if the server has already been in use, restore from a new encrypted backup"
-        ));
-    }
-    if restored.has_sso && !restored.lacks_secret && !ended_sessions {
-        let first = if restored.level < FeatureLevel::GRANT_STATES {
-            "after `quorid cluster raise-level`, "
-        } else {
-            ""
-        };
-        out.note(&format!(
-            "on a running server, {first}`quorid sso rekey` revokes all sessions and app tokens; it replaces the \
-             signing keys, but does not revoke remembered devices or password reset links"
-        ));
-    }
 }

@@ -31,7 +31,7 @@ Examples:
   quorid sso init                            uses the servers' `url` setting
   quorid sso init https://id.example.org
   quorid sso init https://id.example.org --name \"Example Ltd\" --accent '#1f5fa8' --logo logo.svg
-  quorid app create gitea --url https://git.example.org    next step: add an app
+  quorid app create gitea --url https://git.example.org --everybody    next step: add an app
   quorid sso init https://login.example.org --replace --dry-run    shows who would be locked out
 
 Browsers and apps must be able to reach all servers at this URL.";
@@ -252,7 +252,7 @@ async fn init(args: InitSsoArgs, context: &Context) -> CommandResult {
     ));
     match affected {
         None => out.note(
-            "then add an app, such as: quorid app create gitea --url https://git.example.org",
+            "then add an app, such as: quorid app create gitea --url https://git.example.org --everybody",
         ),
         Some(0) => {}
         Some(_) => out.note(

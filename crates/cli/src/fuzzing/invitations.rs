@@ -159,7 +159,7 @@ pub fn seeds() -> Vec<Vec<u8>> {
         ldap_base: "dc=example,dc=org".to_owned(),
         ldap_ports: vec![636],
         password_length_min: 20,
-        password_nist: true,
+        has_password_length_min: true,
         client_listen: "0.0.0.0:7400".to_owned(),
         peer_listen: "10.0.0.1:7401".to_owned(),
         ldap_listen: vec!["127.0.0.1:636".to_owned()],

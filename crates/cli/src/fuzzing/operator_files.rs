@@ -337,6 +337,7 @@ create_accounts = true
 [[app]]
 name = "gitea"
 url = "https://git.example.org"
+everybody = true
 [[receiver]]
 app = "gitea"
 webhook = "https://git.example.org/changes"

@@ -159,7 +159,6 @@ pub fn seeds() -> Vec<Vec<u8>> {
         etag: "1f".to_owned(),
         actors: Vec::new(),
         last_login_day: time(1_794_960_000, 0),
-        warnings: Vec::new(),
         attributes: vec![quorid_api::Attribute {
             name: "mail".to_owned(),
             values: vec!["ana@example.org".to_owned(), "a\u{1b}".to_owned()],

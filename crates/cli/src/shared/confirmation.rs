@@ -3,7 +3,6 @@
 
 use clap::Args;
 use quorid_api::Error;
-use quorid_directory::DirectorySetting;
 
 use crate::shared::{
     context::Context,
@@ -23,29 +22,19 @@ pub(crate) struct ConfirmationOption {
 impl ConfirmationOption {
     /// Asks at the terminal, unless `--yes` is given. `consequence` is a clause that says what the command does.
     ///
-    /// Without a terminal it only warns, or fails if an operator has set `confirmations`.
+    /// Without a terminal it fails.
     pub(crate) async fn require(&self, consequence: &str, context: &Context) -> CommandResult {
         if self.yes {
             return Ok(());
         }
-        let settings = match context.client.settings().await {
-            Ok(settings) => settings,
+        match context.client.settings().await {
+            Ok(_) => {}
             // The servers refuse this client the command too, with a reason that fits the command.
             Err(Error::Rejected(_)) => return Ok(()),
             Err(error) => return Err(error.into()),
-        };
+        }
         let refusal = format!("nothing was changed: {consequence}, so confirmation is required");
-        if can_ask() {
-            let question = format!("This cannot be undone: {consequence}. Continue?");
-            return require_confirmation(ask_interruptibly(question).await?, &refusal);
-        }
-        let name = DirectorySetting::Confirmations.as_str();
-        if settings.iter().any(|it| it.name == name && it.value == 1) {
-            return require_confirmation(false, &refusal);
-        }
-        context.out.warn(&format!(
-            "{consequence}; if you set {name}=1, this command requires --yes"
-        ));
-        Ok(())
+        let question = format!("This cannot be undone: {consequence}. Continue?");
+        require_confirmation(can_ask() && ask_interruptibly(question).await?, &refusal)
     }
 }

@@ -10,6 +10,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use quorid_formats::with_text_mark;
 use quorid_runtime::atomic_file::{AtomicFileError, AtomicFileWriter, written_at};
 use serde::Serialize;
 use tokio::task::spawn_blocking;
@@ -165,11 +166,12 @@ impl From<AtomicFileError> for CommandFailure {
     }
 }
 
-/// Formats a line of CSV. Values are written unchanged, even those that a spreadsheet interprets as a formula.
-pub(crate) fn csv_line(values: &[impl AsRef<[u8]>]) -> Vec<u8> {
+/// Formats a line of CSV. A spreadsheet runs none of its values as a formula.
+pub(crate) fn csv_line(values: &[impl AsRef<str>]) -> Vec<u8> {
     const MEMORY: &str = "memory takes what is written to it";
     let mut writer = csv::Writer::from_writer(Vec::new());
-    writer.write_record(values).expect(MEMORY);
+    let cells = values.iter().map(|value| with_text_mark(value.as_ref()));
+    writer.write_record(cells).expect(MEMORY);
     writer.into_inner().expect(MEMORY)
 }
 

@@ -323,7 +323,6 @@ pub(crate) mod tests {
             referenced: Vec::new(),
             actors: Vec::new(),
             last_login_day: None,
-            warnings: Vec::new(),
         }
     }
 

@@ -3,6 +3,7 @@
 
 mod commands;
 mod presets;
+mod remedies;
 mod tables;
 
 use std::{

@@ -249,7 +249,7 @@ async fn the_user_report_has_status_roles_and_all_current_memberships() {
         "{refused:?}"
     );
     site.run("group create x;auditors --member ana");
-    let sheet = site.run("export --with groups --for-spreadsheet");
+    let sheet = site.run("export --with groups,expiring-groups");
     assert!(sheet.contains("auditors (until 2"), "{sheet}");
     site.run(&format!(
         "import {} --update",
@@ -352,6 +352,9 @@ async fn the_console_sums_up_each_app_and_pages_through_all_its_rows() {
     let users = format!("login_name,real_name,groups\n{}", lines.join("\n"));
     site.directory
         .succeed(&["import", &site.directory.write_file("users.csv", &users)]);
+    // A disabled member has no row, and so does not count.
+    site.run("group add team ben");
+    site.run("disable ben");
     let mut browser = Browser::default();
     browser.log_in(site.at(), "audrey").await;
     let summary = browser.open(site.at(), "/console/report").await;

@@ -218,7 +218,7 @@ async fn a_mail_server_that_is_down_holds_the_queue_and_a_restore_empties_it() {
     );
     assert!(errors.contains("closed for today"), "{errors}");
     let backup = site.file("backup").display().to_string();
-    succeed(&site, &format!("backup {backup}"));
+    succeed(&site, &format!("backup {backup} --unencrypted"));
     mail.greet("220 open");
     assert_eq!(mail.wait_for(40).await.len(), 40);
 

@@ -144,11 +144,11 @@ async fn an_app_gets_its_claims_and_the_preview_says_who_is_refused() {
     let directory = CliTestCluster::with_groups().await;
     directory.printed(BILLING);
     directory.printed("group create git-core --member ana");
-    let add = "app add Portal --redirect-uri https://portal.example.org/callback --calls billing --role admin=staff \
+    let add = "app add Portal --everybody --redirect-uri https://portal.example.org/callback --calls billing --role admin=staff \
         --claim dept=department --staff-claim no=employee_number --group-filter git-* --subject mail --client-id urn:portal";
     assert_eq!(directory.object(add)["client_id"], "urn:portal");
     assert_eq!(directory.object(add)["outcome"], "unchanged");
-    let preset = directory.printed("app add Grafana --url https://grafana.example.org");
+    let preset = directory.printed("app add Grafana --everybody --url https://grafana.example.org");
     assert_eq!(after(&preset, "client id"), after(&preset, "client_id ="));
     let shown = directory.object("app show Portal");
     for (key, expected) in [
@@ -207,13 +207,17 @@ async fn wrong_options_change_nothing_and_a_private_key_is_not_shown() {
     let private_text = std::fs::read_to_string(&private).expect("a key");
     let secret_line = private_text.lines().nth(1).expect("a line of base64");
     let bare = directory.write_file("bare.pem", secret_line);
-    let app = "--redirect-uri https://a.example.org/";
+    let app = "--everybody --redirect-uri https://a.example.org/";
     let before = directory.revision();
     for (options, exit, part) in [
         ("a --scope read", 2, "only APIs"),
         ("a --api urn:a --scope openid", 2, "OpenID Connect"),
         ("a --api urn:a --scope read=nobody", 3, "nobody"),
-        ("a --api https://BILLING.example.org/", 1, "address"),
+        (
+            "a --api https://BILLING.example.org/ --everybody",
+            1,
+            "address",
+        ),
         ("a --api urn:a --client-id billing", 2, "app `billing`"),
         ("invoices --api urn:a", 2, "app `billing`"),
         ("a --calls ana", 3, "no API `ana`"),
@@ -266,8 +270,9 @@ async fn a_service_is_unusable_until_its_groups_are_set() {
     // A group without room for another grant interrupts the command after the account was created.
     let full: String = (0..256).map(|n| format!(" --add grants=old:{n}")).collect();
     directory.printed(&format!("group modify staff{full}"));
-    let add =
-        format!("{BILLING} --calls billing --redirect-uri https://billing.example.org/callback");
+    let add = format!(
+        "{BILLING} --calls billing --everybody --redirect-uri https://billing.example.org/callback"
+    );
     let (_, errors) = directory.errors(&add);
     assert!(errors.contains("was created, but"), "{errors}");
     let attributes = &directory.lookup("billing")["attributes"];
@@ -281,12 +286,8 @@ async fn a_service_is_unusable_until_its_groups_are_set() {
     assert_eq!(continued["calls"], json!(["billing"]));
     assert_ne!(continued["client_secret"], "");
 
-    let old = directory.run(&["app", "add", "old", "--api", "urn:old", "--scope", "read"]);
-    let warnings = String::from_utf8_lossy(&old.stderr);
-    assert!(
-        warnings.contains("`staff` already has grants=old:read"),
-        "{warnings}"
-    );
+    let old = directory.object("app add old --api urn:old --scope read");
+    assert_eq!(old["api_scopes"][0]["groups"], json!([]));
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -297,6 +298,7 @@ async fn an_api_can_require_a_second_factor() {
         "app",
         "create",
         "billing",
+        "--everybody",
         "--api",
         "https://billing.example.org",
     ]);

@@ -165,6 +165,7 @@ async fn a_check_names_who_made_a_difference_and_pruning_spares_what_the_file_ne
     let (directory, file) = CliTestCluster::for_file().await;
     directory.apply(&file, &[]);
     directory.succeed(&["group", "create", "desk", "--set", "role=operator"]);
+    directory.waive_mfa_for_roles();
     directory.succeed(&["group", "add", "desk", "ana"]);
     assert_eq!(
         directory.apply(&file, &["--check", "--prune"]),

@@ -296,7 +296,7 @@ async fn a_subcommand_is_never_the_name_of_a_backup_file() {
         let listed = site.json(&format!("{noun} list"));
         assert!(listed["backups"][0]["bytes"].as_u64() > Some(0), "{listed}");
     }
-    for name in ["list", "now", "show", "set"] {
+    for name in ["list", "now", "show", "set", "create", "status"] {
         assert!(
             site.error(&format!("backup --replace {name}"))
                 .contains(&format!("./{name}"))
@@ -304,8 +304,38 @@ async fn a_subcommand_is_never_the_name_of_a_backup_file() {
         assert!(!site.0.file(name).exists());
     }
     site.json("backup ./list");
-    site.json("backup verify list");
-    // Released versions accept this name, so it only gets a warning.
-    let (_, warnings) = site.run("backup create");
-    assert!(warnings.contains("a file named `create`"), "{warnings}");
+    site.json("backup verify list --identity key.txt");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_restore_keeps_later_revocations_and_names_the_users_who_were_disabled_later() {
+    let mut site = Site::start(testbed()).await;
+    site.json("service create script");
+    let [leaked, kept] = ["leaked", "kept"]
+        .map(|label| site.json(&format!("token create script --label {label}"))["token"].take());
+    let [leaked, kept] = [&leaked, &kept].map(|token| token.as_str().expect("a token"));
+    site.create("ana");
+    let point = site.create("ben");
+    site.json(&format!("token revoke {leaked}"));
+    site.json("cluster revoke admin mallory --yes");
+    site.json("disable ben");
+    site.json("delete script");
+    site.wait_archived(site.create("cleo")).await;
+    site.lose().await;
+
+    let (output, notes) = site.run(&format!(
+        "restore backups --until {point} --identity key.txt --server-config s1.toml"
+    ));
+    assert!(output.is_some(), "{notes}");
+    assert!(notes.contains("can log in again: ben, script;"), "{notes}");
+    site.0.cluster.start(0).await.expect("started");
+    site.0.cluster.wait_ready(PATIENCE).await.expect("ready");
+    site.error("lookup cleo");
+    let works = |token| {
+        let output = site.0.run_as("script", token, &["lookup", "ana"]);
+        output.status.success()
+    };
+    assert_eq!([leaked, kept].map(works), [false, true]);
+    let revoked = site.0.succeed(&words("cluster revoke"));
+    assert!(revoked.contains("mallory"), "{revoked}");
 }

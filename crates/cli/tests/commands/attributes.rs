@@ -6,9 +6,14 @@ use quorid_directory::{
     AttributeNumber, AttributeProperties, AttributeSyntax, Definition, OauthSyntax, ObjectKind,
     ReadAccess, Schema, SchemaAttribute, WriteAccess,
 };
+use quorid_lab::testbed::Testbed;
+use quorid_node::RaftTimingPreset;
 use serde_json::{Map, Value};
 
-use crate::{apis::CLIENT_KEY, directory::CliTestCluster};
+use crate::{
+    apis::CLIENT_KEY,
+    directory::{CliTestCluster, program, testbed},
+};
 
 const SSH_KEY: &str =
     "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIOMqqnkVzrm0SdG6UOoqKLsabgH5C9okWi0dh2l9GKJl ana@laptop";
@@ -212,7 +217,7 @@ fn export(directory: &CliTestCluster, file: &Path) {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_service_is_an_account_without_what_only_persons_have() {
     let directory = CliTestCluster::start().await;
-    let password = directory.write_file("password", "open sesame");
+    let password = directory.write_file("password", "open millet");
     directory.succeed(&["create", "ana", "Ana"]);
     let words = [
         "create",
@@ -708,7 +713,7 @@ async fn accounts_are_searched_by_conditions() {
 async fn a_disabled_account_cannot_log_in_until_it_is_enabled_again() {
     let directory = CliTestCluster::start().await;
     let password = directory.file("password");
-    std::fs::write(&password, "open sesame").expect("written");
+    std::fs::write(&password, "open millet").expect("written");
     let password = password.to_string_lossy();
     directory.succeed(&["create", "eve", "Eve", "--password-file", &password]);
     let tries: [&[&str]; 3] = [
@@ -723,7 +728,7 @@ async fn a_disabled_account_cannot_log_in_until_it_is_enabled_again() {
         ],
         &["check-password", "eve", "--password-file", &password],
     ];
-    let codes = || tries.map(|words| directory.run_as("eve", "open sesame", words).status.code());
+    let codes = || tries.map(|words| directory.run_as("eve", "open millet", words).status.code());
     assert_eq!(codes(), [Some(0); 3]);
     for (set, clear) in [
         ("disabled=true", "disabled"),
@@ -754,7 +759,7 @@ async fn weak_passwords_are_refused_and_change_nothing() {
         password("short", "1234567"),
         password("common", "Password1"),
     );
-    let good = password("good", "open sesame");
+    let good = password("good", "open millet");
     directory.succeed(&["create", "ben", "Ben", "--password-file", &good]);
     let before = directory.lookup("ben");
     for weak in [&short, &common] {
@@ -769,35 +774,62 @@ async fn weak_passwords_are_refused_and_change_nothing() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn commands_imports_and_dry_runs_warn_of_a_password_with_the_login_name() {
-    let directory = CliTestCluster::start().await;
+async fn an_import_leaves_out_weak_passwords_and_digests() {
+    const DIGEST: &str = "5f4dcc3b5aa765d61d8327deb882cf99";
+    const SEED: &str = "QUORID23QUORID23QUORID23QUORID23";
+    let cluster = Testbed::builder(program()).timing(RaftTimingPreset::Busy);
+    let cluster = cluster
+        .servers(1)
+        .setting("access", "closed")
+        .start()
+        .await
+        .expect("a cluster");
+    let directory = CliTestCluster { cluster };
+    directory.succeed(&["sso", "init", "https://id.example.org"]);
     directory.succeed(&["create", "olga", "Olga"]);
-    directory.succeed(&["create", "ines", "Ines"]);
-    let weak = directory.write_file("weak", "Ines and Rita");
-    let people =
-        "login_name,real_name,password\nolga,Olga,Olga and Vera\nvera,Vera,Olga and Vera\n";
-    let people = directory.write_file("people.csv", people);
-    for dry_run in [&["--dry-run"][..], &[]] {
-        for (words, count) in [
-            (&["create", "rita", "Rita", "--password-file", &weak][..], 1),
-            (&["create", "ben", "Ben", "--password-file", &weak], 0),
-            (&["modify", "ines", "--new-password-file", &weak], 1),
-            (&["import", &people, "--update"], 2),
-        ] {
-            let output = directory.run(&[words, dry_run].concat());
-            let text = String::from_utf8_lossy(&output.stderr);
-            assert!(output.status.success(), "{words:?}: {text}");
-            assert_eq!(
-                text.matches("contains the username").count(),
-                count,
-                "{words:?}: {text}"
-            );
-        }
-    }
-    assert!(
-        directory
-            .run_as("olga", "Olga and Vera", &["lookup", "olga"])
-            .status
-            .success()
+    let users = format!(
+        "login_name,password,totp_seed\nolga,four words of Olga,\nvera,open millet,\nben,{DIGEST},\n\
+         mia,four words of her own,{SEED}\nana,correct horse battery,\n"
     );
+    let users = directory.write_file("users.csv", &users);
+    for dry_run in [&["--dry-run"][..], &[]] {
+        let output = directory.run(&[&["import", &users, "--update"], dry_run].concat());
+        let text = String::from_utf8_lossy(&output.stderr);
+        assert_eq!(text.matches("password was left out").count(), 3, "{text}");
+        for why in ["contains the username", "at least 15", "looks like a hash"] {
+            assert!(text.contains(why), "{text}");
+        }
+        assert!(!text.contains(DIGEST) && !text.contains("millet"), "{text}");
+    }
+    for (name, has_password) in [
+        ("olga", false),
+        ("vera", false),
+        ("ben", false),
+        ("mia", true),
+        ("ana", true),
+    ] {
+        assert_eq!(
+            directory.lookup(name)["has_password"],
+            has_password,
+            "{name}"
+        );
+    }
+    // With MFA, eight characters are enough.
+    let short = directory.write_file("short", "open barley");
+    directory.succeed(&["modify", "mia", "--new-password-file", &short]);
+    let refused = directory.refuse(&["modify", "ana", "--new-password-file", &short]);
+    assert_eq!(refused, (Some(1), "WEAK_PASSWORD".to_owned()));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_import_creates_no_user_without_their_password_in_an_open_directory() {
+    let cluster = testbed().servers(1).setting("access", "open");
+    let cluster = cluster.start().await.expect("a cluster");
+    let directory = CliTestCluster { cluster };
+    let users = "login_name,password\nana,correct horse battery\nvera,short\n\
+                 ben,5f4dcc3b5aa765d61d8327deb882cf99\n";
+    let output = directory.run(&["import", &directory.write_file("users.csv", users)]);
+    let errors = String::from_utf8_lossy(&output.stderr);
+    assert_eq!(errors.matches("WEAK_PASSWORD").count(), 2, "{errors}");
+    assert_eq!(directory.succeed(&["get", "users"]), "ana\n");
 }

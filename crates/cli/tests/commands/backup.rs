@@ -65,7 +65,7 @@ async fn a_backup_is_restored_with_every_id_password_and_change_into_a_new_clust
     directory.fill();
     let ana = directory.lookup("ana");
     let file = directory.path("monday.backup");
-    let made = json(&directory.succeed(&["backup", &file, "--output", "json"]));
+    let made = json(&directory.succeed(&["backup", &file, "--unencrypted", "--output", "json"]));
     assert_eq!((&made["accounts"], &made["groups"]), (&1.into(), &1.into()));
     let found = json(&directory.succeed(&["backup", "verify", &file, "--output", "json"]));
     assert_eq!(found["digest"], made["digest"]);
@@ -130,7 +130,14 @@ async fn a_backup_is_restored_with_every_id_password_and_change_into_a_new_clust
 async fn an_unencrypted_backup_restores_apps_apis_and_machines_and_needs_new_keys_for_them() {
     let mut directory = CliTestCluster::start().await;
     directory.succeed(&["sso", "init", "https://id.example.org"]);
-    directory.succeed(&["app", "add", "minio", "--url", "https://files.example.org"]);
+    directory.succeed(&[
+        "app",
+        "add",
+        "minio",
+        "--everybody",
+        "--url",
+        "https://files.example.org",
+    ]);
     directory.succeed(&["group", "create", "staff"]);
     let api = [
         "--api",
@@ -151,15 +158,15 @@ async fn an_unencrypted_backup_restores_apps_apis_and_machines_and_needs_new_key
     };
     let apps = show(&directory);
     let (file, config) = (directory.path("monday.backup"), directory.path("s1.toml"));
-    directory.succeed(&["backup", &file]);
+    directory.succeed(&["backup", &file, "--unencrypted"]);
     directory.cluster.stop(0).await.expect("stopped");
     fs::remove_dir_all(directory.file("s1")).expect("removed");
     let restored = directory.run(&["restore", &file, "--server-config", &config]);
     let notes = String::from_utf8_lossy(&restored.stderr);
     assert!(restored.status.success(), "{notes}");
     for said in [
-        "revoked or used up since",
-        "--revoke-sessions",
+        "is valid again",
+        "password reset links were revoked",
         "does not contain the cluster secret",
     ] {
         assert!(notes.contains(said), "{notes}");
@@ -195,7 +202,7 @@ async fn a_restored_cluster_delivers_nothing_until_an_operator_resumes() {
     directory.succeed(&["delivery", "add", "audit", "--webhook", &address]);
     let members = directory.succeed(&["group", "show", "staff"]);
     let (file, config) = (directory.path("monday.backup"), directory.path("s1.toml"));
-    directory.succeed(&["backup", &file]);
+    directory.succeed(&["backup", &file, "--unencrypted"]);
     directory.cluster.stop(0).await.expect("stopped");
     fs::remove_dir_all(directory.file("s1")).expect("removed");
     directory.succeed(&["restore", &file, "--server-config", &config]);
@@ -233,18 +240,43 @@ impl CliTestCluster {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_backup_is_encrypted_to_the_key_of_the_cluster_or_needs_a_choice() {
+    let directory = CliTestCluster::start().await;
+    directory.set_up_sso();
+    let file = directory.path("a.backup");
+    for target in [&file, "-"] {
+        let refused = directory.refuse_alone(&["backup", target]);
+        assert!(refused.contains("--unencrypted"), "{refused}");
+    }
+    assert!(!Path::new(&file).exists());
+
+    let made = json(&directory.succeed(&["backup", "set", "--new-key", "--output", "json"]));
+    let key = directory.write_file("key.txt", made["backup_key"].as_str().expect("a key"));
+    directory.succeed(&["backup", &file]);
+    assert!(!directory.run(&["backup", "verify", &file]).status.success());
+    let verified = directory.succeed(&["backup", "verify", &file, "--identity", &key]);
+    assert!(verified.contains("all is intact"), "{verified}");
+    assert!(directory.run(&["backup", "-"]).stdout.starts_with(b"age-"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_damaged_or_incomplete_backup_changes_nothing() {
     let mut directory = CliTestCluster::start().await;
     directory.fill();
     let file = directory.path("a.backup");
-    directory.succeed(&["backup", &file]);
-    let again = directory.refuse_alone(&["backup", &file]);
+    directory.succeed(&["backup", &file, "--unencrypted"]);
+    let again = directory.refuse_alone(&["backup", &file, "--unencrypted"]);
     assert!(again.contains("already exists"), "{again}");
-    directory.succeed(&["backup", &file, "--replace"]);
-    let folder = directory.refuse_alone(&["backup", &directory.path("s1"), "--replace"]);
+    directory.succeed(&["backup", &file, "--unencrypted", "--replace"]);
+    let folder = directory.refuse_alone(&[
+        "backup",
+        &directory.path("s1"),
+        "--unencrypted",
+        "--replace",
+    ]);
     assert!(folder.contains("is a directory"), "{folder}");
     let whole = fs::read(&file).expect("a backup");
-    let streamed = directory.run(&["backup", "-"]);
+    let streamed = directory.run(&["backup", "-", "--unencrypted"]);
     assert!(streamed.status.success() && streamed.stdout.starts_with(&whole[..4]));
 
     directory.cluster.stop(0).await.expect("stopped");
@@ -320,7 +352,7 @@ async fn a_command_that_is_killed_leaves_nothing_half_done() {
         begun.elapsed()
     };
 
-    let backup = ["backup", file.as_str()];
+    let backup = ["backup", file.as_str(), "--unencrypted"];
     let mut whole = timed(&directory, &backup);
     let mut killed = 0;
     for part in 0..10 {

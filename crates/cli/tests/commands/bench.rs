@@ -60,11 +60,11 @@ async fn a_client_that_may_not_set_attributes_creates_accounts_without_them() {
     let cluster = testbed().servers(1).setting("access", "open");
     let cluster = cluster.start().await.expect("a cluster");
     let directory = CliTestCluster { cluster };
-    let password = directory.write_file("password", "open sesame");
+    let password = directory.write_file("password", "open millet");
     directory.succeed(&["create", "eve", "Eve", "--password-file", &password]);
 
     let words = ["bench", "create", "--count", "5", "--clients", "2"];
-    let output = directory.run_as("eve", "open sesame", &words);
+    let output = directory.run_as("eve", "open millet", &words);
     let errors = String::from_utf8_lossy(&output.stderr);
     assert!(output.status.success(), "{errors}");
     assert!(errors.contains("without attributes"), "{errors}");

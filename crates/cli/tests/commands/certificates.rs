@@ -18,7 +18,7 @@ use tokio::{
     time::{Duration, Instant, sleep},
 };
 
-use crate::directory::CliTestCluster;
+use crate::directory::{CliTestCluster, testbed};
 
 /// Time limit for every step of the tests. It is long, so that a busy machine does not cause a failure.
 const PATIENCE: Duration = Duration::from_secs(60);
@@ -44,6 +44,19 @@ impl CliTestCluster {
             assert!(Instant::now() < until, "no server ends");
             sleep(Duration::from_millis(20)).await;
         }
+    }
+
+    /// Starts a server without data, which only the others can tell that its certificate is revoked.
+    async fn is_denied_at_start(&mut self, server: usize) {
+        let log = self.cluster.log(server).to_owned();
+        fs::write(&log, "").expect("emptied");
+        self.cluster.start(server).await.expect("started");
+        assert_eq!(self.next_end().await, (server, false));
+        let said = fs::read_to_string(log).expect("a log");
+        assert!(
+            said.contains("this server's certificate was revoked"),
+            "{said}"
+        );
     }
 
     fn signal(&self, signal: Signal) {
@@ -153,6 +166,56 @@ async fn a_server_whose_certificate_is_revoked_stops_until_it_has_another_one() 
     directory.told(began, leader, "certificates_renewed").await;
     directory.succeed(&["lookup", "ana"]);
     assert_eq!(directory.cluster.take_ended().expect("told"), []);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_removed_leader_stops_and_cannot_return_with_its_certificate() {
+    let mut directory = CliTestCluster::on_three().await;
+    let leader = directory.cluster.leader(PATIENCE).await.expect("a leader");
+    let name = directory.cluster.name(leader).to_owned();
+    directory.succeed(&["cluster", "remove", &name, "--yes"]);
+    assert_eq!(directory.next_end().await.0, leader);
+
+    let data = directory.cluster.data_dir(leader).expect("a local server");
+    fs::remove_dir_all(data).expect("removed");
+    directory.is_denied_at_start(leader).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_replacement_revokes_the_older_certificate_and_keeps_the_new_one() {
+    let cluster = testbed().restored(false).start().await.expect("a cluster");
+    let mut directory = CliTestCluster { cluster };
+    let lost = (directory.cluster.leader(PATIENCE).await.expect("a leader") + 1) % 3;
+    let name = directory.cluster.name(lost).to_owned();
+    let data = directory.cluster.data_dir(lost).expect("a local server");
+    directory.cluster.kill9(lost).await.expect("killed");
+    fs::remove_dir_all(&data).expect("removed");
+    let files = CertPaths::named(&directory.file("certs"), &name);
+    let stolen = [&files.certificate, &files.key].map(|path| (path, fs::read(path).expect("read")));
+    let issued = || {
+        let chain = quorid_api::pem::certificates("a certificate", &files.certificate);
+        quorid_net::tls::issued(&chain.expect("read")[0])
+            .expect("of a server")
+            .at
+    };
+    // Times of issue are whole seconds.
+    let first = issued();
+    while issued() == first {
+        directory.certify(&["server", &name]);
+    }
+
+    let began = SystemTime::now();
+    directory.cluster.start(lost).await.expect("started");
+    directory.told(began, lost, "cluster_exists").await;
+    directory.succeed(&["cluster", "replace", &name]);
+    directory.succeed(&["cluster", "verify"]);
+
+    directory.cluster.kill9(lost).await.expect("killed");
+    fs::remove_dir_all(&data).expect("removed");
+    for (path, content) in stolen {
+        fs::write(path, content).expect("written");
+    }
+    directory.is_denied_at_start(lost).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

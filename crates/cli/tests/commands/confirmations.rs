@@ -5,10 +5,9 @@ use std::{fs::File, process::Command};
 use crate::directory::{CliTestCluster, program};
 
 #[tokio::test(flavor = "multi_thread")]
-async fn with_the_setting_a_script_changes_nothing_without_a_confirmation() {
+async fn a_script_changes_nothing_without_a_confirmation() {
     let directory = CliTestCluster::on_three().await;
     directory.succeed(&["sso", "init", "https://id.example.org"]);
-    directory.succeed(&["cluster", "settings", "--set", "confirmations=1"]);
     let state = || {
         let servers = directory
             .succeed(&["cluster", "status", "--output", "json"])
@@ -43,22 +42,26 @@ async fn with_the_setting_a_script_changes_nothing_without_a_confirmation() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn in_a_new_cluster_a_script_is_warned_and_goes_on() {
+async fn the_former_setting_is_ignored_in_a_file_and_cannot_be_set() {
     let directory = CliTestCluster::start().await;
-    let output = directory.run(&["cluster", "revoke", "operator", "olga"]);
-    let errors = String::from_utf8_lossy(&output.stderr);
-    assert!(
-        output.status.success() && errors.contains("confirmations=1"),
-        "{errors}"
+    let file = directory.write_file(
+        "old.toml",
+        "[settings]\nconfirmations = 1\nhistory = \"45d\"\n",
     );
-    assert!(directory.succeed(&["cluster", "revoke"]).contains("olga"));
+    directory.succeed(&["apply", &file]);
+    let settings = directory.succeed(&["cluster", "settings"]);
+    assert!(
+        settings.contains("45d") && !settings.contains("confirmations"),
+        "{settings}"
+    );
+    let set = directory.run(&["cluster", "settings", "--set", "confirmations=0"]);
+    assert!(!set.status.success());
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[cfg_attr(not(target_os = "linux"), ignore = "needs `script` of util-linux")]
-async fn at_a_terminal_a_command_asks_without_the_setting() {
+async fn at_a_terminal_a_command_asks() {
     let directory = CliTestCluster::start().await;
-    directory.succeed(&["cluster", "settings", "--set", "confirmations=0"]);
     let operator = directory.operator(&[]);
     for (answer, is_done) in [("n\n", false), ("y\n", true)] {
         let output = Command::new("script")

@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use crate::directory::CliTestCluster;
+use crate::directory::{CliTestCluster, testbed};
 
 fn json(text: &str) -> Vec<Value> {
     let lines = text.lines();
@@ -190,4 +190,46 @@ async fn an_account_without_a_role_is_refused() {
         assert_eq!(refused.status.code(), Some(4), "{arguments:?}");
     }
     directory.succeed(&["restore", "ana"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn nobody_deletes_their_own_account_in_a_closed_directory() {
+    const PASSWORD: &str = "four more plain words";
+    // Otherwise undoing the creation is denied as a change of the username.
+    let builder = testbed().servers(1).setting("self_rename", true);
+    let cluster = builder.start().await.expect("a cluster");
+    let directory = CliTestCluster { cluster };
+    let file = directory.write_file("password", PASSWORD);
+    let create = [
+        "create",
+        "ana",
+        "Ana",
+        "--password-file",
+        &file,
+        "--output",
+        "json",
+    ];
+    let created: Value = serde_json::from_str(&directory.succeed(&create)).expect("JSON");
+    let revision = created["revision"].to_string();
+    let is_denied = |arguments: &[&str]| {
+        let output = directory.run_as("ana", PASSWORD, arguments);
+        let errors = String::from_utf8_lossy(&output.stderr);
+        assert!(
+            errors.contains("cannot delete your own account"),
+            "{errors}"
+        );
+        directory.lookup("ana");
+    };
+    is_denied(&["delete", "ana", "--password-file", &file]);
+    is_denied(&["revert", &revision]);
+    directory.succeed(&[
+        "group",
+        "create",
+        "admins",
+        "--set",
+        "role=operator",
+        "--member",
+        "ana",
+    ]);
+    is_denied(&["delete", "ana"]);
 }

@@ -32,7 +32,7 @@ async fn an_export_goes_through_links_and_into_devices_and_pipes() {
     export("null");
     let null = fs::metadata(path("null")).expect("a device");
     assert!(null.file_type().is_char_device());
-    directory.succeed(&["backup", &path("null")]);
+    directory.succeed(&["backup", &path("null"), "--unencrypted"]);
 
     let made = Command::new("mkfifo").arg(path("pipe")).status();
     assert!(made.expect("mkfifo runs").success());

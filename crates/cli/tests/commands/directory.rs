@@ -17,10 +17,11 @@ pub(crate) fn program() -> PathBuf {
     other.map_or_else(|| env!("CARGO_BIN_EXE_quorid").into(), PathBuf::from)
 }
 
-/// Configures a cluster whose leader stays on a busy machine.
+/// Configures a cluster whose leader stays on a busy machine, and that accepts short passwords.
 pub(crate) fn testbed() -> TestbedBuilder {
     Testbed::builder(program())
         .timing(RaftTimingPreset::Busy)
+        .default_setting("password.length_min", 8)
         .restored(env::var_os("QUORID_TEST_RESTORED").is_some())
 }
 

@@ -70,7 +70,7 @@ async fn connections_leave_a_leader_the_files_that_it_needs() {
     // Despite the many client connections, the server must still be able to open the files that it
     // needs for a backup.
     let backup = directory.file("backup");
-    directory.succeed(&["backup", &backup.to_string_lossy()]);
+    directory.succeed(&["backup", &backup.to_string_lossy(), "--unencrypted"]);
     let still = directory.cluster.wait_ready(PATIENCE).await;
     let status = directory.cluster.status(leader).await.expect("its status");
     assert_eq!((still.expect("a leader"), status.term), (leader, term));

@@ -270,10 +270,10 @@ async fn an_invalid_change_of_a_group_is_refused_and_changes_nothing() {
 async fn only_operators_change_groups_and_a_setting_shows_them_to_everybody() {
     let directory = directory(&["staff"]).await;
     let password = directory.file("password");
-    std::fs::write(&password, "open sesame").expect("written");
+    std::fs::write(&password, "open millet").expect("written");
     let password = password.to_string_lossy();
     directory.succeed(&["create", "eve", "Eve", "--password-file", &password]);
-    let as_eve = |words: &[&str]| directory.run_as("eve", "open sesame", words);
+    let as_eve = |words: &[&str]| directory.run_as("eve", "open millet", words);
     assert_eq!(as_eve(&["group", "show", "staff"]).status.code(), Some(3));
     directory.succeed(&["cluster", "settings", "--set", "visible_attributes=groups"]);
     let shown = as_eve(&["group", "show", "staff"]);

@@ -9,7 +9,7 @@ use crate::directory::CliTestCluster;
 
 /// Time limit for every step of the test. It is long, so that a busy machine does not cause a failure.
 const PATIENCE: Duration = Duration::from_secs(60);
-pub(crate) const RIGHT: &str = "open sesame";
+pub(crate) const RIGHT: &str = "open millet";
 
 /// Result of a login by an unauthenticated client: `right`, or the reason of the refusal.
 pub(crate) async fn answer(stranger: &Client, login_name: &str, password: &str) -> String {

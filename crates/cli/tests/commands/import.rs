@@ -236,7 +236,7 @@ async fn a_dry_run_says_what_would_be_done_and_changes_nothing() {
         "login_name,real_name,mail,title,posix_number,password\n\
          ana,Ana,ana@example.org,,,\n\
          ben,Ben O,ben@example.org,Head,,\n\
-         cleo,Cleo,cleo@example.org,,70000,open sesame\n\
+         cleo,Cleo,cleo@example.org,,70000,open millet\n\
          dora,Dora,ANA@example.org,,,\n\
          eve,Eve,Cleo@example.org,,,\n\
          \"f y\",Fay,,,,\n\
@@ -244,7 +244,7 @@ async fn a_dry_run_says_what_would_be_done_and_changes_nothing() {
          hal,Hal,,,65537,\n\
          Ian+M,Ian,,,70001,\n\
          jan ,Jan,,,,\n\
-         cleo,Cleo,cleo@example.org,,70000,open sesame\n\
+         cleo,Cleo,cleo@example.org,,70000,open millet\n\
          ivy,,,,,\n",
     );
     let before = ["ana", "ben"].map(|name| directory.lookup(name)["etag"].clone());

@@ -15,7 +15,6 @@ use crate::directory::{CliTestCluster, words};
 
 enum Expected {
     Valid,
-    Warning(&'static str),
     Refusal(&'static str),
 }
 
@@ -33,6 +32,8 @@ const API: [&str; 2] = ["apps/new-api", "Create API"];
 const PROVIDER: [&str; 2] = ["new-provider?preset=oidc", "Add the provider"];
 const CALLBACK: (&str, &str) = ("a-redirect_uri", "https://app.example/back");
 
+const EVERYBODY: (&str, &str) = ("access", "all");
+
 /// The console ticks the usual flows, so the options and the files name them.
 const CASES: [Case; 13] = [
     Case {
@@ -43,37 +44,36 @@ const CASES: [Case; 13] = [
         expected: Expected::Valid,
     },
     Case {
-        options: "app create Board --redirect-uri https://app.example/back --public --flow authorization_code --flow refresh_token",
-        file: "app = [{ name = 'Board', redirect_uris = ['https://app.example/back'], public = true, flows = ['authorization_code', 'refresh_token'] }]",
+        options: "app create Board --everybody --redirect-uri https://app.example/back --public --flow authorization_code --flow refresh_token",
+        file: "app = [{ name = 'Board', everybody = true, redirect_uris = ['https://app.example/back'], public = true, flows = ['authorization_code', 'refresh_token'] }]",
         form: APP,
         fields: &[
             ("a-login_name", "Board"),
+            EVERYBODY,
             CALLBACK,
             ("a-public_client", "true"),
         ],
         expected: Expected::Valid,
     },
     Case {
-        options: "app create old --redirect-uri https://app.example/back --flow authorization_code --flow refresh_token",
-        file: "app = [{ name = 'old', redirect_uris = ['https://app.example/back'], flows = ['authorization_code', 'refresh_token'] }]",
+        options: "app create old --everybody --redirect-uri https://app.example/back --flow authorization_code --flow refresh_token",
+        file: "app = [{ name = 'old', everybody = true, redirect_uris = ['https://app.example/back'], flows = ['authorization_code', 'refresh_token'] }]",
         form: APP,
-        fields: &[("a-login_name", "old"), CALLBACK],
-        expected: Expected::Warning(
-            "the group staff already has grants=old:admin, which now applies to old",
-        ),
+        fields: &[("a-login_name", "old"), EVERYBODY, CALLBACK],
+        expected: Expected::Valid,
     },
     Case {
-        options: "app create shop --redirect-uri https://app.example/back",
-        file: "app = [{ name = 'shop', redirect_uris = ['https://app.example/back'] }]",
+        options: "app create shop --everybody --redirect-uri https://app.example/back",
+        file: "app = [{ name = 'shop', everybody = true, redirect_uris = ['https://app.example/back'] }]",
         form: APP,
-        fields: &[("a-login_name", "shop"), CALLBACK],
+        fields: &[("a-login_name", "shop"), EVERYBODY, CALLBACK],
         expected: Expected::Refusal("shop is a client id of the app notes"),
     },
     Case {
-        options: "app create bücher --redirect-uri https://app.example/back",
-        file: "app = [{ name = 'bücher', redirect_uris = ['https://app.example/back'] }]",
+        options: "app create bücher --everybody --redirect-uri https://app.example/back",
+        file: "app = [{ name = 'bücher', everybody = true, redirect_uris = ['https://app.example/back'] }]",
         form: APP,
-        fields: &[("a-login_name", "bücher"), CALLBACK],
+        fields: &[("a-login_name", "bücher"), EVERYBODY, CALLBACK],
         expected: Expected::Refusal("bücher is not a valid app name"),
     },
     Case {
@@ -103,16 +103,15 @@ const CASES: [Case; 13] = [
             ("a-api_address", "https://stock.example"),
             ("scopes", "stock:read=staff"),
         ],
-        expected: Expected::Warning(
-            "the group staff already has grants=stock:admin, which now applies to stock",
-        ),
+        expected: Expected::Valid,
     },
     Case {
-        options: "app create copy --api https://billing.example",
-        file: "app = [{ name = 'copy', api = 'https://billing.example' }]",
+        options: "app create copy --everybody --api https://billing.example",
+        file: "app = [{ name = 'copy', everybody = true, api = 'https://billing.example' }]",
         form: API,
         fields: &[
             ("a-login_name", "copy"),
+            EVERYBODY,
             ("a-api_address", "https://billing.example"),
         ],
         expected: Expected::Refusal(
@@ -184,7 +183,7 @@ async fn start() -> CliTestCluster {
         "account modify olga --set mail=olga@example.org",
         "group create operators --set role=operator --member olga",
         "group create staff --set grants=old:admin --set grants=stock:admin",
-        "app create notes --redirect-uri https://notes.example/back --client-id shop",
+        "app create notes --everybody --redirect-uri https://notes.example/back --client-id shop",
     ] {
         site.succeed(&words(line));
     }
@@ -221,7 +220,6 @@ impl Answer {
         let warns = self.text.contains("warning");
         match expected {
             Expected::Valid => self.is_accepted && !warns,
-            Expected::Warning(text) => self.is_accepted && warns && self.text.contains(text),
             Expected::Refusal(text) => !self.is_accepted && self.text.contains(text),
         }
     }
@@ -576,7 +574,12 @@ async fn a_new_app_in_the_console_takes_over_no_service_account() {
     let mut browser = Browser::default();
     browser.log_in(at, "olga").await;
     let form = browser.open(at, "/console/apps/new?protocol=oidc").await;
-    let fields = [("a-login_name", "backup"), CALLBACK, ("password", PASSWORD)];
+    let fields = [
+        ("a-login_name", "backup"),
+        EVERYBODY,
+        CALLBACK,
+        ("password", PASSWORD),
+    ];
     let page = browser.press(at, &form, "Create app", &fields).await;
     assert!(
         Answer::of_page(&page).is(&Expected::Refusal("already belongs to an account")),

@@ -475,10 +475,7 @@ async fn init_makes_a_cluster_once() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_invited_server_gets_the_rules_for_new_passwords() {
-    let cluster = testbed()
-        .servers(1)
-        .setting("password.nist", true)
-        .setting("password.length_min", 20);
+    let cluster = testbed().servers(1).setting("password.length_min", 20);
     let cluster = cluster.start().await.expect("a cluster");
     let directory = CliTestCluster { cluster };
     let inviting = InviteCommandTestProcess::begin(&directory, &["cluster", "invite", "s2"]);
@@ -488,10 +485,7 @@ async fn an_invited_server_gets_the_rules_for_new_passwords() {
     inviting.end();
 
     let config = std::fs::read_to_string(machine.config()).expect("a configuration");
-    assert!(
-        config.contains("[password]\nnist = true\nlength_min = 20\n"),
-        "{config}"
-    );
+    assert!(config.contains("[password]\nlength_min = 20\n"), "{config}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -164,15 +164,11 @@ async fn a_second_run_takes_what_has_changed_there_and_keeps_what_has_changed_he
     let third = directory.migrate_realm(&realm, &users, &[]);
     assert_eq!(
         (third.exit, counts(&third.summary)),
-        (PARTLY, [1, 2, 0, 0]),
+        (0, [1, 2, 0, 0]),
         "{}",
         third.text
     );
-    assert!(
-        third.text.contains("no longer has this user"),
-        "{}",
-        third.text
-    );
+    assert!(!directory.password_suffices("cleo").await);
     let [ana, ben] = ["ana.lima", "ben"].map(|it| directory.lookup(it));
     assert_eq!((&ana["id"], &ana["groups"]), (&id, &json!([])));
     assert_eq!(ben["attributes"]["family_name"], json!(["Okri"]));

@@ -32,6 +32,6 @@ async fn the_level_is_shown_and_neither_lowered_nor_raised_beyond_the_servers() 
     let beyond = (level + 1).to_string();
     let refused = directory.refuse(&["cluster", "raise-level", &beyond]);
     assert_eq!(refused.1, "LEVEL_NOT_SUPPORTED");
-    let told = directory.run_as("ana", "open sesame", &["cluster", "raise-level"]);
+    let told = directory.run_as("ana", "open millet", &["cluster", "raise-level"]);
     assert_eq!(told.status.code(), Some(4), "there is no such account");
 }

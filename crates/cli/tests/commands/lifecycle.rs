@@ -318,6 +318,52 @@ async fn a_leaver_whose_end_alone_would_give_a_role_is_disabled_until_her_line_i
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn no_file_enables_a_user_unasked() {
+    let directory = CliTestCluster::start().await;
+    let run = |command: &str| run(&directory, command);
+    let is_disabled = |name| directory.lookup(name)["attributes"]["disabled"] == json!(["true"]);
+    let sync = |rows| sync_command(&directory, &format!("login_name,real_name,active\n{rows}"));
+    run(&sync("ana,A,true\nben,B,true\nboss,C,true\n"));
+    run("group create admins --set role=operator --member boss");
+    run(&format!(
+        "{} --approve 2",
+        sync("ana,A,false\nben,B,true\nboss,C,false\n")
+    ));
+
+    // The admin's return waits, and nothing else does.
+    let rehire = sync("ana,A,true\nboss,C,true\n");
+    assert_refused(&directory, &rehire, "--approve 2");
+    assert_eq!(["ana", "ben", "boss"].map(is_disabled), [false, true, true]);
+    assert_eq!(
+        run(&format!("{rehire} --approve 1"))["enabled"],
+        json!(["boss"])
+    );
+    assert!(!is_disabled("boss"));
+
+    run("disable ana");
+    for (column, value) in [
+        ("active", "true"),
+        ("disabled", "false"),
+        ("holds", "script"),
+    ] {
+        let old = format!("login_name,title,{column}\nana,{column},{value}\nben,Clerk,{value}\n");
+        run(&format!(
+            "import {} --update",
+            directory.write_file("old.csv", &old)
+        ));
+        let [ana, ben] = ["ana", "ben"].map(|name| directory.lookup(name)["attributes"].clone());
+        assert_eq!(ana["title"], json!([column]));
+        assert_eq!(["ana", "ben"].map(is_disabled), [true, true], "{column}");
+        assert!(ben["holds"].to_string().contains("import:hr"), "{ben}");
+    }
+    assert!(
+        directory.lookup("ana")["attributes"]["holds"]
+            .to_string()
+            .contains("manual")
+    );
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn terminations_apply_despite_bad_rows_and_rehires_are_listed() {
     let directory = CliTestCluster::start().await;
     let run = |command: &str| run(&directory, command);

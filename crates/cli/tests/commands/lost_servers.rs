@@ -46,6 +46,8 @@ async fn with_a_server_down_a_mistyped_name_is_refused_and_a_removal_warns_about
 #[tokio::test(flavor = "multi_thread")]
 async fn without_a_majority_the_cause_is_reported_and_stale_reads_are_suggested() {
     let (mut directory, leader) = three().await;
+    directory.set_up_sso();
+    directory.succeed(&["backup", "set", "--new-key"]);
     directory.succeed(&["create", "ana", "Ana Lima"]);
     let revision = directory.lookup("ana")["revision"].to_string();
     let left = (leader + 1) % 3;
@@ -79,6 +81,9 @@ async fn without_a_majority_the_cause_is_reported_and_stale_reads_are_suggested(
         assert!(told.contains(part), "{told}");
     }
     directory.succeed(&["lookup", "ana", "--consistency", "stale"]);
+    let backup = directory.run(&["backup", "-", "--consistency", "stale", "--without-secret"]);
+    assert!(backup.status.success(), "{}", errors(&backup));
+    assert!(backup.stdout.starts_with(b"age-"));
 
     let refused = directory.refuse(&["cluster", "leader"]);
     assert_eq!(refused, (Some(5), "NO_QUORUM".to_owned()));

@@ -119,6 +119,35 @@ async fn a_repeated_migration_copies_later_changes() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn missing_users_are_disabled_within_the_deletion_threshold() {
+    let migration = MigrationTestClusters::start().await;
+    let MigrationTestClusters { from, to, .. } = &migration;
+    let users = format!("{PEOPLE}cy,Cy,,,,\ndi,Di,,,,\ned,Ed,,,,\n");
+    from.succeed(&["import", &from.write_file("people.csv", &users)]);
+    to.succeed(&["create", "local", "Local"]);
+    migration.counts(&[]);
+    let holds = |name| to.lookup(name)["attributes"]["holds"].clone();
+    let leavers = ["cy", "di", "ed"];
+    for name in leavers {
+        from.succeed(&["delete", name]);
+    }
+    from.succeed(&["disable", "ana"]);
+
+    assert_eq!(migration.run(&[]).0, Some(2));
+    assert_eq!(leavers.map(holds), [const { Value::Null }; 3]);
+    assert_eq!(holds("ana"), json!(["migrate:ldap"]));
+
+    from.succeed(&["restore", "ed"]);
+    migration.counts(&[]);
+    assert_eq!(["cy", "di"].map(holds), [holds("ana"), holds("ana")]);
+    assert_eq!(["ed", "local"].map(holds), [Value::Null, Value::Null]);
+
+    from.succeed(&["restore", "cy"]);
+    migration.counts(&[]);
+    assert_eq!(to.lookup("cy")["attributes"]["disabled"], Value::Null);
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn an_account_follows_its_entry_and_not_its_name() {
     let migration = MigrationTestClusters::start().await;
     let MigrationTestClusters { from, to, .. } = &migration;

@@ -170,7 +170,7 @@ async fn only_operators_give_hashes_even_where_anyone_creates_accounts() {
         .await
         .expect("a cluster");
     let directory = CliTestCluster { cluster };
-    let password = directory.write_file("password", "open sesame");
+    let password = directory.write_file("password", "open millet");
     directory.succeed(&["create", "eve", "Eve", "--password-file", &password]);
     let (_, hash) = HASHES[6];
     let file = directory.write_file(
@@ -178,7 +178,7 @@ async fn only_operators_give_hashes_even_where_anyone_creates_accounts() {
         &format!("login_name,real_name,password_hash\nana,Ana,\nben,Ben,{hash}\n"),
     );
     let words = ["import", "--output", "json", "--in-flight", "1", &file];
-    let output = directory.run_as("eve", "open sesame", &words);
+    let output = directory.run_as("eve", "open millet", &words);
     let errors = String::from_utf8_lossy(&output.stderr);
     assert_eq!(output.status.code(), Some(4), "{errors}");
     assert!(errors.contains("NOT_PERMITTED"), "{errors}");

@@ -61,7 +61,7 @@ async fn apps_without_a_receiver_stay_on_the_receipt_until_they_are_ticked_off()
     ));
     run(
         &directory,
-        &format!("app add forum --redirect-uri {CALLBACK}"),
+        &format!("app add forum --everybody --redirect-uri {CALLBACK}"),
     );
     run(
         &directory,
@@ -78,10 +78,11 @@ async fn apps_without_a_receiver_stay_on_the_receipt_until_they_are_ticked_off()
     let receipt = run(&directory, "disable ana --wait");
     run(
         &directory,
-        &format!("app add later --redirect-uri {CALLBACK}"),
+        &format!("app add later --everybody --redirect-uri {CALLBACK}"),
     );
 
     assert_eq!(by_hand(&receipt), [("forum", ""), ("gitea", "")]);
+    assert_eq!(receipt["by_hand"][0]["status"], "manual_step");
     assert!(
         text(&receipt["by_hand"][1], "reason").contains("has logged in there"),
         "{receipt}"
@@ -103,6 +104,7 @@ async fn apps_without_a_receiver_stay_on_the_receipt_until_they_are_ticked_off()
     run(&directory, "delete ana");
     let receipt = run(&directory, "delivery receipt ana");
     assert_eq!(by_hand(&receipt), [("forum", "mona"), ("gitea", "")]);
+    assert_eq!(receipt["by_hand"][0]["status"], "marked_done");
     let page = console
         .open(at, &format!("/console/accounts/{id}/receipt"))
         .await;
@@ -125,7 +127,7 @@ async fn ticks_outlive_a_rename_but_not_the_undoing_of_the_departure() {
     run(&directory, "create ana Ana");
     run(
         &directory,
-        &format!("app add forum --redirect-uri {CALLBACK}"),
+        &format!("app add forum --everybody --redirect-uri {CALLBACK}"),
     );
     let departure = run(&directory, "disable ana")["revision"].clone();
     run(&directory, "delivery tick ana forum");

@@ -12,10 +12,10 @@ use crate::directory::CliTestCluster;
 const PATIENCE: Duration = Duration::from_secs(90);
 
 /// Recovers the first server, and starts it. Returns the notes of the command.
-async fn recover(directory: &mut CliTestCluster, options: &[&str]) -> String {
+async fn recover(directory: &mut CliTestCluster) -> String {
     directory.cluster.stop_all().await.expect("stopped");
     let data = directory.file("s1");
-    let output = directory.run(&[&["recover", &data.to_string_lossy(), "--yes"], options].concat());
+    let output = directory.run(&["recover", &data.to_string_lossy(), "--yes"]);
     assert!(output.status.success(), "{output:?}");
     fs::remove_dir_all(data.join("replaced")).expect("removed");
     directory.cluster.start(0).await.expect("started");
@@ -24,7 +24,7 @@ async fn recover(directory: &mut CliTestCluster, options: &[&str]) -> String {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_survivor_that_missed_a_logout_says_so_and_can_end_the_session() {
+async fn a_survivor_that_missed_a_logout_says_so_and_ends_the_session() {
     let mut directory = CliTestCluster::on_three().await;
     let password = directory.write_file("password", PASSWORD);
     directory.succeed(&["create", "ana", "Ana", "--password-file", &password]);
@@ -50,17 +50,14 @@ async fn a_survivor_that_missed_a_logout_says_so_and_can_end_the_session() {
             .await
     );
 
-    let notes = recover(&mut directory, &[]).await;
-    for said in ["is valid again", "recovery codes", "--revoke-sessions"] {
+    let notes = recover(&mut directory).await;
+    for said in [
+        "is valid again",
+        "recovery codes",
+        "password reset links will be revoked",
+    ] {
         assert!(notes.contains(said), "{notes}");
     }
-    assert!(browser.is_logged_in(Server(&directory.cluster, 0)).await);
-
-    let notes = recover(&mut directory, &["--end-sessions"]).await;
-    assert!(
-        notes.contains("password reset links will be revoked") && !notes.contains("is valid again"),
-        "{notes}"
-    );
     let at = Server(&directory.cluster, 0);
     assert!(!browser.is_logged_in(at).await);
     browser.log_in(at, "ana").await;

@@ -7,7 +7,7 @@ use crate::directory::CliTestCluster;
 async fn directory() -> CliTestCluster {
     let directory = CliTestCluster::start().await;
     let password = directory.file("password");
-    std::fs::write(&password, "open sesame").expect("written");
+    std::fs::write(&password, "open millet").expect("written");
     let password = password.to_string_lossy();
     for name in ["mona", "hedy", "ben"] {
         directory.succeed(&["create", name, name, "--password-file", &password]);
@@ -34,7 +34,7 @@ async fn a_user_manager_makes_and_changes_accounts_and_groups() {
         &["group", "rename", "team", "crew"],
         &["delete", "cleo"],
     ] {
-        let output = directory.run_as("mona", "open sesame", words);
+        let output = directory.run_as("mona", "open millet", words);
         assert!(output.status.success(), "{words:?}: {output:?}");
     }
     let ben = directory.lookup("ben");
@@ -92,7 +92,7 @@ async fn a_refusal_names_the_role_that_is_needed_and_changes_nothing() {
             ["users", "groups"].map(|what| directory.succeed(&["get", what, "--output", "json"]))
         };
         let before = everything();
-        let output = directory.run_as(login, "open sesame", words);
+        let output = directory.run_as(login, "open millet", words);
         let errors = String::from_utf8_lossy(&output.stderr);
         assert_eq!(output.status.code(), Some(4), "{words:?}: {errors}");
         assert!(errors.contains(part), "{words:?}: {errors}");
@@ -108,7 +108,7 @@ async fn the_help_desk_sets_new_passwords() {
     std::fs::write(&password, "another one").expect("written");
     let words = ["modify", "ben", "--new-password-file"];
     let path = password.to_string_lossy();
-    let reset = directory.run_as("hedy", "open sesame", &[&words[..], &[&path]].concat());
+    let reset = directory.run_as("hedy", "open millet", &[&words[..], &[&path]].concat());
     assert!(reset.status.success(), "{reset:?}");
     let words = ["check-password", "ben", "--password-file", &path];
     directory.succeed(&words);
@@ -127,7 +127,7 @@ async fn settings_of_the_directory_are_shown_changed_by_operators_and_put_back()
     let set = &["cluster", "settings", "--set", "history=36h"];
     directory.succeed(set);
     assert_eq!(shown()["value"], Value::from(129_600_000));
-    let refused = directory.run_as("mona", "open sesame", set);
+    let refused = directory.run_as("mona", "open millet", set);
     assert_eq!(refused.status.code(), Some(4), "{refused:?}");
     for (assignment, part) in [
         ("histories=1d", "there is no setting `histories`"),
@@ -156,7 +156,7 @@ async fn an_account_that_an_operator_creates_does_not_get_the_real_name_of_the_o
 #[tokio::test(flavor = "multi_thread")]
 async fn the_hint_for_a_search_by_a_hidden_attribute_allows_it_and_hides_nothing() {
     let directory = CliTestCluster::start().await;
-    let password = directory.write_file("password", "open sesame");
+    let password = directory.write_file("password", "open millet");
     directory.succeed(&["create", "ana", "Ana", "--password-file", &password]);
     directory.succeed(&[
         "create",
@@ -169,7 +169,7 @@ async fn the_hint_for_a_search_by_a_hidden_attribute_allows_it_and_hides_nothing
     ]);
     directory.succeed(&["cluster", "settings", "--set", "visible_attributes=title"]);
     let search =
-        |filter| directory.run_as("ana", "open sesame", &["get", "users", "--where", filter]);
+        |filter| directory.run_as("ana", "open millet", &["get", "users", "--where", filter]);
 
     let refused = search("shell=/bin/sh");
     assert!(!refused.status.success());

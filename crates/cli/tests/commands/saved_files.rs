@@ -112,16 +112,26 @@ async fn what_may_be_a_mistake_is_named() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_export_for_spreadsheets_has_no_formula_and_is_imported_unchanged() {
+async fn an_export_has_no_formula_and_is_imported_unchanged() {
     let directory = CliTestCluster::start().await;
     directory.succeed(&["create", "ana", "=1+1", "--set", "phone=+351 21"]);
-    let text = directory.succeed(&["export", "--for-spreadsheet"]);
+    directory.succeed(&["group", "create", "@all", "--member", "ana"]);
+    let groups = directory.succeed(&["group", "export", "--format", "csv"]);
+    assert!(groups.contains("\n'@all,"), "{groups}");
+    let text = directory.succeed(&["export", "--with", "groups"]);
     assert!(
         text.contains("ana,'=1+1,") && text.contains(",'+351 21,"),
         "{text}"
     );
-    let (exit, summary, stderr) = directory.import_text("a.csv", &text, &[]);
-    assert_eq!((exit, counts(&summary)), (0, [0, 0, 1, 0]), "{stderr}");
+    // Exports of earlier versions have no marks.
+    for text in [text.replace('\'', ""), text] {
+        let (exit, summary, stderr) = directory.import_text("a.csv", &text, &[]);
+        assert_eq!((exit, counts(&summary)), (0, [0, 0, 1, 0]), "{stderr}");
+    }
+    assert_eq!(
+        directory.succeed(&["group", "export", "--format", "csv"]),
+        groups
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -103,11 +103,7 @@ async fn mail_is_set_for_all_servers_once_it_works_and_its_password_stays_secret
     }
 
     let file = directory.file("plain.backup");
-    let (_, warning) = directory.errors_of(&format!("backup {}", file.display()));
-    assert!(
-        warning.contains("does not contain the cluster secret"),
-        "{warning}"
-    );
+    directory.succeed(&["backup", &file.to_string_lossy(), "--unencrypted"]);
     let verified = directory.succeed(&["backup", "verify", &file.to_string_lossy()]);
     assert!(
         verified.contains("MISSING") && !verified.contains("all is intact"),

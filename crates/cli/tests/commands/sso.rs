@@ -165,6 +165,7 @@ async fn an_interrupted_registration_is_continued() {
         "app",
         "add",
         "wiki",
+        "--everybody",
         "--redirect-uri",
         "https://wiki.example.org/callback",
     ];
@@ -210,7 +211,14 @@ async fn wrong_apps_are_refused_before_anything_is_created() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_client_secret_is_replaced_without_an_interruption() {
     let directory = with_issuer().await;
-    directory.succeed(&["app", "add", "gitea", "--url", "https://git.example.org"]);
+    directory.succeed(&[
+        "app",
+        "add",
+        "gitea",
+        "--everybody",
+        "--url",
+        "https://git.example.org",
+    ]);
     let secrets = || one(&directory, &["app", "show", "gitea"])["secrets"].clone();
     let old = secrets()[0]["id"].as_str().expect("an id").to_owned();
     let new = directory.succeed(&["app", "secret", "gitea", "--label", "web2"]);
@@ -231,7 +239,7 @@ async fn a_client_secret_is_replaced_without_an_interruption() {
     let login = directory.run_as("gitea", new.trim_end(), &["lookup", "gitea"]);
     assert_eq!(login.status.code(), Some(4));
 
-    directory.succeed(&["app", "add", "kubelogin"]);
+    directory.succeed(&["app", "add", "kubelogin", "--everybody"]);
     let of_public = directory.refuse(&["app", "secret", "kubelogin"]);
     assert_eq!(of_public, (Some(2), "USAGE".to_owned()));
 }
@@ -245,7 +253,7 @@ async fn a_file_of_apps_is_applied_as_a_whole_and_again_without_an_effect() {
     let apply = |groups: &str, uri: &str, options: &[&str]| {
         let file = format!(
             "[[app]]\nname = \"gitea\"\nurl = \"https://git.example.org\"\ngroups = {groups}\n\
-             [[app]]\nname = \"wiki\"\nredirect_uris = [\"{uri}\"]\n"
+             [[app]]\nname = \"wiki\"\neverybody = true\nredirect_uris = [\"{uri}\"]\n"
         );
         let file = directory.write_file("apps.toml", &file);
         let output =
@@ -304,9 +312,16 @@ async fn the_token_options_of_an_app_win_over_its_preset() {
             app["signing_algorithm"].clone(),
         ]
     };
-    directory.succeed(&["app", "add", "kubelogin"]);
+    directory.succeed(&["app", "add", "kubelogin", "--everybody"]);
     assert_eq!(options("kubelogin"), ["", ""]);
-    let add = ["app", "add", "minio", "--url", "https://files.example.org"];
+    let add = [
+        "app",
+        "add",
+        "minio",
+        "--everybody",
+        "--url",
+        "https://files.example.org",
+    ];
     directory.succeed(&add);
     assert_eq!(options("minio"), ["8h", ""]);
 
@@ -336,7 +351,16 @@ async fn the_settings_of_an_app_are_shown_again_without_its_secret() {
     let add = |name, preset, url| {
         one(
             &directory,
-            &["app", "add", name, "--preset", preset, "--url", url],
+            &[
+                "app",
+                "add",
+                name,
+                "--everybody",
+                "--preset",
+                preset,
+                "--url",
+                url,
+            ],
         )
     };
     let text = |value: &Value| value.as_str().expect("text").to_owned();
@@ -387,7 +411,7 @@ async fn icons_are_bounded_together_and_those_of_deleted_apps_make_room() {
     let full = directory.write_file("full.svg", &format!("{:32768}", "<svg/>"));
     let large = directory.write_file("large.svg", &format!("{:32769}", "<svg/>"));
     let apps = (0..=32).map(|n| {
-        format!("[[app]]\nname = 'app{n}'\nredirect_uris = ['https://example.org/{n}']\n")
+        format!("[[app]]\nname = 'app{n}'\neverybody = true\nredirect_uris = ['https://example.org/{n}']\n")
     });
     let apps = directory.write_file("apps.toml", &apps.collect::<String>());
     directory.succeed(&["app", "apply", &apps]);

@@ -49,7 +49,7 @@ async fn claims_documents_and_headers_stay() {
     let mut browser = log_in(&directory).await;
     let mut notices = Notices::listen().await;
     let add = format!(
-        "app add notes --redirect-uri {CALLBACK} --logout-notice {}",
+        "app add notes --everybody --flow authorization_code --flow refresh_token --flow device_code --redirect-uri {CALLBACK} --logout-notice {}",
         notices.url
     );
     let app = App(run(&directory, &add).remove(0));
@@ -127,8 +127,8 @@ async fn the_json_of_commands_stays() {
     directory.succeed(&["delete", "reserved"]);
     let apps = r#"app = [
         { name = "gitea", url = "https://git.example.org", groups = ["staff"], display_name = "Code" },
-        { name = "kubelogin" },
-        { name = "reserved", redirect_uris = ["https://app.example.org/"] },
+        { name = "kubelogin", everybody = true },
+        { name = "reserved", everybody = true, redirect_uris = ["https://app.example.org/"] },
     ]"#;
     directory.write_file("apps.toml", apps);
     for command in [
@@ -194,14 +194,14 @@ async fn tokens_for_apis_and_the_json_of_their_commands_stay() {
         note("app add orders --api urn:orders --scope read=staff --calls billing --subject mail");
     let machine = note("app add reports --calls orders");
     let app = note(&format!(
-        "app add portal --redirect-uri {CALLBACK} --calls orders --role admin=staff --claim language=locale \
+        "app add portal --everybody --redirect-uri {CALLBACK} --calls orders --role admin=staff --claim language=locale \
          --staff-claim number=phone --group-filter st* --client-id Portal"
     ));
     run(&directory, "group add staff reports");
     run(&directory, "factor require --app portal --yes");
     for command in [
         &format!(
-            "app add assistant --document {url} --document-file client.json --client-key public.pem"
+            "app add assistant --everybody --document {url} --document-file client.json --client-key public.pem"
         ),
         "app list",
         "app show assistant",

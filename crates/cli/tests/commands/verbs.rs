@@ -13,7 +13,7 @@ async fn create_changes_nothing_that_exists_and_modify_creates_nothing() {
     for (noun, options, change) in [
         (
             "app",
-            format!("--redirect-uri {CALLBACK}"),
+            format!("--everybody --redirect-uri {CALLBACK}"),
             "--display-name Other",
         ),
         (
@@ -46,10 +46,10 @@ async fn an_interrupted_app_create_continues() {
     directory.set_up_sso();
     directory.succeed(&words("service create wiki"));
     directory.succeed(&words(&format!(
-        "service create shop --set redirect_uri={CALLBACK}"
+        "service create shop --set redirect_uri={CALLBACK} --set open_to=everybody"
     )));
     for name in ["wiki", "shop"] {
-        let line = format!("app create {name} --redirect-uri {CALLBACK} --output json");
+        let line = format!("app create {name} --everybody --redirect-uri {CALLBACK} --output json");
         let app: Value = serde_json::from_str(&directory.succeed(&words(&line))).expect("JSON");
         assert!(
             app["client_secret"].as_str().expect("text").len() > 30,

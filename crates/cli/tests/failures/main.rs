@@ -34,10 +34,11 @@ fn program() -> &'static str {
     env!("CARGO_BIN_EXE_quorid")
 }
 
-/// Configures a cluster whose leader stays on a busy machine.
+/// Configures a cluster whose leader stays on a busy machine, and that accepts short passwords.
 fn testbed() -> TestbedBuilder {
     Testbed::builder(program())
         .timing(RaftTimingPreset::Busy)
+        .default_setting("password.length_min", 8)
         .restored(env::var_os("QUORID_TEST_RESTORED").is_some())
 }
 

@@ -35,12 +35,6 @@ const LOG_KEEP_ENTRIES: i64 = 200;
 /// commands share the machine with them.
 const CLIENTS: usize = 8;
 
-/// Feature level from which memberships can end.
-const DEADLINES_LEVEL: u32 = 13;
-
-/// Feature level that adds read leases.
-const LEASES_LEVEL: u32 = 14;
-
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum UpgradeTestProgramVersion {
     Released,
@@ -101,8 +95,7 @@ struct ClusterUpgradeTest {
     released: PathBuf,
     workload: RunningTestWorkload,
     commands: BackgroundCliTestClients,
-    /// `None` if the released version has no single sign-on.
-    people: Option<People>,
+    people: People,
 }
 
 /// Test of upgrades and downgrades. The environment variable `QUORID_RELEASED` has the path of the
@@ -129,19 +122,11 @@ async fn servers_are_upgraded_and_taken_back_without_an_error_at_any_client() {
                 OperatorCliTestRunner::new(program, &cluster, PATIENCE),
             )
         });
-    let level = cluster.status(0).await.expect("its status").supported_level;
     let operator = OperatorCliTestRunner::new(&released, &cluster, PATIENCE);
-    if level >= LEASES_LEVEL {
-        let enable_leases = ["cluster", "settings", "--set", "read_lease=2s"];
-        let output = operator.output(&enable_leases).await;
-        assert!(output.status.success(), "{output:?}");
-    }
-    let people = if level >= FeatureLevel::SECOND_FACTORS.0 {
-        Some(People::set_up(&cluster, operator, STEPS.len() + ROLLBACK_OF_ALL.len() + 2).await)
-    } else {
-        println!("nobody logs in: the released version has no single sign-on");
-        None
-    };
+    let enable_leases = ["cluster", "settings", "--set", "read_lease=2s"];
+    let output = operator.output(&enable_leases).await;
+    assert!(output.status.success(), "{output:?}");
+    let people = People::set_up(&cluster, operator, STEPS.len() + ROLLBACK_OF_ALL.len() + 2).await;
     let mut upgrade = ClusterUpgradeTest {
         workload: RunningTestWorkload::start(clients(&cluster, CLIENTS), 11),
         commands: BackgroundCliTestClients::start(commands),
@@ -150,10 +135,7 @@ async fn servers_are_upgraded_and_taken_back_without_an_error_at_any_client() {
         released,
         people,
     };
-    let has_deadlines = level >= DEADLINES_LEVEL;
-    if has_deadlines {
-        upgrade.end_membership().await;
-    }
+    upgrade.end_membership().await;
     let rollback = if env::var("QUORID_TEST_ROLLBACK").is_ok_and(|servers| servers == "one") {
         ROLLBACK_OF_ONE
     } else {
@@ -170,25 +152,21 @@ async fn servers_are_upgraded_and_taken_back_without_an_error_at_any_client() {
             upgrade.versions
         );
     }
-    if has_deadlines {
-        upgrade.check_author_of_end().await;
-    }
+    upgrade.check_author_of_end().await;
     upgrade.create_group_with_member("below").await;
     upgrade.raise_level().await;
     upgrade.create_group_with_member("above").await;
     upgrade.work_and_verify().await;
     // Logins of the old feature level end by the rules of the new one.
-    if let Some(people) = &mut upgrade.people {
-        let _calm = calm(&upgrade.workload, &upgrade.cluster).await;
-        people.log_out(Server(&upgrade.cluster, 0)).await;
-        people.disable().await;
-    }
+    let paused = calm(&upgrade.workload, &upgrade.cluster).await;
+    upgrade.people.log_out(Server(&upgrade.cluster, 0)).await;
+    upgrade.people.disable().await;
+    drop(paused);
     upgrade.take(LogIn(0)).await;
     upgrade.work_and_verify().await;
-    if let Some(people) = upgrade.people {
-        let _calm = upgrade.workload.pause().await;
-        people.remove().await;
-    }
+    let paused = upgrade.workload.pause().await;
+    upgrade.people.remove().await;
+    drop(paused);
 
     let accounts = upgrade.commands.finish().await;
     let told = upgrade.workload.finish().await;
@@ -244,13 +222,11 @@ impl ClusterUpgradeTest {
                 self.lead(leader).await;
                 let _calm = calm(&self.workload, &self.cluster).await;
                 let [first, second] = self.route(leader).map(|it| Server(&self.cluster, it));
-                if let Some(people) = &mut self.people {
-                    people.log_in([first, second]).await;
-                    people.log_in([second, first]).await;
-                    people.log_out(second).await;
-                    people.log_in([first, second]).await;
-                    people.disable().await;
-                }
+                self.people.log_in([first, second]).await;
+                self.people.log_in([second, first]).await;
+                self.people.log_out(second).await;
+                self.people.log_in([first, second]).await;
+                self.people.disable().await;
             }
         }
     }
@@ -271,13 +247,8 @@ impl ClusterUpgradeTest {
         let route = self.route(ready.expect("all servers follow a leader"));
         self.workload.more(100, PATIENCE).await;
         let _calm = calm(&self.workload, &self.cluster).await;
-        tokio::join!(self.commands.more(PATIENCE), async {
-            if let Some(people) = &mut self.people {
-                people
-                    .check(route.map(|it| Server(&self.cluster, it)))
-                    .await;
-            }
-        });
+        let servers = route.map(|server| Server(&self.cluster, server));
+        tokio::join!(self.commands.more(PATIENCE), self.people.check(servers));
         for program in [&*self.released, Path::new(program())] {
             let commands = OperatorCliTestRunner::new(program, &self.cluster, PATIENCE);
             let deadline = Instant::now() + PATIENCE;
@@ -368,7 +339,7 @@ impl ClusterUpgradeTest {
     }
 
     /// Creates a group together with a member, with the command of the new version, and checks that a missing member
-    /// leaves no group. Below feature level 7, the server needs several changes for that.
+    /// leaves no group.
     async fn create_group_with_member(&self, name: &str) {
         let commands = OperatorCliTestRunner::new(Path::new(program()), &self.cluster, PATIENCE);
         let account = format!("{name}-member");

@@ -120,6 +120,17 @@ impl DirectoryObject {
         Hold::list(self.is_set(DISABLED), self.texts(HOLDS))
     }
 
+    /// Disables the account until an admin enables it, whatever other holds are lifted.
+    pub(crate) fn hold_manually(&mut self) {
+        let flag = AttributeValue::Text("true".to_owned());
+        self.attributes.insert(DISABLED, vec![flag]);
+        if let Some(holds) = self.attributes.get_mut(&HOLDS)
+            && !holds.contains(&Hold::Manual.value())
+        {
+            holds.push(Hold::Manual.value());
+        }
+    }
+
     /// Restores the invariant after an edit of `disabled` or `holds`. `before` are the holds that
     /// the account had until then.
     pub(crate) fn settle_holds(

@@ -1,5 +1,6 @@
 //! Login names that a stranger has chosen, at a provider or in an open directory. Hosts may have a local account with such a
-//! name, so it gets no SSH keys until a manager has confirmed it.
+//! name, so it gets no SSH keys until a manager has confirmed it. Nor does it open an app that
+//! identifies users by name.
 //!
 //! The attribute `confirmed_login_name` has the name itself, so a confirmation does not pass to the next one.
 
@@ -17,7 +18,7 @@ use crate::{
         ChangeAuthor,
         edit::{AttributeEdit, EditAction},
         object::DirectoryObject,
-        schema::{CONFIRMED_LOGIN_NAME, LOGIN_NAME, SSH_PUBLIC_KEY},
+        schema::{CONFIRMED_LOGIN_NAME, LOGIN_NAME, MAIL, PROVIDER_ADMITS, SSH_PUBLIC_KEY},
     },
     providers::{Refusal, creating_provider},
 };
@@ -30,6 +31,31 @@ pub fn has_unconfirmed_name<O: ObjectView>(
 ) -> Result<bool, O::Error> {
     Ok(account.text(CONFIRMED_LOGIN_NAME) != account.login_name()
         && needs_confirmation(objects, account)?)
+}
+
+/// Whether the username is the local part of the user's email address, in a domain to which the
+/// user's provider is restricted. The organization assigns such addresses, and users cannot edit
+/// theirs here.
+pub(crate) fn is_named_by_domain<O: ObjectView>(
+    objects: &O,
+    account: &DirectoryObject,
+) -> Result<bool, O::Error> {
+    let Some(provider) = creating_provider(objects, account)? else {
+        return Ok(false);
+    };
+    let Some(provider) = objects.object(&provider)? else {
+        return Ok(false);
+    };
+    let mut domains = provider.texts(PROVIDER_ADMITS).filter_map(|rule| {
+        rule.strip_prefix("hd=")
+            .or_else(|| rule.strip_prefix("email_domain="))
+    });
+    Ok(domains.any(|domain| {
+        let address = format!("{}@{domain}", account.login_name());
+        account
+            .texts(MAIL)
+            .any(|own| own.eq_ignore_ascii_case(&address))
+    }))
 }
 
 fn needs_confirmation<O: ObjectView>(

@@ -10,6 +10,7 @@
 
 mod applicant;
 pub mod entitlements;
+mod names;
 mod opening;
 pub mod report;
 pub mod timeline;
@@ -17,7 +18,6 @@ pub mod timeline;
 use std::collections::BTreeMap;
 
 use crate::{
-    accounts::name_confirmation::has_unconfirmed_name,
     apps::{
         api::{called_apis, grants_scope},
         app::is_api,
@@ -30,11 +30,12 @@ use crate::{
         Time,
         id::ObjectId,
         object::{AccountBar, DirectoryObject, ObjectKind},
-        schema::{API_SCOPE, NEEDS_CONFIRMED_NAME},
+        schema::API_SCOPE,
     },
 };
 
 pub use applicant::{Applicant, Memberships};
+pub use names::{NameCheck, check_name, identifies_by_name};
 pub use opening::{EVERYBODY, GROUPS, OpenTo, open_to};
 pub(crate) use opening::{check_apps_of_deleted, keep_apps_closed, opening_groups};
 
@@ -70,6 +71,8 @@ pub enum Target<'a> {
     Machine,
     /// An active user at the SCIM receiver of this service. Disabling the service deactivates nobody there.
     Receiver(&'a DirectoryObject),
+    /// Like `Receiver`, for a first delivery that may take over an account of the same username.
+    Adoption(&'a DirectoryObject),
 }
 
 /// The access that an account has.
@@ -144,14 +147,23 @@ pub fn decide<O: ObjectView>(
         ),
         Target::Api { api, login, .. } => (api, login.is_some() && factor.is_set_by(api)),
         Target::Machine => (&applicant.account, false),
-        Target::Receiver(app) => (app, false),
+        Target::Receiver(app) | Target::Adoption(app) => (app, false),
     };
+    let flow_check = match target {
+        Target::App {
+            app: client, flow, ..
+        }
+        | Target::Api { client, flow, .. } => flow.check_in(view, client)?,
+        Target::Machine => Flow::ClientCredentials.check_in(view, service)?,
+        Target::Receiver(_) | Target::Adoption(_) => Ok(()),
+    };
+    let may_adopt = matches!(target, Target::Adoption(_));
     let case = Case {
         applicant,
         service,
         open_to: open_to(view, service)?,
-        lacks_confirmation: service.is_set(NEEDS_CONFIRMED_NAME)
-            && has_unconfirmed_name(view, &applicant.account)?,
+        lacks_confirmation: names::is_denied(view, service, &applicant.account, may_adopt)?,
+        flow_check,
         needs_factor,
         now,
     };
@@ -164,6 +176,7 @@ struct Case<'a> {
     service: &'a DirectoryObject,
     open_to: OpenTo,
     lacks_confirmation: bool,
+    flow_check: Result<(), FlowRefusal>,
     needs_factor: bool,
     now: Time,
 }
@@ -171,8 +184,8 @@ struct Case<'a> {
 impl Case<'_> {
     fn judge(&self, target: Target<'_>) -> Result<Admission, Refusal> {
         match target {
-            Target::App { app, flow, login } => {
-                self.check_client(app, flow)?;
+            Target::App { app, login, .. } => {
+                self.check_client(app)?;
                 let mut admission = self.admit()?;
                 self.check_login(login)?;
                 self.add_roles(&mut admission);
@@ -182,11 +195,11 @@ impl Case<'_> {
             Target::Api {
                 api,
                 client,
-                flow,
                 login,
                 scopes,
+                ..
             } => {
-                self.check_client(client, flow)?;
+                self.check_client(client)?;
                 let is_called = is_api(api) && called_apis(client).any(|id| id == api.id);
                 require(is_called, Refusal::NotCalled)?;
                 require(api.may_log_in(self.now), Refusal::ApiDisabled)?;
@@ -204,7 +217,7 @@ impl Case<'_> {
                 Ok(admission)
             }
             Target::Machine => {
-                self.check_client(self.service, Flow::ClientCredentials)?;
+                self.check_client(self.service)?;
                 require(has_own_tokens(self.service), Refusal::NotCalled)?;
                 require(!self.applicant.is_stranger, Refusal::Stranger)?;
                 let mut admission = Admission::UNLIMITED;
@@ -212,7 +225,7 @@ impl Case<'_> {
                 admission.end_by(self.service.expires());
                 Ok(admission)
             }
-            Target::Receiver(_) => {
+            Target::Receiver(_) | Target::Adoption(_) => {
                 let admission = self.admit()?;
                 self.check_account()?;
                 Ok(admission)
@@ -226,10 +239,10 @@ impl Case<'_> {
     }
 
     /// Checks that the client may act for the account at all.
-    fn check_client(&self, client: &DirectoryObject, flow: Flow) -> Result<(), Refusal> {
+    fn check_client(&self, client: &DirectoryObject) -> Result<(), Refusal> {
         require(client.may_log_in(self.now), Refusal::ClientDisabled)?;
         self.check_account()?;
-        Ok(flow.check(client)?)
+        Ok(self.flow_check?)
     }
 
     fn check_login(&self, login: LoginMethod) -> Result<(), Refusal> {

@@ -145,6 +145,15 @@ pub fn is_app(object: &DirectoryObject) -> bool {
     object.kind == ObjectKind::Service && !object.values(REDIRECT_URI).is_empty()
 }
 
+/// End of the redirect URIs of an app that uses forward authentication.
+pub const PROXY_CALLBACK: &str = "/.quorid/callback";
+
+/// Whether users can log in to an app only through a proxy that uses forward authentication.
+pub fn is_behind_proxy(app: &DirectoryObject) -> bool {
+    let mut redirect_uris = app.texts(REDIRECT_URI);
+    is_app(app) && redirect_uris.all(|uri| uri.ends_with(PROXY_CALLBACK))
+}
+
 /// Whether an object is an API: a service account that is the audience of access tokens.
 pub fn is_api(object: &DirectoryObject) -> bool {
     object.kind == ObjectKind::Service && !object.values(API_ADDRESS).is_empty()

@@ -2,15 +2,19 @@
 
 mod rules;
 mod tried;
+mod upgrade;
 
 use std::fmt;
 
+pub use rules::is_plain_http;
 pub(crate) use rules::{check_change, check_removed_flows};
 use strum::IntoStaticStr;
 pub use tried::{AddressKind, TriedAddress};
+pub use upgrade::{Narrowing, narrowings};
 
 use crate::{
     apps::app::{is_api, is_app, is_public, uses_saml},
+    engine::{level::FeatureLevel, view::ObjectView},
     model::{
         object::DirectoryObject,
         schema::{
@@ -69,6 +73,9 @@ impl Flow {
         Self::TokenExchange,
     ];
 
+    /// The flows of an app that does not list any.
+    pub const OF_BROWSER: [Self; 2] = [Self::AuthorizationCode, Self::RefreshToken];
+
     /// Name of the flow in `client_flow`.
     pub fn as_str(self) -> &'static str {
         self.into()
@@ -78,13 +85,20 @@ impl Flow {
     pub fn for_login(app: &DirectoryObject) -> Self {
         [Self::AuthorizationCode, Self::DeviceCode]
             .into_iter()
-            .find(|flow| flow.check(app).is_ok())
+            .find(|flow| flow.check(app, FeatureLevel::SUPPORTED).is_ok())
             .unwrap_or(Self::AuthorizationCode)
     }
 
-    /// Checks that a client may use this flow. One without `client_flow` has all for which it is equipped, but an agent
-    /// does not act in its own name. The attribute means nothing for SAML.
-    pub fn check(self, client: &DirectoryObject) -> Result<(), FlowRefusal> {
+    /// Whether an app gets refresh tokens, which is the same at every feature level.
+    pub fn may_refresh(app: &DirectoryObject) -> bool {
+        Self::RefreshToken
+            .check(app, FeatureLevel::SUPPORTED)
+            .is_ok()
+    }
+
+    /// Checks that a client may use this flow: it is equipped for it, and lists it in `client_flow`
+    /// or has it by default. The attribute means nothing for SAML.
+    pub fn check(self, client: &DirectoryObject, level: FeatureLevel) -> Result<(), FlowRefusal> {
         match self {
             Self::AuthorizationCode | Self::RefreshToken | Self::DeviceCode => {
                 if !is_app(client) {
@@ -103,13 +117,33 @@ impl Flow {
             }
         }
         let is_allowed = if client.values(CLIENT_FLOW).is_empty() || uses_saml(client) {
-            self != Self::ClientCredentials || !is_agent(client)
+            self.is_default(client, level)
         } else {
             client.texts(CLIENT_FLOW).any(|name| name == self.as_str())
         };
         is_allowed
             .then_some(())
             .ok_or(FlowRefusal::NotAllowed(self))
+    }
+
+    /// Like [`check`](Self::check), at the directory's level. A lower level allows no less, so only a
+    /// refusal has to read it.
+    pub fn check_in<O: ObjectView>(
+        self,
+        view: &O,
+        client: &DirectoryObject,
+    ) -> Result<Result<(), FlowRefusal>, O::Error> {
+        if self.check(client, FeatureLevel::SUPPORTED).is_ok() {
+            return Ok(Ok(()));
+        }
+        Ok(self.check(client, view.level()?))
+    }
+
+    fn is_default(self, client: &DirectoryObject, level: FeatureLevel) -> bool {
+        if level < FeatureLevel::SAFE_DEFAULTS {
+            return self != Self::ClientCredentials || !is_agent(client);
+        }
+        !is_app(client) || Self::OF_BROWSER.contains(&self)
     }
 }
 
@@ -120,10 +154,10 @@ impl fmt::Display for Flow {
 }
 
 /// The flows by which a client can get tokens. Only an API has tokens to exchange, and a SAML app gets none.
-pub fn flows(client: &DirectoryObject) -> impl Iterator<Item = Flow> {
-    Flow::ALL.into_iter().filter(|flow| {
+pub fn flows(client: &DirectoryObject, level: FeatureLevel) -> impl Iterator<Item = Flow> {
+    Flow::ALL.into_iter().filter(move |flow| {
         !uses_saml(client)
-            && flow.check(client).is_ok()
+            && flow.check(client, level).is_ok()
             && (*flow != Flow::TokenExchange || is_api(client))
     })
 }
@@ -137,7 +171,10 @@ pub fn kinds(service: &DirectoryObject) -> impl Iterator<Item = &'static str> {
         ("api", is_api(service)),
         (
             "machine",
-            only_calls || Flow::ClientCredentials.check(service).is_ok(),
+            only_calls
+                || Flow::ClientCredentials
+                    .check(service, FeatureLevel::SUPPORTED)
+                    .is_ok(),
         ),
         ("provider", is_provider(service)),
     ];

@@ -10,15 +10,15 @@
 use super::app::{Kind, Protocol};
 use crate::model::schema::{
     ACCESS_TOKEN_LIFETIME, ACR_LEVEL, ALLOWS_ENDPOINT_AUDIENCE, ALLOWS_PATH_WILDCARDS,
-    ALLOWS_REGISTRATION, API_ADDRESS, API_SCOPE, APP_ADDRESS, APP_NAME, ASKS_CONSENT,
-    AttributeNumber, CALLS_API, CLAIM, CLIENT_ALIAS, CLIENT_FLOW, CLIENT_KEY, CLIENT_KEYS_ADDRESS,
-    DISABLED, GROUP_FILTER, ID_TOKEN_LIFETIME, LOGIN_NAME, LOGOUT_NOTICE_ADDRESS, LOGOUT_URI,
-    MAPPED_CLAIM, NEEDS_CONFIRMED_NAME, NEEDS_DPOP, NEEDS_FRESH_LOGIN, NEEDS_PKCE,
-    NEEDS_PUSHED_REQUESTS, NEEDS_SECOND_FACTOR, PUBLIC_CLIENT, REDIRECT_URI,
-    REFRESH_TOKEN_LIFETIME, SAML_APP_KEY, SAML_ATTRIBUTE, SAML_CONSUMER_INDEX, SAML_ENTITY,
-    SAML_KEY, SAML_LOGOUT_POST, SAML_LOGOUT_URL, SAML_RELAY_STATE, SAML_REQUESTED_ATTRIBUTE,
-    SAML_SCOPE, SAML_STRICT, SIGNING_ALGORITHM, STAFF_CLAIM, SUBJECT, Schema, Section, WEB_ORIGIN,
-    WORKLOAD,
+    ALLOWS_PLAIN_HTTP, ALLOWS_REGISTRATION, API_ADDRESS, API_SCOPE, APP_ADDRESS, APP_NAME,
+    ASKS_CONSENT, AttributeNumber, CALLS_API, CLAIM, CLIENT_ALIAS, CLIENT_FLOW, CLIENT_KEY,
+    CLIENT_KEYS_ADDRESS, DISABLED, GROUP_FILTER, ID_TOKEN_LIFETIME, LOGIN_NAME,
+    LOGOUT_NOTICE_ADDRESS, LOGOUT_URI, MAPPED_CLAIM, NEEDS_CONFIRMED_NAME, NEEDS_DPOP,
+    NEEDS_FRESH_LOGIN, NEEDS_PKCE, NEEDS_PUSHED_REQUESTS, NEEDS_SECOND_FACTOR, PUBLIC_CLIENT,
+    REDIRECT_URI, REFRESH_TOKEN_LIFETIME, SAML_APP_KEY, SAML_ATTRIBUTE, SAML_CONSUMER_INDEX,
+    SAML_ENTITY, SAML_KEY, SAML_LOGOUT_POST, SAML_LOGOUT_URL, SAML_RELAY_STATE,
+    SAML_REQUESTED_ATTRIBUTE, SAML_SCOPE, SAML_STRICT, SIGNING_ALGORITHM, STAFF_CLAIM, SUBJECT,
+    Schema, Section, WEB_ORIGIN, WORKLOAD,
 };
 
 /// An attribute that admins set on an app, an API or a machine.
@@ -159,6 +159,20 @@ pub const OPTIONS: &[AppOption] = &[
             Section::Login,
             "Redirect URI matching",
         )
+    },
+    AppOption {
+        hint: "Applies to new redirect URIs, SCIM targets and webhooks. Without TLS, others on the \
+            network can read codes and tokens.",
+        choices: Some(["only on loopback", "allowed: the network is private"]),
+        flag: Some(Flag {
+            key: "plain_http",
+            title: "plain HTTP",
+            help: "Accept http:// redirect URIs and provisioning URLs on other hosts than loopback; \
+                only for a private network",
+            heading: None,
+            takes_value: true,
+        }),
+        ..option(ALLOWS_PLAIN_HTTP, APPS, Section::Login, "URLs without TLS")
     },
     AppOption {
         hint: "Origins whose scripts may send token requests with credentials, in addition to the origins of the \
@@ -376,8 +390,8 @@ pub const OPTIONS: &[AppOption] = &[
     },
     AppOption {
         protocols: Protocols::Oauth,
-        hint: "Counted from the login, such as 8h or 90d. If empty, refresh tokens stay valid as long as they are \
-            used.",
+        hint: "Counted from the login, such as 8h or 90d. The refresh_token_limit setting, 90 days by default, \
+            applies in any case.",
         ..option(
             REFRESH_TOKEN_LIFETIME,
             AUDIENCES,
@@ -397,7 +411,8 @@ pub const OPTIONS: &[AppOption] = &[
         )
     },
     AppOption {
-        hint: "If any are selected, only these flows are allowed.",
+        hint: "If none are selected, an app with a redirect URI has only browser login and refresh \
+            tokens.",
         protocols: Protocols::Oauth,
         ..option(CLIENT_FLOW, ALL, Section::Flows, "Flows")
     },
@@ -495,7 +510,10 @@ pub const OPTIONS: &[AppOption] = &[
         )
     },
     AppOption {
-        choices: Some(["allowed", "allowed once confirmed"]),
+        choices: Some([
+            "allowed unless the username is the identity",
+            "allowed once confirmed",
+        ]),
         ..option(
             NEEDS_CONFIRMED_NAME,
             AUDIENCES,

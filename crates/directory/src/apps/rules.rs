@@ -1,7 +1,7 @@
 //! Combinations of app options that contradict each other.
 //!
-//! The servers store them, because rejecting them would break existing scripts. A plan rejects a
-//! violation only if it adds it, so an export of any stored app can be applied.
+//! A change is rejected only if it adds a violation. Earlier versions stored them, and such an app
+//! must remain editable.
 
 use super::{
     app::{App, Protocol},
@@ -9,7 +9,8 @@ use super::{
 };
 use crate::{
     ALLOWS_REGISTRATION, API_SCOPE, AttributeNumber, CLAIM, MAPPED_CLAIM, NEEDS_PUSHED_REQUESTS,
-    PUBLIC_CLIENT, REFRESH_TOKEN_LIFETIME, SAML_ATTRIBUTE, STAFF_CLAIM, Schema, Source,
+    PUBLIC_CLIENT, REDIRECT_URI, REFRESH_TOKEN_LIFETIME, SAML_ATTRIBUTE, SAML_ENTITY, STAFF_CLAIM,
+    Schema, Source,
 };
 
 /// The claims that every app can get.
@@ -122,17 +123,6 @@ impl App<'_> {
         added
     }
 
-    /// Describes the violations that a direct edit has added. Plain service accounts get no warnings.
-    pub fn edit_warnings(&self, before: &App<'_>, name: &str) -> Vec<String> {
-        if !before.is_client && !self.is_client {
-            return Vec::new();
-        }
-        let added = self.added_violations(before).into_iter();
-        added
-            .map(|violation| format!("inconsistent app options: {}", violation.describe(name)))
-            .collect()
-    }
-
     /// The claims that a template in `saml_attribute` or `mapped_claim` can name, apart from those
     /// of [`Source`].
     pub fn template_claims(&self, attribute: AttributeNumber) -> Vec<&str> {
@@ -168,22 +158,21 @@ impl App<'_> {
 }
 
 impl Violation {
-    /// The option that has no effect because of the violation. `None` if the violation affects the
-    /// service as a whole.
-    pub fn ineffective_option(&self) -> Option<AttributeNumber> {
+    /// The option that the violation concerns.
+    pub fn option(&self) -> AttributeNumber {
         match self {
-            Self::ScopesWithoutApi => Some(API_SCOPE),
-            Self::PublicWithoutLogin => Some(PUBLIC_CLIENT),
-            Self::PushedWithoutLogin => Some(NEEDS_PUSHED_REQUESTS),
+            Self::ScopesWithoutApi => API_SCOPE,
+            Self::PublicWithoutLogin | Self::PublicWithKey | Self::PublicWithWorkload => {
+                PUBLIC_CLIENT
+            }
+            Self::PushedWithoutLogin => NEEDS_PUSHED_REQUESTS,
             Self::SamlOption(attribute)
             | Self::OauthOption(attribute)
             | Self::AudienceOption(attribute)
-            | Self::UnknownClaim { attribute, .. } => Some(*attribute),
-            Self::SwitchedToSaml
-            | Self::NoKind
-            | Self::PublicWithKey
-            | Self::PublicWithWorkload
-            | Self::RegistrationWithoutPublic => None,
+            | Self::UnknownClaim { attribute, .. } => *attribute,
+            Self::SwitchedToSaml => SAML_ENTITY,
+            Self::NoKind => REDIRECT_URI,
+            Self::RegistrationWithoutPublic => ALLOWS_REGISTRATION,
         }
     }
 

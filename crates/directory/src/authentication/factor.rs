@@ -10,8 +10,8 @@ mod import;
 mod login;
 mod requirements;
 
+pub(crate) use enrolment::check_own_change;
 pub use enrolment::{check_factor_change, has_confirmed_factor};
-pub(crate) use enrolment::{check_own_change, end_other_logins};
 pub use first_passkey::{has_credential, is_newcomer};
 pub(crate) use first_passkey::{has_passkey, replaces_password};
 pub use import::{Import, ImportedAccount, ImportedCredentials};

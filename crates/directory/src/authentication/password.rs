@@ -65,9 +65,35 @@ impl ClearTextPassword {
         }
     }
 
-    /// Checks the strength of a new password: it needs at least `chars_min` characters, and must not be one of the most
-    /// common passwords. There are no rules about kinds of characters.
-    pub fn strength(&self, chars_min: usize) -> Result<(), WeakPasswordReason> {
+    /// Checks that a new password is hard to guess (NIST SP 800-63B-4, 3.1.1.2). There are no rules
+    /// about kinds of characters.
+    pub fn check_strength(
+        &self,
+        chars_min: usize,
+        context: &PasswordContext<'_>,
+    ) -> Result<(), WeakPasswordReason> {
+        self.check_long_and_uncommon(chars_min)?;
+        for email in &context.emails {
+            if fold_case(&self.normal).contains(fold_case(email).as_str()) {
+                return Err(WeakPasswordReason::Email);
+            }
+        }
+        for username in &context.usernames {
+            self.check_without_login_name(username)?;
+            if self.spells(username) {
+                return Err(WeakPasswordReason::LoginName);
+            }
+        }
+        if context.full_names.iter().any(|name| self.spells(name)) {
+            return Err(WeakPasswordReason::RealName);
+        }
+        if self.spells(context.site_name) || self.spells("quorid") {
+            return Err(WeakPasswordReason::SiteName);
+        }
+        self.check_not_predictable()
+    }
+
+    fn check_long_and_uncommon(&self, chars_min: usize) -> Result<(), WeakPasswordReason> {
         let chars = self.normal.chars().count();
         if chars < chars_min {
             return Err(WeakPasswordReason::Short { chars_min });
@@ -81,7 +107,7 @@ impl ClearTextPassword {
 
     /// Refuses a new password that equals the account's login name in any case, or contains a login name of at least
     /// four characters. Shorter names occur in many good passwords by chance.
-    pub fn check_without_login_name(&self, login_name: &str) -> Result<(), WeakPasswordReason> {
+    fn check_without_login_name(&self, login_name: &str) -> Result<(), WeakPasswordReason> {
         let (password, name) = (fold_case(&self.normal), fold_case(login_name));
         let is_long = login_name.chars().count() >= CONTAINED_NAME_CHARS_MIN;
         if password == name || is_long && password.contains(name.as_str()) {
@@ -91,27 +117,20 @@ impl ClearTextPassword {
         }
     }
 
-    /// Refuses a new password that is the account's real name, in any case and with or without its spaces.
-    pub fn check_not_real_name(&self, real_name: &str) -> Result<(), WeakPasswordReason> {
-        let letters = |text: &str| Zeroizing::new(fold_case(text).replace(' ', ""));
-        if letters(&self.normal) == letters(real_name) {
-            Err(WeakPasswordReason::RealName)
-        } else {
-            Ok(())
-        }
+    /// Whether the password has no other letters than those of a name, once or repeated.
+    fn spells(&self, name: &str) -> bool {
+        let (password, name) = (letters(&self.normal), letters(name));
+        !name.is_empty() && repeated_unit(&password) == repeated_unit(&name)
     }
 
     /// Refuses a new password that reaches its length in an expected way (NIST SP 800-63B-4, 3.1.1.2). Few common
     /// passwords are long, so a list of them alone would refuse almost nothing at a high minimum length.
     ///
     /// The whole password is compared: it repeats a short text, follows the alphabet or the keyboard, or has no other
-    /// letters than those of a common password, the product's name or the login name.
-    pub fn check_not_predictable(&self, login_name: &str) -> Result<(), WeakPasswordReason> {
+    /// letters than those of a common password.
+    fn check_not_predictable(&self) -> Result<(), WeakPasswordReason> {
         let password = fold_case(&self.normal);
-        let letters = password
-            .chars()
-            .filter(|character| character.is_alphabetic());
-        let letters = Zeroizing::new(letters.collect::<String>());
+        let letters = letters(&self.normal);
         let is_common = |text: &str| COMMON.binary_search(&text).is_ok();
         let (unit, word) = (repeated_unit(&password), repeated_unit(&letters));
         let is_predictable = unit.len() < password.len()
@@ -119,8 +138,7 @@ impl ClearTextPassword {
             || SEQUENCES
                 .iter()
                 .any(|sequence| follows_sequence(&password, sequence))
-            || is_common(word)
-            || ["quorid", fold_case(login_name).as_str()].contains(&word) && !word.is_empty();
+            || is_common(word);
         if is_predictable {
             Err(WeakPasswordReason::Predictable)
         } else {
@@ -151,6 +169,19 @@ impl fmt::Debug for ClearTextPassword {
     }
 }
 
+/// Names that a guesser tries first for an account.
+#[derive(Debug, Default)]
+pub struct PasswordContext<'a> {
+    /// The usernames before and after the change.
+    pub usernames: Vec<&'a str>,
+    /// The full names before and after the change.
+    pub full_names: Vec<&'a str>,
+    /// The email addresses before and after the change.
+    pub emails: Vec<&'a str>,
+    /// The name on the login page; empty if there is none.
+    pub site_name: &'a str,
+}
+
 /// The most common passwords of at least eight characters, sorted and in lower case. They are from Django's list, which
 /// is based on leaked passwords.
 static COMMON: LazyLock<Vec<&str>> =
@@ -172,6 +203,13 @@ const SEQUENCES: [&str; 4] = [
 fn fold_case(text: &str) -> Zeroizing<String> {
     let upper = text.chars().flat_map(char::to_uppercase);
     Zeroizing::new(upper.flat_map(char::to_lowercase).collect())
+}
+
+/// The letters of a text, for comparisons without case.
+fn letters(text: &str) -> Zeroizing<String> {
+    let mut letters = fold_case(text);
+    letters.retain(char::is_alphabetic);
+    letters
 }
 
 /// Returns the shortest beginning of a text that the rest repeats at least once, such as `abc` of `abcabcab`. Returns
@@ -215,6 +253,16 @@ pub enum WeakPasswordReason {
         "the new password is the user's name and is easy to guess; choose another, such as four random words"
     )]
     RealName,
+    /// The new password contains an email address of its account.
+    #[error(
+        "the new password contains the email address and is easy to guess; choose another, such as four random words"
+    )]
+    Email,
+    /// The new password is the name of the site or of the product.
+    #[error(
+        "the new password is the name of this site and is easy to guess; choose another, such as four random words"
+    )]
+    SiteName,
     /// The new password is a repetition, a sequence, or an expected word with digits and signs.
     #[error(
         "the new password is a repetition, a sequence, or a common word with digits, and is easy to guess; choose \
@@ -286,7 +334,7 @@ mod tests {
     fn strength(text: &str) -> Result<(), WeakPasswordReason> {
         ClearTextPassword::parse(text)
             .expect("a password")
-            .strength(8)
+            .check_long_and_uncommon(8)
     }
 
     #[test]
@@ -327,16 +375,37 @@ mod tests {
             ("ponmlkjihgfedcba", true),
             ("QWERTYUIOPASDFGH", true),
             ("password-2026-12-31", true),
-            ("Quorid 2026 Quorid!", true),
-            ("ana.19840612.ana", true),
-            ("my password for quorid", false),
             ("correct horse battery", false),
             ("730591846203957", false),
         ] {
             let password = ClearTextPassword::parse(text).expect("a password");
             let expected = is_weak.then_some(WeakPasswordReason::Predictable);
-            let checked = password.check_not_predictable("ana");
+            let checked = password.check_not_predictable();
             assert_eq!(checked.err(), expected, "{text}");
+        }
+    }
+
+    #[test]
+    fn a_password_is_weak_if_it_is_a_name_of_its_user_or_site() {
+        use WeakPasswordReason::{Email, LoginName, RealName, SiteName};
+        let context = PasswordContext {
+            usernames: vec!["ana"],
+            full_names: vec!["Ana Lima"],
+            emails: vec!["al@example.org"],
+            site_name: "Acme Tools",
+        };
+        for (text, expected) in [
+            ("ana.19840612.ana", Err(LoginName)),
+            ("AnaLima 1984-06-12", Err(RealName)),
+            ("I am AL@example.org", Err(Email)),
+            ("acme-tools-2026!", Err(SiteName)),
+            ("Quorid 2026 Quorid!", Err(SiteName)),
+            ("my password for quorid", Ok(())),
+            ("Acme Tools has a blue door", Ok(())),
+            ("730591846203957", Ok(())),
+        ] {
+            let password = ClearTextPassword::parse(text).expect("a password");
+            assert_eq!(password.check_strength(15, &context), expected, "{text}");
         }
     }
 

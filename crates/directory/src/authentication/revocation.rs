@@ -29,6 +29,14 @@ impl HolderName {
         Self::Server(CommonName::of_certificate("(before the restore)"))
     }
 
+    /// The server's name, unless this is an operator or a pseudo-holder.
+    pub fn server(&self) -> Option<&str> {
+        match self {
+            Self::Server(name) if !name.as_str().starts_with(['(', '+']) => Some(name.as_str()),
+            Self::Server(_) | Self::Operator(_) => None,
+        }
+    }
+
     /// Common name in the subject of the certificate.
     pub fn name(&self) -> &CommonName {
         match self {

@@ -6,14 +6,14 @@
 //! the secret cannot be guessed. A client with a token has the rights of the token's account, as far as the token's
 //! scope allows.
 
+mod origin;
 mod rules;
 mod text;
 
 use std::{fmt, str::FromStr};
 
-pub use rules::end_sessions;
 pub(crate) use rules::{
-    continues_session, end_tokens, find_tokens, new_token_events, revocation_events, revokes_itself,
+    continues_session, end_tokens, find_tokens, revocation_events, revokes_itself,
 };
 pub use text::{PresentedToken, TokenSecret};
 
@@ -242,6 +242,11 @@ pub struct AccountToken {
     pub credential: Option<FactorCredential>,
     /// The [login epoch](ObjectView::login_epoch) in which a session or a grant began; 0 for other tokens.
     pub epoch: Revision,
+    /// Whether an admin or an MFA login created a user's API token. `None` for other tokens, and
+    /// below feature level 16.
+    pub is_trusted: Option<bool>,
+    /// The identity provider whose login led to a session, a grant or an API token.
+    pub provider: Option<ObjectId>,
 }
 
 impl AccountToken {
@@ -260,10 +265,12 @@ impl AccountToken {
         Some(kind)
     }
 
-    /// Whether the token has expired, or is a login from before the keys of single sign-on were replaced.
+    /// Whether the token has expired, has lost its identity provider, or is a login from before the
+    /// keys of single sign-on were replaced.
     pub fn has_ended<O: ObjectView>(&self, objects: &O, now: Time) -> Result<bool, O::Error> {
         Ok(self.is_expired(now)
-            || self.purpose.is_login() && self.epoch != objects.login_epoch()?)
+            || self.purpose.is_login() && self.epoch != objects.login_epoch()?
+            || self.has_lost_provider(objects, now)?)
     }
 
     /// Whether the lifetime or the login epoch of a session is over. One that is only idle can be continued by a login.

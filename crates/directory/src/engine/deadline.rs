@@ -5,10 +5,14 @@
 
 use crate::{
     apps::grant::Logins,
-    authentication::token::{AccountToken, TokenId, TokenPurpose, end_sessions},
+    authentication::{
+        remedies::Remedy,
+        token::{AccountToken, TokenId, TokenPurpose},
+    },
     engine::{
         event::StateChangeEvent,
         execute::{Execution, OperationExecution, RuleResult},
+        level::FeatureLevel,
         view::StateView,
     },
     groups::{
@@ -52,7 +56,7 @@ pub enum DueTask {
     ForgetCopies(Revision),
     /// Removes this session at the end of its lifetime, and tells its apps.
     EndSession(TokenId),
-    /// Adds the deadlines of the sessions after this id, which were stored below feature level 14.
+    /// Brings the tokens after this id up to the present feature level, and schedules the sessions.
     ScheduleSessions(TokenId),
     /// Removes this request for membership.
     ExpireRequest(RequestKey),
@@ -122,10 +126,11 @@ pub(crate) fn session_deadline(token: &AccountToken) -> Option<Deadline> {
 }
 
 /// One step of [`DueTask::ScheduleSessions`].
-pub(crate) fn schedule_sessions<V: StateView>(
+pub(crate) fn upgrade_tokens<V: StateView>(
     view: &V,
     now: Time,
     after: &TokenId,
+    level: FeatureLevel,
 ) -> Result<Vec<StateChangeEvent>, V::Error> {
     let tokens = view.tokens_after(after, STEP_ROWS)?;
     let rest = tokens
@@ -136,10 +141,19 @@ pub(crate) fn schedule_sessions<V: StateView>(
         .iter()
         .filter_map(session_deadline)
         .map(|end| end.task.at(end.time.max(now)));
-    Ok(ends
-        .chain(rest)
-        .map(StateChangeEvent::DeadlineStored)
-        .collect())
+    let deadlines = ends.chain(rest).map(StateChangeEvent::DeadlineStored);
+    let mut events: Vec<_> = deadlines.collect();
+    if level >= FeatureLevel::SAFE_DEFAULTS {
+        for token in &tokens {
+            if token.outlasted_its_user(view, now)? {
+                events.push(StateChangeEvent::TokenRemoved { id: token.id });
+                continue;
+            }
+            let upgraded = token.upgraded(view, now)?.map(Box::new);
+            events.extend(upgraded.map(StateChangeEvent::TokenStored));
+        }
+    }
+    Ok(events)
 }
 
 impl<V: StateView> OperationExecution<'_, V> {
@@ -185,7 +199,7 @@ impl<V: StateView> OperationExecution<'_, V> {
                 }
             }
             DueTask::ScheduleSessions(after) => {
-                events.extend(schedule_sessions(view, now, &after)?)
+                events.extend(upgrade_tokens(view, now, &after, view.level()?)?);
             }
             DueTask::ExpireRequest(key) => events.extend(delegation::expire(view, key)?),
             DueTask::RemindOwners(group) => events.extend(delegation::remind(view, now, group)?),
@@ -215,7 +229,7 @@ impl<V: StateView> OperationExecution<'_, V> {
         events.push(StateChangeEvent::ObjectStored(after.clone()));
         let has_expired = unix_ms(after.text(EXPIRES)).is_some_and(|ms| ms <= now.0);
         if has_expired {
-            events.extend(end_sessions(self.view, now, &after.id)?);
+            events.extend(Remedy::Disabled.apply(self.view, now, &after.id, None)?);
         }
         let reason = if has_expired {
             "the account has expired"

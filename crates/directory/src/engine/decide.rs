@@ -29,7 +29,7 @@ use crate::{
     },
     model::{ChangeMetadata, Revision, Time, id::RequestEpoch, object::DirectoryObject},
     providers::Step,
-    provisioning::{follow_addresses, follow_departure},
+    provisioning::{follow_addresses, follow_departure, follow_rename},
 };
 
 /// The result of a command: the answer for the client and the events to store.
@@ -161,6 +161,7 @@ pub fn decide_with<V: StateView>(
                         events.extend(delegation::follow(view, record, &changed)?);
                         events.extend(follow_addresses(view, revision, record)?);
                         events.extend(follow_departure(view, revision, record, &changed, &events)?);
+                        events.extend(follow_rename(view, record, &events)?);
                     }
                     let change = ObjectChangeSummary::of(done, &changed);
                     object = Some(changed);

@@ -13,7 +13,7 @@ use crate::{
     UniqueValueKey,
     engine::{decide::decide, view::forward},
     groups::delegation,
-    provisioning::{Checklist, Item, Receiver, ReceiverId, RemoteCopy},
+    provisioning::{Checklist, Item, Line, Receiver, ReceiverId, RemoteCopy},
 };
 
 const LOWEST: ObjectId = ObjectId::from_bytes([0; 16]);
@@ -211,10 +211,12 @@ impl<V: StateView> ObjectView for Draft<'_, V> {
     }
 
     forward! { |draft| draft.base;
+        has_sso() -> bool;
         tombstone(id: &ObjectId) -> Option<Tombstone>;
         former_memberships(gone: &ObjectId) -> Vec<GroupMembership>;
         token(id: &TokenId) -> Option<AccountToken>;
         login_epoch() -> Revision;
+        checklist_line(account: &ObjectId, app: &ObjectId) -> Option<Line>;
         last_login(account: &ObjectId) -> Option<Time>;
         level() -> FeatureLevel;
         stored_setting(setting: DirectorySetting) -> Option<u64>;

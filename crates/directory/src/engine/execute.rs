@@ -13,12 +13,13 @@ use crate::{
     },
     authentication::{
         factor::has_second_factor,
+        remedies::Remedy,
         revocation::HolderRevocation,
-        token::{TokenId, TokenPurpose, end_sessions, end_tokens, find_tokens, revokes_itself},
+        token::{TokenId, TokenPurpose, end_tokens, find_tokens, revokes_itself},
     },
     engine::{
         command::{GroupMemberEdits, HashChange, ObjectSelector, Operation, Principal},
-        deadline::{DueTask, schedule_sessions},
+        deadline::{DueTask, upgrade_tokens},
         event::{ObjectChangeKind, StateChangeEvent},
         level::FeatureLevel,
         planted::{PlantedBug, is_planted},
@@ -235,8 +236,7 @@ impl<V: StateView> OperationExecution<'_, V> {
             }
             Operation::Purge { target } => {
                 may(Action::Operate)?;
-                let tombstone = find_deleted(view, target)?;
-                self.purge(&tombstone)
+                self.purge(target)
             }
             Operation::FreeName { name } => {
                 may(Action::Operate)?;
@@ -399,7 +399,11 @@ impl<V: StateView> OperationExecution<'_, V> {
         let mut records: BTreeMap<DirectorySetting, SettingDiff> = BTreeMap::new();
         for change in changes {
             let setting = change.setting();
-            let default = setting.default_at(self.view.level()?);
+            let mut default = setting.default_at(self.view.level()?);
+            // Reports on the past read these records, so they have the value that was in effect.
+            if setting == DirectorySetting::RolesNeedSecondFactor && !self.view.has_sso()? {
+                default = 0;
+            }
             let before = self.view.stored_setting(setting)?.unwrap_or(default);
             let after = change.value().unwrap_or(default);
             let record = SettingDiff {
@@ -476,12 +480,19 @@ impl<V: StateView> OperationExecution<'_, V> {
             let first = DueTask::ScheduleAccounts(ObjectId::from_bytes([0; 16]));
             events.push(StateChangeEvent::DeadlineStored(first.at(self.stamp.time)));
         }
-        if is < FeatureLevel::BOUNDED_WORK && FeatureLevel::BOUNDED_WORK <= to {
-            events.extend(schedule_sessions(
-                self.view,
-                self.stamp.time,
-                &TokenId::from_bytes([0; 8]),
-            )?);
+        let passes = |level| is < level && level <= to;
+        if passes(FeatureLevel::BOUNDED_WORK) || passes(FeatureLevel::SAFE_DEFAULTS) {
+            let first = TokenId::from_bytes([0; 8]);
+            events.extend(upgrade_tokens(self.view, self.stamp.time, &first, to)?);
+        }
+        if passes(FeatureLevel::SAFE_DEFAULTS) {
+            for setting in DirectorySetting::ON_SINCE_SAFE_DEFAULTS {
+                if self.view.stored_setting(setting)? == Some(0) {
+                    events.push(StateChangeEvent::SettingChanged(SettingChange::reset(
+                        setting,
+                    )));
+                }
+            }
         }
         Ok(self.directory_result(change, events))
     }
@@ -652,23 +663,26 @@ pub(crate) fn change<V: StateView>(
             None => StateChangeEvent::VerifierRemoved { id },
         });
     }
-    // End all sessions of the account if its password changed, or if it is disabled, expired or not
-    // valid yet. Otherwise the sessions would work again once the account may log in.
+    let now = after.changed.time;
     let keeps_sessions = is_another && is_own_session(view, *password_by, &id)?;
-    if is_another && !keeps_sessions || !after.may_log_in(after.changed.time) {
-        events.extend(end_sessions(view, after.changed.time, &id)?);
-    } else if keeps_sessions
-        || before.values(MAIL).iter().any(|it| !after.has_address(it))
-            && view.level()? >= FeatureLevel::LINKS_END_WITH_ADDRESS
-    {
-        // A link does not record where it was sent, so all of them end.
-        events.extend(end_tokens(view, after.changed.time, &id, |token| {
+    let loses_address = before.values(MAIL).iter().any(|it| !after.has_address(it));
+    if is_another && !keeps_sessions {
+        events.extend(Remedy::PasswordChanged.apply(view, now, &id, None)?);
+    } else if !after.may_log_in(now) {
+        events.extend(Remedy::Disabled.apply(view, now, &id, None)?);
+    } else if keeps_sessions {
+        // The links were made for an account without a password.
+        events.extend(end_tokens(view, now, &id, |token| {
             token.purpose == TokenPurpose::PasswordLink
         })?);
+    } else if loses_address && view.level()? >= FeatureLevel::LINKS_END_WITH_ADDRESS {
+        events.extend(Remedy::EmailRemoved.apply(view, now, &id, None)?);
     }
-    // Tokens of programs outlive a new password, but those of a stranger must not.
-    if (before.is_vouched, after.is_vouched) == (Some(false), Some(true)) {
-        events.extend(end_tokens(view, after.changed.time, &id, |token| {
+    // Below level 16, a new password ends only the API tokens of a stranger.
+    if (before.is_vouched, after.is_vouched) == (Some(false), Some(true))
+        && view.level()? < FeatureLevel::SAFE_DEFAULTS
+    {
+        events.extend(end_tokens(view, now, &id, |token| {
             token.purpose == TokenPurpose::Program
         })?);
     }

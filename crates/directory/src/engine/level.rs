@@ -22,6 +22,7 @@
 //! | 13 | staged changes of members; states of grants; unconfirmed second factors; marks of strangers; links end with an address; APIs and claims; passkeys instead of passwords; deadlines; deliveries; providers; imported credentials |
 //! | 14 | an app stays closed without groups; flows and PKCE of clients; unique client ids; every loss of access ends a grant; accounts are bound to their provider; confirmed login names; evidence and checklists for receipts, options of SCIM receivers, headers of webhooks; options of tokens, of SAML apps and of providers; several APIs in a login; tokens in Keycloak's format, tried addresses, further hashes; mail, backups and texts of the site; auditors; owners of groups, requests and reviews; groups by rule; dormant accounts |
 //! | 15 | ACME, renewals of server certificates, the encrypted CA key, expiry warnings; holds; origins of memberships; sources |
+//! | 16 | safe defaults: the table of remedies, MFA for roles, MFA methods in tombstones, stated flows, confirmed usernames |
 //!
 //! Every new field or operation of commands needs the level of the unreleased version. So does every change in the
 //! effect of an existing command.
@@ -71,7 +72,7 @@ impl FeatureLevel {
     /// Feature level from which deleted objects can be restored and former login names are reserved.
     pub(crate) const TOMBSTONES: Self = Self(2);
     /// Feature level from which certificates can be revoked.
-    const REVOCATIONS: Self = Self(3);
+    pub const REVOCATIONS: Self = Self(3);
     /// Feature level from which accounts are locked after too many wrong passwords.
     pub(crate) const LOCKS: Self = Self(4);
     /// Feature level from which accounts can have tokens.
@@ -195,8 +196,10 @@ impl FeatureLevel {
     pub const LASTING_REPORTS: Self = Self(15);
     /// Continuous archiving of the log, and buckets with roles or virtual-hosted URLs.
     pub const LOG_ARCHIVE: Self = Self(15);
+    /// Rules that are safe without an option, such as the table of remedies and MFA for roles.
+    pub const SAFE_DEFAULTS: Self = Self(16);
     /// The highest feature level that this program version supports.
-    pub const SUPPORTED: Self = Self(15);
+    pub const SUPPORTED: Self = Self(16);
 
     /// Feature level from which single sign-on can have keys of this algorithm. Servers of level 8 sign all tokens with
     /// the newest key, whatever its algorithm.

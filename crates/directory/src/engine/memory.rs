@@ -44,7 +44,7 @@ use crate::{
         object::{DirectoryObject, ObjectKind, SearchKey, UniqueValueKey},
         schema::Schema,
     },
-    provisioning::{Checklist, Item, Receiver, ReceiverId, RemoteCopy},
+    provisioning::{Checklist, Item, Line, Receiver, ReceiverId, RemoteCopy},
     site::settings::DirectorySetting,
 };
 
@@ -559,8 +559,24 @@ impl ObjectView for MemoryState {
         Ok(self.settings.get(&setting).copied())
     }
 
+    fn has_sso(&self) -> Result<bool, Infallible> {
+        Ok(self.sso_configuration()?.is_some())
+    }
+
     fn level(&self) -> Result<FeatureLevel, Infallible> {
         Ok(self.level)
+    }
+
+    fn checklist_line(
+        &self,
+        account: &ObjectId,
+        app: &ObjectId,
+    ) -> Result<Option<Line>, Infallible> {
+        Ok(self
+            .checklists
+            .get(account)
+            .and_then(|list| list.line(app))
+            .cloned())
     }
 
     fn login_epoch(&self) -> Result<Revision, Infallible> {

@@ -31,7 +31,7 @@ use crate::{
         object::{DirectoryObject, ObjectKind, SearchKey, UniqueValueKey},
         schema::{AttributeNumber, GRANTS, GROUP_NAME, GROUP_PATH, SHARED_ROLE, Schema},
     },
-    provisioning::{Checklist, Item, Receiver, ReceiverId, RemoteCopy},
+    provisioning::{Checklist, Item, Line, Receiver, ReceiverId, RemoteCopy},
     site::settings::DirectorySetting,
 };
 
@@ -80,14 +80,28 @@ pub trait ObjectView {
     /// Beginning of the day (UTC) of an account's last login; `None` if none is recorded.
     fn last_login(&self, account: &ObjectId) -> Result<Option<Time>, Self::Error>;
 
+    /// Whether single sign-on is set up.
+    fn has_sso(&self) -> Result<bool, Self::Error>;
+
+    /// What is recorded of a person's use of an app.
+    fn checklist_line(
+        &self,
+        account: &ObjectId,
+        app: &ObjectId,
+    ) -> Result<Option<Line>, Self::Error>;
+
     /// Feature level of the directory.
     fn level(&self) -> Result<FeatureLevel, Self::Error>;
 
     /// Value of a directory setting, or its default if the setting was never changed.
     fn setting(&self, setting: DirectorySetting) -> Result<u64, Self::Error> {
-        Ok(self
-            .stored_setting(setting)?
-            .unwrap_or(setting.default_value()))
+        match self.stored_setting(setting)? {
+            Some(value) => Ok(value),
+            None if DirectorySetting::ON_SINCE_SAFE_DEFAULTS.contains(&setting) => {
+                Ok(setting.default_at(self.level()?))
+            }
+            None => Ok(setting.default_value()),
+        }
     }
 
     /// Value of a directory setting; `None` if it was never set, or was reset.

@@ -35,7 +35,7 @@ use crate::{
         object::{DirectoryObject, ObjectKind, SchemaViolation},
         schema::{FOLLOWS_CLAIM, MAY_JOIN, MEMBER_RULE, REVIEW_PERIOD, TAKES_REQUESTS},
     },
-    permissions::{Role, is_privileged, roles_of},
+    permissions::{Role, is_privileged, roles_in_use},
 };
 
 /// Reason in the records of a [`RulePass`]. Stored records depend on the text.
@@ -343,10 +343,8 @@ impl<V: StateView> OperationExecution<'_, V> {
 }
 
 fn is_operator<V: StateView>(view: &V, principal: &Principal) -> Result<bool, V::Error> {
-    Ok(match principal.account() {
-        Some(account) => roles_of(view, &account)?.contains(&Role::Operator),
-        None => matches!(principal, Principal::Operator(_)),
-    })
+    Ok(matches!(principal, Principal::Operator(_))
+        || roles_in_use(view, principal)?.contains(&Role::Operator))
 }
 
 fn membership(group: ObjectId, member: ObjectId) -> GroupMembership {

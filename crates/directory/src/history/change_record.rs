@@ -6,7 +6,6 @@ use crate::{
     authentication::token::TokenEffect,
     engine::event::ObjectChangeKind,
     groups::timed_members::EndChange,
-    history::deleted::Tombstone,
     model::{
         ChangeAuthor, ChangeMetadata, ClientAddress, Revision,
         id::ObjectId,
@@ -217,10 +216,14 @@ impl ChangeRecord {
     }
 
     /// Record of the purge of a deleted object. It contains no names or values.
-    pub(crate) fn of_purge(stamp: ChangeMetadata, tombstone: &Tombstone) -> Self {
+    pub(crate) fn of_purge(
+        stamp: ChangeMetadata,
+        object: &DirectoryObject,
+        deletion: Revision,
+    ) -> Self {
         Self {
-            previous: Some(tombstone.revision),
-            ..Self::bare(stamp, ObjectChangeKind::Purged, &tombstone.object)
+            previous: Some(deletion),
+            ..Self::bare(stamp, ObjectChangeKind::Purged, object)
         }
     }
 

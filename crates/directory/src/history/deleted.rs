@@ -1,14 +1,16 @@
 //! Deleted objects and former login names.
 //!
 //! A deleted object leaves a tombstone for a limited time. Until the tombstone expires, no other object can get the
-//! unique values of the deleted one, and the object can be restored with its id, password, groups and POSIX number. An
-//! operator can erase it earlier. A login name that an account gives up also stays reserved for that account for a
+//! unique values of the deleted one, and the object can be restored with its id, password, MFA methods, groups and POSIX
+//! number. An operator can erase it earlier. A login name that an account gives up also stays reserved for that account for a
 //! limited time, so that a new owner is not mistaken for the former one. The times in commands measure both periods,
 //! and later commands remove expired tombstones and reservations.
 
 use crate::{
     apps::client,
+    authentication::{factor::has_second_factor, token::AccountToken},
     engine::{
+        command::ObjectSelector,
         event::{ObjectChangeKind, ObjectChangeSummary, StateChangeEvent},
         execute::{Execution, ExecutionError, OperationExecution, RuleResult, reject},
         level::FeatureLevel,
@@ -28,17 +30,19 @@ use crate::{
         recorded::DirectoryWideChange,
         redaction::begin_redaction,
         retention::Retention,
-        versions::placeholder_object,
+        versions::{last_record_of_deleted, placeholder_object},
     },
     model::{
         ChangeMetadata, Revision, StoredHash, Time,
         id::ObjectId,
         name::LoginName,
         object::{DirectoryObject, ObjectKind, UniqueValueKey},
-        schema::{DORMANCY_DEADLINE, LOGIN_NAME, MEMBER_RULE, SECOND_FACTORS},
+        schema::{DORMANCY_DEADLINE, LOGIN_NAME, MEMBER_RULE, PASSWORD_SOURCE, SECOND_FACTORS},
         spelling::aliases,
     },
+    providers::has_link,
     site::settings::DirectorySetting,
+    sources::unmatched_hash,
 };
 
 /// The data that is stored of a deleted object, so that it can be restored.
@@ -48,6 +52,8 @@ pub struct Tombstone {
     pub object: DirectoryObject,
     /// Password hash of the deleted account; a restored account gets it back.
     pub verifier: Option<StoredHash>,
+    /// MFA methods of the deleted user, from feature level 16.
+    pub factors: Vec<AccountToken>,
     /// Time, author and client address of the deletion.
     pub deleted: ChangeMetadata,
     /// Revision of the command that deleted the object.
@@ -106,9 +112,15 @@ pub(crate) fn tombstone<V: StateView>(
         Some(_) => view.verifier(&object.id)?,
         None => None,
     };
+    let mut factors = Vec::new();
+    if has_second_factor(object) && view.level()? >= FeatureLevel::SAFE_DEFAULTS {
+        factors = view.tokens_at(&object.id, None)?;
+        factors.retain(|token| token.second_factor().is_some());
+    }
     Ok(Some(Tombstone {
         object: object.clone(),
         verifier,
+        factors,
         deleted: stamp.clone(),
         revision,
         until: Time(stamp.time.0.saturating_add(kept_ms)),
@@ -182,23 +194,34 @@ pub(crate) fn free_or_reserve<V: StateView>(
 }
 
 impl<V: StateView> OperationExecution<'_, V> {
-    /// Restores a deleted object with its password and its group memberships.
+    /// Restores a deleted object with its password, its MFA methods and its group memberships.
     pub(crate) fn restore(self, tombstone: Tombstone) -> RuleResult<V> {
         let mut object = tombstone.object;
         client::check_change(self.view, None, &object)?;
         let id = object.id;
         object.version = self.revision;
         object.changed = self.stamp.clone();
-        // The deletion removed all tokens of the account, and with them its second factors.
-        object.attributes.remove(&SECOND_FACTORS);
+        let mut verifier = tombstone.verifier;
+        // A tombstone from below feature level 16 has no MFA methods, so nothing else may log in.
+        if tombstone.factors.is_empty()
+            && object.attributes.remove(&SECOND_FACTORS).is_some()
+            && self.view.level()? >= FeatureLevel::SAFE_DEFAULTS
+        {
+            verifier = Some(unmatched_hash(self.revision));
+            object.password_version = Some(self.revision);
+            if has_link(&object) || !object.values(PASSWORD_SOURCE).is_empty() {
+                object.hold_manually();
+            }
+        }
         // Nobody could heed a warning meanwhile.
         object.attributes.remove(&DORMANCY_DEADLINE);
         let mut events = vec![
             StateChangeEvent::ObjectStored(object.clone()),
             StateChangeEvent::TombstoneRemoved { id },
         ];
-        let verifier = tombstone.verifier;
         events.extend(verifier.map(|verifier| StateChangeEvent::VerifierStored { id, verifier }));
+        let factors = tombstone.factors.into_iter().map(Box::new);
+        events.extend(factors.map(StateChangeEvent::TokenStored));
         let joined =
             restore_memberships(self.view, self.retention, self.revision, &self.stamp, &id)?;
         events.extend(joined.events);
@@ -215,30 +238,27 @@ impl<V: StateView> OperationExecution<'_, V> {
     }
 
     /// Erases a deleted object: its tombstone, its reserved login names, and all names and values in its history.
-    pub(crate) fn purge(self, tombstone: &Tombstone) -> RuleResult<V> {
+    pub(crate) fn purge(self, target: &ObjectSelector) -> RuleResult<V> {
         let view = self.view;
-        let object = &tombstone.object;
+        let (object, deletion, mut events) = match target.find_deleted(view)? {
+            Ok(tombstone) => {
+                let events = erase_tombstone(view, &tombstone.object)?;
+                (tombstone.object, tombstone.revision, events)
+            }
+            Err(Rejection::NotDeleted { .. }) if view.level()? >= FeatureLevel::SAFE_DEFAULTS => {
+                let (object, deletion) = find_in_history(view, target)?;
+                (object, deletion, Vec::new())
+            }
+            Err(rejection) => return reject(rejection),
+        };
         let id = object.id;
-        let schema = view.schema();
-        let mut events = vec![StateChangeEvent::TombstoneRemoved { id }];
-        for membership in view.former_memberships(&id)? {
-            let gone = id;
-            events.push(StateChangeEvent::FormerMembershipRemoved { gone, membership });
-        }
-        let keys = object.unique_keys(schema).map(|(key, _)| key);
-        let freed = keys.filter(|key| !key.is_never_reused(schema));
-        events.extend(freed.map(|key| StateChangeEvent::UniqueValueFreed { key }));
         for (key, _) in view.reserved_of(&id)? {
             events.extend(end_reservation(LoginNameReservation { owner: id, key }));
         }
-        events.extend(begin_redaction(
-            self.retention,
-            view,
-            id,
-            tombstone.revision,
-        )?);
-        let record = ChangeRecord::of_purge(self.stamp, tombstone);
-        let erased = placeholder_object(&ObjectChangeSummary::of(ObjectChangeKind::Purged, object));
+        events.extend(begin_redaction(self.retention, view, id, deletion)?);
+        let record = ChangeRecord::of_purge(self.stamp, &object, deletion);
+        let erased =
+            placeholder_object(&ObjectChangeSummary::of(ObjectChangeKind::Purged, &object));
         Ok(Execution::object(erased, record, events))
     }
 
@@ -260,6 +280,50 @@ impl<V: StateView> OperationExecution<'_, V> {
             return reject(Rejection::NotReserved { name: name.clone() });
         }
         Ok(self.directory_result(change, events))
+    }
+}
+
+/// Events that remove the tombstone of a purged object, and free its unique values.
+fn erase_tombstone<V: StateView>(
+    view: &V,
+    object: &DirectoryObject,
+) -> Result<Vec<StateChangeEvent>, V::Error> {
+    let schema = view.schema();
+    let gone = object.id;
+    let mut events = vec![StateChangeEvent::TombstoneRemoved { id: gone }];
+    for membership in view.former_memberships(&gone)? {
+        events.push(StateChangeEvent::FormerMembershipRemoved { gone, membership });
+    }
+    let keys = object.unique_keys(schema).map(|(key, _)| key);
+    let freed = keys.filter(|key| !key.is_never_reused(schema));
+    events.extend(freed.map(|key| StateChangeEvent::UniqueValueFreed { key }));
+    Ok(events)
+}
+
+/// Finds a deleted object that only the history still has, with the revision of its deletion. A
+/// username leads to it for as long as it is reserved.
+fn find_in_history<V: StateView>(
+    view: &V,
+    target: &ObjectSelector,
+) -> Result<(DirectoryObject, Revision), ExecutionError<V::Error>> {
+    let mut deletion = None;
+    let found = target.find_in(view, |id| {
+        // The record of a deletion also outlasts a restore.
+        if view.object(id)?.is_some() || view.tombstone(id)?.is_some() {
+            return Ok(None);
+        }
+        let Some((revision, record)) = last_record_of_deleted(view, id)? else {
+            return Ok(None);
+        };
+        deletion = Some(revision);
+        Ok(record.last_state())
+    })?;
+    match (found, deletion) {
+        (Ok(object), Some(deletion)) => Ok((object, deletion)),
+        (Err(rejection @ Rejection::WrongKind { .. }), _) => reject(rejection),
+        (Ok(_) | Err(_), _) => reject(Rejection::NotDeleted {
+            object: target.clone(),
+        }),
     }
 }
 

@@ -218,11 +218,23 @@ pub enum SchemaViolation {
         "an identity provider cannot also be an app, an API or an M2M app; use a different name for one of them"
     )]
     ProviderAndClient,
-    /// The removal of a flow would leave no list, which allows all flows.
+    /// The removal of a flow would leave no list, which stands for the default flows.
     #[error(
-        "an empty list would allow every flow; set the flows that the client needs, or disable the client"
+        "an empty list would restore the default flows; set the flows that the client needs, or disable the client"
     )]
     NoFlowLeft,
+    /// A new URL has the scheme `http`, and is not a loopback URL.
+    #[error(
+        "the URL must use https unless its host is loopback; for a private network, first set \
+         allows_plain_http=true on the app, or pass --plain-http to `quorid app create`"
+    )]
+    PlainHttp,
+    /// An edit would add a contradiction to the options of an app.
+    #[error("{reason}")]
+    ConflictingOption {
+        /// Description of the contradiction.
+        reason: String,
+    },
     /// A group would own itself.
     #[error(
         "the group would own itself, directly or through other groups, or have more than 1,000 owners; choose other \
@@ -258,6 +270,9 @@ pub enum SchemaViolation {
     /// An LDAP source checks the user's password.
     #[error("the password is managed by an external directory; change it there")]
     PasswordAtSource,
+    /// A reset link would be dead until the user is enabled.
+    #[error("the user is disabled or has expired; enable the user before you create a reset link")]
+    LinkWhileDisabled,
 }
 
 impl SchemaViolation {
@@ -270,6 +285,7 @@ impl SchemaViolation {
                 | Self::RuleAndOtherSource
                 | Self::LastAdmin
                 | Self::PasswordAtSource
+                | Self::LinkWhileDisabled
         ) {
             self.to_string()
         } else {

@@ -26,6 +26,9 @@ pub(super) fn check_token<O: ObjectView>(
         Some(_) | None => return reject(Rejection::TokenEnded { token: *id }),
     };
     match token.purpose {
+        TokenPurpose::Program if token.lacks_required_mfa(objects)? => {
+            reject(Rejection::SecondFactorNeeded { account: *account })
+        }
         TokenPurpose::Program => check_scope(&token, action),
         TokenPurpose::Session => {
             check_session(objects, &token, action)?;

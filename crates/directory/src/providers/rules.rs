@@ -8,12 +8,13 @@ use crate::{
     accounts::name_confirmation::confirmation,
     authentication::{
         factor::{
-            FactorCredential, LoginMethod, ProviderLogin, check_own_change, end_other_logins,
-            has_credential, has_passkey, has_second_factor,
+            FactorCredential, LoginMethod, ProviderLogin, check_own_change, has_credential,
+            has_passkey, has_second_factor,
         },
+        remedies::Remedy,
         token::{
             AccountToken, NewTokenSpec, TokenEffect, TokenId, TokenLabel, TokenPurpose, TokenScope,
-            TokenSecretDigest, end_sessions, end_tokens, new_token_events,
+            TokenSecretDigest, end_tokens,
         },
     },
     engine::{
@@ -99,6 +100,8 @@ impl<V: StateView> OperationExecution<'_, V> {
                 ..FactorCredential::default()
             }),
             epoch: Revision(0),
+            is_trusted: None,
+            provider: None,
         };
         let effects = vec![TokenEffect::of(&token, true)];
         events.push(StateChangeEvent::TokenStored(Box::new(token)));
@@ -241,7 +244,7 @@ impl<V: StateView> OperationExecution<'_, V> {
             return reject(Rejection::SecondFactorNeeded { account: id });
         }
         let method = LoginMethod::Provider(login);
-        let events = new_token_events(self.view, &self.stamp, &account, session, method)?;
+        let events = self.new_token_events(&account, session, method)?;
         Ok(self.directory_result(None, events))
     }
 
@@ -267,7 +270,7 @@ impl<V: StateView> OperationExecution<'_, V> {
         if removed.is_empty() {
             return Ok(Execution::unchanged(account));
         }
-        let ended = end_other_logins(view, now, &account.id, own_session)?;
+        let ended = Remedy::ProviderUnlinked.apply(view, now, &account.id, own_session)?;
         self.change_links(account, &[replace_links(kept)], ended)
     }
 
@@ -275,7 +278,7 @@ impl<V: StateView> OperationExecution<'_, V> {
     fn revoke_access(self, link: &Link) -> RuleResult<V> {
         let view = self.view;
         let (provider, before) = find_linked(view, self.stamp.time, self.principal, link)?;
-        let mut events = end_sessions(view, self.stamp.time, &before.id)?;
+        let mut events = Remedy::ProviderDenied.apply(view, self.stamp.time, &before.id, None)?;
         let mut tokens = view.tokens_of(&before.id)?;
         let is_bound = bound_to(view, &before)? == Some(provider.id);
         tokens.retain(|token| is_bound && token.purpose == TokenPurpose::Program);
@@ -290,7 +293,9 @@ impl<V: StateView> OperationExecution<'_, V> {
             "the provider has refused the person".clone_into(&mut record.reason);
         }
         for token in &tokens {
-            events.push(StateChangeEvent::TokenRemoved { id: token.id });
+            if view.level()? < FeatureLevel::SAFE_DEFAULTS {
+                events.push(StateChangeEvent::TokenRemoved { id: token.id });
+            }
             record.tokens.push(TokenEffect::of(token, false));
         }
         Ok(Execution::object(after, record, events))

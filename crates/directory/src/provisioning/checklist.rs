@@ -17,7 +17,7 @@ use crate::{
         ChangeMetadata, Revision, Time,
         id::ObjectId,
         object::{AccountBar, DirectoryObject, ObjectKind},
-        schema::OPENS_APP,
+        schema::{CONFIRMED_LOGIN_NAME, LOGIN_NAME, OPENS_APP},
         syntax::referenced,
     },
     permissions::Action,
@@ -51,6 +51,9 @@ pub struct Line {
     pub app: ObjectId,
     /// Whether a login of the person to the app is known.
     pub has_login: bool,
+    /// Whether the first login, or the present username, dates from feature level 16 or later.
+    /// Otherwise the user keeps this app even with an unconfirmed username.
+    pub checks_name: bool,
     /// Beginning of the last day (UTC) on which she logged in to the app, or the app refreshed her tokens.
     pub last_opened: Option<Time>,
     /// Author and time of the statement that she is out there.
@@ -85,6 +88,7 @@ impl Checklist {
         self.lines.push_mut(Line {
             app,
             has_login: false,
+            checks_name: false,
             last_opened: None,
             tick: None,
         })
@@ -141,6 +145,9 @@ pub(crate) fn note_login<V: StateView>(
     }
     let mut checklist = view.checklist(&account.id)?.unwrap_or_default();
     let line = checklist.add(app);
+    if !line.has_login {
+        line.checks_name = view.level()? >= FeatureLevel::SAFE_DEFAULTS;
+    }
     line.has_login = true;
     let is_known = line.last_opened.replace(now.day()) == Some(now.day());
     Ok((!is_known).then(|| checklist.stored_for(account.id)))
@@ -190,6 +197,37 @@ pub(crate) fn follow_departure<V: StateView>(
         checklist.add_present(view, &account.id, time)?;
     }
     Ok((checklist != before).then(|| checklist.stored_for(account.id)))
+}
+
+/// The event that ends a renamed user's exemptions from the check of usernames. `events` are those
+/// of the change.
+pub(crate) fn follow_rename<V: StateView>(
+    view: &V,
+    record: &ChangeRecord,
+    events: &[StateChangeEvent],
+) -> Result<Option<StateChangeEvent>, V::Error> {
+    let is_renamed = record.kind == ObjectKind::Person
+        && record.done == ObjectChangeKind::Changed
+        && [LOGIN_NAME, CONFIRMED_LOGIN_NAME]
+            .iter()
+            .any(|name| record.attributes.contains_key(name));
+    if !is_renamed || view.level()? < FeatureLevel::SAFE_DEFAULTS {
+        return Ok(None);
+    }
+    let mut current = view.checklist(&record.id)?;
+    for event in events {
+        if let StateChangeEvent::ChecklistSet { account, checklist } = event
+            && *account == record.id
+        {
+            current.clone_from(checklist);
+        }
+    }
+    Ok(current.map(|mut checklist| {
+        for line in &mut checklist.lines {
+            line.checks_name = true;
+        }
+        checklist.stored_for(record.id)
+    }))
 }
 
 impl<V: StateView> OperationExecution<'_, V> {

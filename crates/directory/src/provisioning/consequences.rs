@@ -10,7 +10,8 @@ use crate::{
         id::ObjectId,
         object::ObjectKind,
         schema::{
-            DISABLED, EXPIRES, MAIL, NEEDS_CONFIRMED_NAME, OPEN_TO, OPENS_APP, SUBJECT, VALID_FROM,
+            DISABLED, EXPIRES, MAIL, NEEDS_CONFIRMED_NAME, OPEN_TO, OPENS_APP, SAML_SCOPE, SUBJECT,
+            VALID_FROM,
         },
         value::AttributeValue,
     },
@@ -112,7 +113,7 @@ impl<V: StateView> Scope<'_, V> {
                 }
             }
             ObjectKind::Service => {
-                let mut options = [SUBJECT, OPEN_TO, NEEDS_CONFIRMED_NAME]
+                let mut options = [SUBJECT, SAML_SCOPE, OPEN_TO, NEEDS_CONFIRMED_NAME]
                     .iter()
                     .chain(&Options::ATTRIBUTES);
                 found.needs_comparison = record.id == self.app.id

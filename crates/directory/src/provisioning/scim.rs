@@ -24,6 +24,7 @@ pub struct Scope<'v, V> {
     receiver: &'v Receiver,
     user_name: UserName,
     has_groups: bool,
+    adopts_by_name: bool,
     now: Time,
     /// The groups that open the app, in order.
     pub(super) opening_groups: Vec<ObjectId>,
@@ -187,6 +188,7 @@ impl<'v, V: StateView> Scope<'v, V> {
             app,
             receiver,
             user_name: options.user_name,
+            adopts_by_name: options.adopts && options.user_name == UserName::LoginName,
             has_groups: !lacks.contains(Feature::Groups),
             now,
             opening_groups: access::open_to(view, app)?.groups().to_vec(),
@@ -215,7 +217,13 @@ impl<'v, V: StateView> Scope<'v, V> {
             Some(person) if person.kind == ObjectKind::Person => {
                 let applicant = Applicant::without_grants(self.view, person, self.now)?;
                 let person = &applicant.account;
-                match access::decide(self.view, &applicant, Target::Receiver(self.app), self.now)? {
+                let was_sent = own.as_ref().is_some_and(|copy| !copy.is_only_noted());
+                let target = if self.adopts_by_name && !was_sent {
+                    Target::Adoption(self.app)
+                } else {
+                    Target::Receiver(self.app)
+                };
+                match access::decide(self.view, &applicant, target, self.now)? {
                     Ok(admission) => {
                         let last = admission.paths.iter().filter_map(|path| path.last());
                         groups.extend(last.filter(|_| self.has_groups));
@@ -233,7 +241,6 @@ impl<'v, V: StateView> Scope<'v, V> {
                     Err(refusal) => {
                         plan.is_outside =
                             refusal != Refusal::Stranger && person.may_log_in(self.now);
-                        let was_sent = own.as_ref().is_some_and(|copy| !copy.is_only_noted());
                         was_sent.then(|| self.inactive(person, false))
                     }
                 }

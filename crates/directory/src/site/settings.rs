@@ -67,17 +67,18 @@ settings! {
     /// Time for which a login counts as fresh, in ms.
     FreshLogin: "fresh_login", "how long a login counts as recent, so that no re-authentication is required",
         unit: Milliseconds, default: 5 * MINUTE_MS, range: MINUTE_MS..=DAY_MS, level: SECOND_FACTORS;
-    /// 1 if every person with a role needs a second factor, otherwise 0.
+    /// 1 if every person with a role needs a second factor, otherwise 0. The default applies once
+    /// single sign-on is set up, because MFA needs it.
     RolesNeedSecondFactor: "roles_need_second_factor", "1: require MFA for users with a role",
-        unit: Count, default: 0, range: 0..=1, level: SECOND_FACTORS;
+        unit: Count, default: 1, range: 0..=1, level: SECOND_FACTORS;
     /// 1 if every person with a role needs a fresh login to open an app, otherwise 0.
     RolesNeedFreshLogin: "roles_need_fresh_login", "1: users with a role must re-authenticate for each app",
         unit: Count, default: 0, range: 0..=1, level: SECOND_FACTORS;
     /// The [`VisibleAttributes`]: the data of other persons that a person without a role sees.
     VisibleAttributes: "visible_attributes", "what users without a role can see about other users, besides names",
         unit: Categories, default: VisibleAttributes::NONE.0, range: 0..=VisibleAttributes::ALL.0, level: PRIVACY;
-    /// 1 if the command line needs `--yes` for a command that cannot be undone when there is no terminal, otherwise 0.
-    Confirmations: "confirmations", "1: irreversible commands require --yes in scripts",
+    /// Has no effect, and is not [offered](Self::offered). Stored rows, log entries and exports contain it.
+    Confirmations: "confirmations", "no longer used",
         unit: Count, default: 0, range: 0..=1, level: PRIVACY;
     /// 1 if every person needs a second factor, otherwise 0.
     EverybodyNeedsSecondFactor: "everybody_needs_second_factor", "1: require MFA for all users",
@@ -87,7 +88,7 @@ settings! {
         unit: Milliseconds, default: DAY_MS, range: 10 * MINUTE_MS..=DAY_MS, level: APP_OPTIONS;
     /// Longest time after a login for which its tokens can be refreshed, in ms; 0 sets no limit.
     RefreshTokenLimit: "refresh_token_limit", "how long after a login an app can keep refreshing its tokens",
-        unit: Milliseconds, default: 0, range: 0..=3_650 * DAY_MS, level: APP_OPTIONS;
+        unit: Milliseconds, default: 90 * DAY_MS, range: 0..=3_650 * DAY_MS, level: APP_OPTIONS;
     /// Time without a login after which a person is warned, in ms; 0 warns and disables nobody.
     DormantAfter: "dormant_after", "time without a login before a user is warned; the user is disabled 14 days later",
         unit: Milliseconds, default: 0, range: 0..=3_650 * DAY_MS, level: LIFECYCLE;
@@ -135,14 +136,24 @@ const MIB: u64 = 1024 * 1024;
 const SESSION_MIN_MS: u64 = 10 * MINUTE_MS;
 
 impl DirectorySetting {
+    /// The protections whose default is 0 below feature level 16. Raising the level turns them on.
+    pub(crate) const ON_SINCE_SAFE_DEFAULTS: [Self; 2] =
+        [Self::RolesNeedSecondFactor, Self::RefreshTokenLimit];
+
     /// Name of the setting in the API and on the command line.
     pub const fn as_str(self) -> &'static str {
         DEFINITIONS[self as usize].name
     }
 
-    /// Finds a setting by its name.
+    /// The settings that admins can see and change.
+    pub fn offered() -> impl Iterator<Item = Self> {
+        let all = Self::ALL.into_iter();
+        all.filter(|setting| *setting != Self::Confirmations)
+    }
+
+    /// Finds an offered setting by its name.
     pub fn parse(name: &str) -> Result<Self, InvalidSettingChangeReason> {
-        let found = Self::ALL.into_iter().find(|it| it.as_str() == name);
+        let found = Self::offered().find(|setting| setting.as_str() == name);
         found.ok_or_else(|| InvalidSettingChangeReason::Unknown {
             name: name
                 .chars()
@@ -168,6 +179,9 @@ impl DirectorySetting {
 
     /// The default in a directory of this feature level. Level 12 has another one for `confirmations`.
     pub fn default_at(self, level: FeatureLevel) -> u64 {
+        if level < FeatureLevel::SAFE_DEFAULTS && Self::ON_SINCE_SAFE_DEFAULTS.contains(&self) {
+            return 0;
+        }
         if self == Self::Confirmations
             && (self.level()..FeatureLevel::OPTIONAL_CONFIRMATIONS).contains(&level)
         {
@@ -179,7 +193,7 @@ impl DirectorySetting {
 
     /// Value of the setting in a directory of this feature level, if `stored` is its value in the state.
     pub fn value_at(self, level: FeatureLevel, stored: Option<u64>) -> u64 {
-        let mut kept = SettingChange::for_existing_directory(level, FeatureLevel::SUPPORTED);
+        let mut kept = SettingChange::kept_behavior(level, FeatureLevel::SUPPORTED);
         kept.find(|it| it.setting == self)
             .and_then(|it| it.value)
             .or(stored)
@@ -234,12 +248,21 @@ impl SettingChange {
         }
     }
 
-    /// The values with which an existing directory keeps its behaviour when its feature level rises, because the defaults
-    /// of these settings are stricter than the behaviour without them.
+    /// The changes to the settings of an existing directory when its feature level rises, in order.
     pub fn for_existing_directory(
         from: FeatureLevel,
         to: FeatureLevel,
     ) -> impl Iterator<Item = Self> {
+        let is_archived = from < FeatureLevel::SAFE_DEFAULTS && FeatureLevel::SAFE_DEFAULTS <= to;
+        let archive = is_archived.then_some(Self {
+            setting: DirectorySetting::LogArchive,
+            value: None,
+        });
+        Self::kept_behavior(from, to).chain(archive)
+    }
+
+    /// For settings that appear between these levels, the values that equal the behavior without them.
+    fn kept_behavior(from: FeatureLevel, to: FeatureLevel) -> impl Iterator<Item = Self> {
         let kept = [
             (
                 DirectorySetting::VisibleAttributes,
@@ -263,7 +286,9 @@ impl SettingChange {
         to: FeatureLevel,
     ) -> impl Iterator<Item = Self> {
         let differs = move |it: &DirectorySetting| {
-            it.level() <= from && it.default_at(from) != it.default_at(to)
+            !DirectorySetting::ON_SINCE_SAFE_DEFAULTS.contains(it)
+                && it.level() <= from
+                && it.default_at(from) != it.default_at(to)
         };
         DirectorySetting::ALL
             .into_iter()
@@ -272,6 +297,13 @@ impl SettingChange {
                 setting,
                 value: Some(setting.default_at(from)),
             })
+    }
+
+    pub(crate) const fn reset(setting: DirectorySetting) -> Self {
+        Self {
+            setting,
+            value: None,
+        }
     }
 
     /// The setting that this change concerns.
@@ -314,9 +346,8 @@ impl InvalidSettingChangeReason {
 }
 
 fn names() -> String {
-    DirectorySetting::ALL
-        .map(DirectorySetting::as_str)
-        .join(", ")
+    let names = DirectorySetting::offered().map(DirectorySetting::as_str);
+    names.collect::<Vec<_>>().join(", ")
 }
 
 fn shown(setting: DirectorySetting, value: u64) -> String {
@@ -333,7 +364,7 @@ mod tests {
 
     #[test]
     fn every_setting_takes_its_default_and_its_bounds_and_nothing_beyond() {
-        for setting in DirectorySetting::ALL {
+        for setting in DirectorySetting::offered() {
             assert_eq!(DirectorySetting::parse(setting.as_str()), Ok(setting));
             let within = [
                 setting.min_value(),

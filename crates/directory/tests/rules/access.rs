@@ -294,15 +294,8 @@ fn a_client_has_the_flows_that_are_allowed_and_for_which_it_is_equipped() {
     let document = ("client_alias", "https://agent.example.org/client.json");
     let only_itself = ("client_flow", "client_credentials");
     for (attributes, flows) in [
-        (
-            &[APP, calls][..],
-            &[
-                AuthorizationCode,
-                RefreshToken,
-                DeviceCode,
-                ClientCredentials,
-            ][..],
-        ),
+        (&[APP, calls][..], &[AuthorizationCode, RefreshToken][..]),
+        (&[APP, ("client_flow", "device_code")], &[DeviceCode]),
         (&[APP, calls, document], &[AuthorizationCode, RefreshToken]),
         (&[APP, calls, document, only_itself], &[ClientCredentials]),
         (&[calls, document], &[ClientCredentials]),
@@ -311,7 +304,7 @@ fn a_client_has_the_flows_that_are_allowed_and_for_which_it_is_equipped() {
         let mut log = site(FeatureLevel::SUPPORTED);
         run_all(&mut log, [service(8, "client", attributes)]);
         assert_eq!(
-            Vec::from_iter(client::flows(&object(&log, 8))),
+            Vec::from_iter(client::flows(&object(&log, 8), FeatureLevel::SUPPORTED)),
             flows,
             "{attributes:?}"
         );
@@ -332,4 +325,72 @@ fn removing_the_last_flow_does_not_allow_all() {
         violation(&mut log, change(by_login("wiki"), vec![removal])),
         SchemaViolation::NoFlowLeft
     );
+}
+
+#[test]
+fn a_new_url_needs_tls_unless_it_is_local_or_the_app_allows_plain_http() {
+    let mut log = site(FeatureLevel(15));
+    let stored = ("redirect_uri", "http://old.example.org/back");
+    run_all(
+        &mut log,
+        [
+            edit("wiki", stored),
+            Operation::RaiseLevel {
+                to: FeatureLevel::SAFE_DEFAULTS,
+            },
+        ],
+    );
+    run_all(&mut log, [edit("wiki", ("app_name", "Wiki"))]);
+    for attribute in ["redirect_uri", "scim_address", "webhook_address"] {
+        for url in [
+            "http://wiki.example.org/",
+            "HTTP://10.0.0.1/",
+            "http://localhost.example.org/",
+            "http://127.example.org/",
+        ] {
+            let refused = violation(&mut log, edit("wiki", (attribute, url)));
+            assert_eq!(refused, SchemaViolation::PlainHttp, "{attribute} {url}");
+        }
+        for url in [
+            "http://localhost:8080/",
+            "http://127.0.0.2/",
+            "http://[::1]:80/",
+        ] {
+            run_all(&mut log, [edit("wiki", (attribute, url))]);
+        }
+    }
+    run_all(
+        &mut log,
+        [
+            edit("wiki", ("allows_plain_http", "true")),
+            edit("wiki", stored),
+        ],
+    );
+}
+
+#[test]
+fn an_upgrade_keeps_client_credentials_only_for_an_app_in_a_group() {
+    let mut log = site(FeatureLevel(15));
+    let calls = ("calls_api", "wiki");
+    run_all(
+        &mut log,
+        [
+            service(8, "portal", &[APP, calls]),
+            service(9, "shop", &[APP, calls]),
+            service(10, "reports", &[calls]),
+            create_group(11, "machines"),
+            members("machines", vec![by_login("shop")], vec![]),
+        ],
+    );
+    let Ok(narrowings) = client::narrowings(&log.directory);
+    let flows = |name| {
+        let found = narrowings
+            .iter()
+            .find(|narrowing| narrowing.app.login_name() == name);
+        found.map(|narrowing| (&narrowing.kept[..], &narrowing.lost[..]))
+    };
+    let (device, alone) = (Flow::DeviceCode, Flow::ClientCredentials);
+    assert_eq!(flows("portal"), Some((&[][..], &[device, alone][..])));
+    assert_eq!(flows("shop"), Some((&[alone][..], &[device][..])));
+    assert_eq!(flows("reports"), None);
 }

@@ -271,6 +271,30 @@ fn a_purge_leaves_no_value_of_it_anywhere() {
 }
 
 #[test]
+fn a_purge_erases_the_history_after_the_restore_period() {
+    let id = ObjectSelector::AccountId(account_id(1));
+    for target in [id.clone(), by_login("ana")] {
+        let mut log = log();
+        log.run(delete(by_login("ana"))).expect("8");
+        log.run(restore(id.clone())).expect("9");
+        assert!(log.run(purge(target.clone())).is_err(), "she exists");
+        log.run(delete(by_login("ana"))).expect("11");
+        let mut later = |number, operation| {
+            let command = command(request_at(number, 0), KEPT + 100 + number, operation);
+            log.execute(&command).result.map(drop)
+        };
+        later(12, create(8, "cleo")).expect("the tombstone expires");
+        let gone = Err(Rejection::NotDeleted { object: id.clone() });
+        assert_eq!(later(13, restore(id.clone())), gone);
+        later(14, purge(target)).expect("purged");
+        assert_eq!(later(15, purge(id.clone())), gone);
+        later(16, create(9, "ana")).expect("the username is free");
+        log.directory.assert_invariants();
+        assert!(!format!("{:?}", log.directory.changes()).contains("ana@example.org"));
+    }
+}
+
+#[test]
 fn a_retried_purge_gets_the_first_answer() {
     let mut log = log();
     log.run(delete(by_login("ana"))).expect("8");

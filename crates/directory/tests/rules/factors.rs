@@ -438,7 +438,7 @@ fn the_help_desk_resets_ordinary_accounts_and_operators_privileged_ones() {
 }
 
 #[test]
-fn the_list_of_factors_is_neither_edited_nor_undone_nor_restored() {
+fn the_list_of_factors_is_neither_edited_nor_undone_and_returns_with_its_user() {
     let mut directory = FactorTestDirectory::enrolled();
     let revision = Revision(directory.log.revision);
     let undone = directory.run(&operator(), Operation::Revert { revision });
@@ -454,7 +454,12 @@ fn the_list_of_factors_is_neither_edited_nor_undone_nor_restored() {
 
     directory.operate(delete(by_login("ana")));
     directory.operate(restore(by_login("ana")));
-    assert!(directory.listed_kinds().is_empty() && !directory.has(TOTP));
+    assert_eq!(directory.listed_kinds(), ["passkey", "totp"]);
+    assert!(
+        [TOTP, PASSKEY, RECOVERY]
+            .into_iter()
+            .all(|factor| directory.has(factor))
+    );
 }
 
 #[test]

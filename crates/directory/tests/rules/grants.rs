@@ -5,15 +5,16 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use proptest::{prelude::*, strategy::ValueTree as _, test_runner::TestRunner};
 use quorid_directory::{
-    Command, LoginPageAppearance, NewTokenSpec, OauthAppGrant, ObjectId, ObjectKind,
-    ObjectSelector, ObjectView as _, Operation, Principal, Revision, SsoConfiguration,
-    StateChangeEvent, StateView as _, Time, TokenId, TokenPurpose, TokenScope, TokenSecretDigest,
-    TokenSelector, has_stale_logins, is_grant_valid,
+    AttributeEdit, CLIENT_FLOW, Command, EditAction, LoginPageAppearance, NewTokenSpec,
+    OauthAppGrant, ObjectId, ObjectKind, ObjectSelector, ObjectView as _, Operation, Principal,
+    Revision, SsoConfiguration, StateChangeEvent, StateView as _, Time, TokenId, TokenPurpose,
+    TokenScope, TokenSecretDigest, TokenSelector, has_stale_logins, is_grant_valid,
 };
 
 use crate::support::{
     CommandExecutingTestDirectory, START, account_id, by_group_name, change, command, create_group,
     create_token, create_with_password, logged_in, members, new_token, operator, request_seen, set,
+    value,
 };
 
 const PEOPLE: [u8; 2] = [1, 2];
@@ -526,9 +527,14 @@ impl World {
 }
 
 fn create_app(number: u8) -> Operation {
+    let flows = ["authorization_code", "refresh_token", "device_code"];
     let mut edits = vec![
         set("login_name", &format!("app{number}")),
         set("redirect_uri", "https://app.example.org/"),
+        AttributeEdit {
+            attribute: CLIENT_FLOW,
+            action: EditAction::Replace(flows.map(|flow| value("client_flow", flow)).into()),
+        },
     ];
     let address = set("logout_notice_address", "https://app.example.org/logout");
     edits.extend((number != GITEA).then_some(address));

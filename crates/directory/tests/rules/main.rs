@@ -30,6 +30,7 @@ mod password_links;
 mod promotion;
 mod providers;
 mod references;
+mod remedies;
 mod reports;
 mod requests;
 mod revert;

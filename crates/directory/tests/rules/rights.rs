@@ -457,8 +457,20 @@ impl ObjectView for ReadCountingTestDirectory<'_> {
         self.directory.stored_setting(setting)
     }
 
+    fn has_sso(&self) -> Result<bool, Infallible> {
+        self.directory.has_sso()
+    }
+
     fn level(&self) -> Result<quorid_directory::FeatureLevel, Infallible> {
         Ok(quorid_directory::FeatureLevel::SUPPORTED)
+    }
+
+    fn checklist_line(
+        &self,
+        account: &ObjectId,
+        app: &ObjectId,
+    ) -> Result<Option<quorid_directory::provisioning::Line>, Infallible> {
+        self.directory.checklist_line(account, app)
     }
 
     fn login_epoch(&self) -> Result<Revision, Infallible> {

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
-use quorid_directory::{ClearTextPassword, LoginName, RealName};
+use quorid_directory::{ClearTextPassword, LoginName, PasswordContext, RealName};
 
 fn sample(name: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR"))
@@ -32,10 +32,17 @@ fn defects(row: &[String]) -> Vec<&'static str> {
     if RealName::parse(&row[1]).is_err() {
         defects.push("INVALID_REAL_NAME");
     }
+    let context = PasswordContext {
+        usernames: vec![&row[0]],
+        full_names: vec![&row[1]],
+        ..PasswordContext::default()
+    };
     match ClearTextPassword::parse(&row[2]) {
         _ if row[2].is_empty() => {}
         Err(_) => defects.push("INVALID_PASSWORD"),
-        Ok(password) if password.strength(8).is_err() => defects.push("WEAK_PASSWORD"),
+        Ok(password) if password.check_strength(15, &context).is_err() => {
+            defects.push("WEAK_PASSWORD")
+        }
         Ok(_) => {}
     }
     defects

@@ -141,3 +141,19 @@ fn confirmations_are_off_in_a_new_directory_and_a_higher_level_never_changes_the
         }
     }
 }
+
+#[test]
+fn only_the_raise_to_safe_defaults_turns_archiving_on() {
+    let setting = DirectorySetting::LogArchive;
+    for (levels, expected) in [(&[15][..], 0), (&[16], 1), (&[15, 16], 1)] {
+        let mut log = log_at(FeatureLevel(14));
+        for (&level, number) in levels.iter().zip(1..) {
+            let to = FeatureLevel(level);
+            let raise = command(request_at(1, number), 1, Operation::RaiseLevel { to });
+            assert!(log.execute(&raise).result.is_ok());
+        }
+        assert_eq!(log.directory.setting(setting), Ok(expected), "{levels:?}");
+    }
+    assert_eq!(setting.value_at(FeatureLevel(14), None), 0);
+    assert_eq!(setting.value_at(FeatureLevel::SAFE_DEFAULTS, Some(0)), 0);
+}

@@ -86,7 +86,8 @@ fn a_token_is_valid_until_it_is_revoked_or_its_account_is_disabled_or_deleted() 
         assert_eq!(refused, Err(Rejection::TokenEnded { token }), "{ends:?}");
         if let Some(heals) = heals {
             log.run(heals).expect("enabled");
-            log.run_as(&with_token(1, 1), phone()).expect("good again");
+            let refused = log.run_as(&with_token(1, 1), phone());
+            assert_eq!(refused, Err(Rejection::TokenEnded { token }));
         }
     }
 }
@@ -385,7 +386,7 @@ fn a_link_ends_at_its_time_with_a_newer_link_and_with_a_new_password() {
         HashChange::Set(verifier("new")),
     ))
     .expect("set");
-    assert_eq!(ids(&log), [token_id(1)]);
+    assert_eq!(ids(&log), [], "a user's API token ends too");
 }
 
 #[test]

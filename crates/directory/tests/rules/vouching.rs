@@ -86,7 +86,7 @@ fn a_link_vouches_unless_the_account_has_created_it() {
         log.run_as(&with_token(9, 1), new_password("b"))
             .expect("set");
         assert_eq!(opens(&log), expected, "{maker:?}");
-        assert_eq!(ids(&log).is_empty(), expected, "the stranger's token ends");
+        assert_eq!(ids(&log), [], "the stranger's token ends");
     }
 }
 

@@ -101,6 +101,8 @@ impl<'s> LdifImportConverter<'s> {
             maintained.add(self.names.schema, &line);
             line.attributes
                 .extend(tracking::key(said, self.names.schema));
+            line.attributes
+                .push(tracking::password_time(said, self.names.schema));
         }
         Ok(line)
     }

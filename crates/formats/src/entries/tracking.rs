@@ -1,10 +1,10 @@
-//! What a repeated migration needs to follow an entry: its immutable id, and the values that were
-//! removed from it.
+//! What a repeated migration needs to follow an entry: its immutable id, the time of its last
+//! password change, and the values that were removed from it.
 
 use std::collections::BTreeSet;
 
 use quorid_api::Attribute;
-use quorid_directory::{MemberRule, SOURCE_ID, Schema};
+use quorid_directory::{MemberRule, SOURCE_ID, SOURCE_PASSWORD_TIME, Schema};
 use uuid::Uuid;
 
 use super::ParsedLdifEntry;
@@ -52,6 +52,17 @@ pub(super) fn key(entry: &ParsedLdifEntry<'_>, schema: &Schema) -> Option<Attrib
         name: schema.name(SOURCE_ID).name.into_owned(),
         values: vec![id(entry)?],
     })
+}
+
+/// The time of the entry's last password change, as the server writes it. OpenLDAP has none until
+/// the first change under a password policy, and that change must count too.
+pub(super) fn password_time(entry: &ParsedLdifEntry<'_>, schema: &Schema) -> Attribute {
+    let time = entry.first("pwdlastset").or(entry.first("pwdchangedtime"));
+    let time = time.and_then(|bytes| str::from_utf8(bytes).ok());
+    Attribute {
+        name: schema.name(SOURCE_PASSWORD_TIME).name.into_owned(),
+        values: vec![time.unwrap_or("unknown").to_owned()],
+    }
 }
 
 /// The immutable id of an entry, as text in lower case.

@@ -6,13 +6,13 @@ mod saml;
 mod scopes;
 
 use quorid_directory::{
-    ACCESS_TOKEN_LIFETIME, ACR_LEVEL, ALLOWS_ENDPOINT_AUDIENCE, APP_NAME, ASKS_CONSENT,
-    AttributeSyntax, CLIENT_FLOW, CLIENT_KEYS_ADDRESS, ID_TOKEN_LIFETIME, INTROSPECTS_OWN_AUDIENCE,
-    MACHINE_SUBJECT, MAIL, NEEDS_DPOP, NEEDS_FRESH_LOGIN, NEEDS_PKCE, NEEDS_PUSHED_REQUESTS,
-    NEEDS_SECOND_FACTOR, OFFLINE_TOKEN_LIFETIME, OauthSyntax, PKCE_OPTIONAL, PUBLIC_CLIENT,
-    PresentedToken, REDIRECT_PATTERN, REDIRECT_URI, REFRESH_TOKEN_LIFETIME, SAML_ENTITY,
-    SIGNING_ALGORITHM, SUBJECT, TOKEN_FORMAT,
-    client::{Flow, KEYCLOAK},
+    ACCESS_TOKEN_LIFETIME, ACR_LEVEL, ALLOWS_ENDPOINT_AUDIENCE, ALLOWS_PLAIN_HTTP, APP_NAME,
+    ASKS_CONSENT, AttributeSyntax, CLIENT_FLOW, CLIENT_KEYS_ADDRESS, ID_TOKEN_LIFETIME,
+    INTROSPECTS_OWN_AUDIENCE, MACHINE_SUBJECT, MAIL, NEEDS_DPOP, NEEDS_FRESH_LOGIN, NEEDS_PKCE,
+    NEEDS_PUSHED_REQUESTS, NEEDS_SECOND_FACTOR, OFFLINE_TOKEN_LIFETIME, OauthSyntax, PKCE_OPTIONAL,
+    PUBLIC_CLIENT, PresentedToken, REDIRECT_PATTERN, REDIRECT_URI, REFRESH_TOKEN_LIFETIME,
+    SAML_ENTITY, SIGNING_ALGORITHM, SUBJECT, TOKEN_FORMAT,
+    client::{Flow, KEYCLOAK, is_plain_http},
 };
 
 use super::{
@@ -130,6 +130,16 @@ impl Client {
             client.translate_oidc(context, source)
         };
         addresses::translate(source, has_logins, &mut client.record);
+        let uses_plain_http = [REDIRECT_URI, REDIRECT_PATTERN]
+            .into_iter()
+            .flat_map(|attribute| client.record.values(attribute))
+            .any(|uri| is_plain_http(uri));
+        if uses_plain_http {
+            client.record.put_flag(ALLOWS_PLAIN_HTTP, true);
+            client
+                .record
+                .note("has redirect URIs without TLS, as in Keycloak");
+        }
         if has_logins {
             client.translate_flow(realm, source);
         }
@@ -178,7 +188,7 @@ impl Client {
                         .eq_ignore_ascii_case("false"),
             ),
             (Flow::ClientCredentials, self.is_machine),
-            // A client without a list has all flows. This one needs an API and `calls_api`, which only an operator sets.
+            // A client without a list has the default flows. This one needs an API and `calls_api`, which only an operator sets.
             (Flow::TokenExchange, !has_logins && !self.is_machine),
         ];
         let record = &mut self.record;

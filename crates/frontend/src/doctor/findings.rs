@@ -26,6 +26,8 @@ pub struct Check {
     pub summary: String,
     /// What to do; empty if the status is `Ok`.
     pub fix: String,
+    /// The affected users, tokens or apps, if the summary only counts them.
+    pub details: Vec<String>,
 }
 
 /// The subject of a check. docs/operations/doctor.md describes each.
@@ -45,9 +47,9 @@ pub enum Topic {
     Organization,
     Users,
     Apps,
-    AdminMfa,
     AdminRecovery,
     Sources,
+    FeatureLevel,
 }
 
 /// The verdict of a check.
@@ -82,6 +84,8 @@ pub(super) struct Facts {
     pub(super) supports_certificates: bool,
     pub(super) acme: Option<AcmeStatus>,
     pub(super) expiring: Vec<Expiring>,
+    /// Members that may have replaced a server whose certificates are still valid.
+    pub(super) unrevoked_replacements: Vec<String>,
     pub(super) has_ca_key: bool,
     pub(super) has_backup_key: bool,
     pub(super) backup_key_opens_ca: bool,
@@ -93,9 +97,10 @@ pub(super) struct Facts {
     pub(super) has_name: bool,
     pub(super) has_users: bool,
     pub(super) has_apps: bool,
-    pub(super) admins_without_mfa: Vec<String>,
     pub(super) admins_without_recovery: Vec<String>,
     pub(super) sources: Vec<SyncSource>,
+    /// The effects of raising the feature level; `None` if it is the highest one.
+    pub(super) upgrade: Option<Vec<String>>,
 }
 
 #[derive(Debug, Clone)]
@@ -159,19 +164,7 @@ pub(super) fn judge(facts: &Facts) -> Vec<Check> {
                 facts.has_apps,
                 "an app is registered",
                 "there are no apps yet",
-                "quorid app create NAME",
-            ),
-        ),
-        (
-            Topic::AdminMfa,
-            step(
-                facts.admins_without_mfa.is_empty(),
-                "no admin can log in with a password alone",
-                &format!(
-                    "admins without MFA: {}",
-                    list(facts.admins_without_mfa.iter())
-                ),
-                "have each of them add a passkey or an authenticator app in the console",
+                "quorid app create NAME --redirect-uri URI --group GROUP",
             ),
         ),
         (
@@ -189,7 +182,11 @@ pub(super) fn judge(facts: &Facts) -> Vec<Check> {
         ),
     ];
     let sources = (!facts.sources.is_empty()).then(|| (Topic::Sources, sources(facts)));
-    let findings = findings.into_iter().chain(sources);
+    let level = facts
+        .upgrade
+        .as_deref()
+        .map(|effects| (Topic::FeatureLevel, feature_level(effects)));
+    let findings = findings.into_iter().chain(sources).chain(level);
     Vec::from_iter(findings.map(|(topic, finding)| {
         let Problem(status, summary, fix) = match finding {
             Ok(summary) => Problem(Status::Ok, summary, String::new()),
@@ -200,8 +197,22 @@ pub(super) fn judge(facts: &Facts) -> Vec<Check> {
             status,
             summary,
             fix,
+            details: match &facts.upgrade {
+                Some(effects) if topic == Topic::FeatureLevel => effects.clone(),
+                Some(_) | None => Vec::new(),
+            },
         }
     }))
+}
+
+fn feature_level(effects: &[String]) -> Finding {
+    let summary = "the protections of this version apply only once the feature level is raised";
+    let fix = if effects.is_empty() {
+        "once all servers are upgraded: quorid cluster raise-level"
+    } else {
+        "see who is affected: quorid cluster raise-level --dry-run"
+    };
+    problem(Status::Warning, summary, fix)
 }
 
 fn quorum(facts: &Facts) -> Finding {
@@ -430,6 +441,19 @@ fn certificates(facts: &Facts) -> Finding {
     if let Some(item) = soon {
         return problem(Status::Warning, sentence(item, facts.now), &item.fix);
     }
+    if let Some(name) = facts.unrevoked_replacements.first() {
+        return problem(
+            Status::Warning,
+            format!(
+                "the certificates of former servers may still be valid; replacements: {}",
+                list(facts.unrevoked_replacements.iter())
+            ),
+            format!(
+                "with its current certificate: quorid cluster revoke server {name} --except {name}.crt; \
+                 also revoke any names that are no longer in use"
+            ),
+        );
+    }
     // A certificate that lasts as long as the CA needs no renewal.
     let manual = facts.names(|server| {
         let is_renewed = server
@@ -579,11 +603,16 @@ fn sources(facts: &Facts) -> Finding {
             format!("the sync of {names} is overdue, so users who left may still have access");
         return problem(Status::Failed, summary, fix(first));
     }
-    for source in &facts.sources {
-        if let Some(error) = source.failure() {
-            let summary = format!("the last sync of {} failed: {error}", source.settings.name);
-            return problem(Status::Warning, summary, fix(source));
-        }
+    let failures = facts
+        .sources
+        .iter()
+        .filter_map(|source| Some((source, source.failure()?)));
+    if let Some((first, _)) = failures.clone().next() {
+        let summaries = failures.map(|(source, error)| {
+            format!("the last sync of {} failed: {error}", source.settings.name)
+        });
+        let summary = summaries.collect::<Vec<_>>().join("; ");
+        return problem(Status::Warning, summary, fix(first));
     }
     Ok("no source is overdue or failing".to_owned())
 }
@@ -650,9 +679,9 @@ impl Topic {
             Self::Organization => "Organization name",
             Self::Users => "Users",
             Self::Apps => "First app",
-            Self::AdminMfa => "Admin MFA",
             Self::AdminRecovery => "Admin recovery",
             Self::Sources => "Sources",
+            Self::FeatureLevel => "Feature level",
         }
     }
 }

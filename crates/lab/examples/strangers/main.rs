@@ -49,7 +49,7 @@ const AT_ONCE: usize = 256;
 /// Number of test connections that come from the same client address.
 const OF_ONE: u32 = 100;
 const SAMPLE: Duration = Duration::from_millis(100);
-pub(crate) const PASSWORD: &str = "open sesame";
+pub(crate) const PASSWORD: &str = "open sesame, please";
 static SERIES: LazyLock<AccountSeries> = LazyLock::new(|| AccountSeries::new("user"));
 
 /// Connects unauthenticated test clients to a server and measures their effect

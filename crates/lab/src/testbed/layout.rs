@@ -244,7 +244,13 @@ impl TestbedFolderLayout {
             ("cert".to_owned(), text(&files.certificate)),
             ("key".to_owned(), text(&files.key)),
         ]);
-        let mut config = self.defaults.clone();
+        let mut config = toml::Table::new();
+        if !self.existed {
+            // Backups and audit logs that nobody asked for would disturb tests and measurements.
+            let fallback = toml::Table::from_iter([("defaults".to_owned(), false.into())]);
+            config.insert("fallback".to_owned(), fallback.into());
+        }
+        merge(&mut config, self.defaults.clone());
         merge(&mut config, in_file);
         merge(&mut config, self.settings.clone());
         if let Some(address) = &place.ldap

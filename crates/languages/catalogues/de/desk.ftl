@@ -62,7 +62,7 @@ desk-was-created = Erstellt.
 desk-was-restored = Wiederhergestellt.
 desk-was-undone = Die Änderung wurde rückgängig gemacht.
 desk-rule = Regel
-desk-sessions-ended = Alle Sitzungen sind beendet. Unter „Verbundene Apps“ stehen die, die ihre eigene behalten könnten.
+desk-sessions-ended = Alle Sitzungen sind beendet und alle Tokens widerrufen. Unter „Verbundene Apps“ stehen die Apps, die ihre eigene Sitzung behalten könnten.
 desk-ways = Anmeldemethoden
 desk-password = Passwort
 desk-set = gesetzt
@@ -307,8 +307,8 @@ desk-undelivered =
     }
 desk-pending =
     { $count ->
-        [one] { $count } Einladung ist offen.
-       *[other] { $count } Einladungen sind offen.
+        [one] { $count } Einladung wurde noch nicht angenommen.
+       *[other] { $count } Einladungen wurden noch nicht angenommen.
     }
 desk-open-tasks =
     { $count ->

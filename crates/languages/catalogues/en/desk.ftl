@@ -60,7 +60,7 @@ desk-was-created = Created.
 desk-was-restored = Restored.
 desk-was-undone = The change was undone.
 desk-rule = Rule
-desk-sessions-ended = All sessions were revoked. Apps that may keep their own session are listed under Connected apps.
+desk-sessions-ended = All sessions and tokens were revoked. Apps that may keep their own session are listed under Connected apps.
 desk-ways = Login methods
 desk-password = Password
 desk-set = set
@@ -307,8 +307,8 @@ desk-undelivered =
     }
 desk-pending =
     { $count ->
-        [one] { $count } invitation is pending.
-       *[other] { $count } invitations are pending.
+        [one] { $count } invitation has not been accepted.
+       *[other] { $count } invitations have not been accepted.
     }
 desk-open-tasks =
     { $count ->

@@ -12,7 +12,7 @@ sessions-end = Revoke
 # Screen readers say this after the name of a row's button.
 sessions-row = { $name }, since { $time }
 sessions-end-all = Revoke all sessions
-sessions-end-all-submit = Revoke all sessions, including this one
+sessions-end-all-submit = Revoke all sessions and tokens, including this session
 sessions-browser-on-system = { $browser } on { $system }
 sessions-some-browser = a browser
 # The next three messages are values of $system.

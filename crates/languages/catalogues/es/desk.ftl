@@ -62,7 +62,7 @@ desk-was-created = Creado.
 desk-was-restored = Restaurado.
 desk-was-undone = Se deshizo el cambio.
 desk-rule = Regla
-desk-sessions-ended = Se cerraron todas las sesiones. «Aplicaciones conectadas» indica las que pueden conservar la suya.
+desk-sessions-ended = Se cerraron todas las sesiones y se revocaron todos los tokens. «Aplicaciones conectadas» indica las que pueden conservar su sesión.
 desk-ways = Métodos de inicio de sesión
 desk-password = Contraseña
 desk-set = definida
@@ -307,8 +307,8 @@ desk-undelivered =
     }
 desk-pending =
     { $count ->
-        [one] Hay { $count } invitación pendiente.
-       *[other] Hay { $count } invitaciones pendientes.
+        [one] Hay { $count } invitación sin aceptar.
+       *[other] Hay { $count } invitaciones sin aceptar.
     }
 desk-open-tasks =
     { $count ->

@@ -62,7 +62,7 @@ desk-was-created = Créé.
 desk-was-restored = Restauré.
 desk-was-undone = La modification a été annulée.
 desk-rule = Règle
-desk-sessions-ended = Toutes les sessions sont fermées. « Applications connectées » indique celles qui peuvent garder la leur.
+desk-sessions-ended = Toutes les sessions sont fermées et tous les jetons révoqués. « Applications connectées » indique celles qui peuvent garder leur session.
 desk-ways = Méthodes de connexion
 desk-password = Mot de passe
 desk-set = défini
@@ -307,8 +307,8 @@ desk-undelivered =
     }
 desk-pending =
     { $count ->
-        [one] { $count } invitation est en attente.
-       *[other] { $count } invitations sont en attente.
+        [one] { $count } invitation reste sans réponse.
+       *[other] { $count } invitations restent sans réponse.
     }
 desk-open-tasks =
     { $count ->

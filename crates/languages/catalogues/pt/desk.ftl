@@ -62,7 +62,7 @@ desk-was-created = Criado.
 desk-was-restored = Restaurado.
 desk-was-undone = A alteração foi desfeita.
 desk-rule = Regra
-desk-sessions-ended = Todas as sessões foram encerradas. “Aplicativos conectados” mostra os que podem manter a sua.
+desk-sessions-ended = Todas as sessões foram encerradas e todos os tokens foram revogados. “Aplicativos conectados” mostra os que podem manter a própria sessão.
 desk-ways = Métodos de login
 desk-password = Senha
 desk-set = definida
@@ -307,8 +307,8 @@ desk-undelivered =
     }
 desk-pending =
     { $count ->
-        [one] { $count } convite está pendente.
-       *[other] { $count } convites estão pendentes.
+        [one] { $count } convite ainda não foi aceito.
+       *[other] { $count } convites ainda não foram aceitos.
     }
 desk-open-tasks =
     { $count ->

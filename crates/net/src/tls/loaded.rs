@@ -183,7 +183,11 @@ impl LoadedCertificates {
             servers_only: true,
             revoked: revoked.clone(),
         };
-        self.server_config(Arc::new(verifier), self.chain.clone(), &[ALPN_H2])
+        let config = self.server_config(Arc::new(verifier), self.chain.clone(), &[ALPN_H2])?;
+        let mut config = Arc::unwrap_or_clone(config);
+        // A resumed session skips the verifier, whose alert tells a removed server to stop.
+        config.session_storage = Arc::new(rustls::server::NoServerSessionStorage {});
+        Ok(Arc::new(config))
     }
 
     /// Returns the certificate chain that clients receive. The chain includes the authority's

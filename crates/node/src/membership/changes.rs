@@ -14,7 +14,7 @@ use openraft::{
     async_runtime::watch::WatchReceiver as _,
     errors::{ChangeMembershipError, ClientWriteError, Fatal, RaftError},
 };
-use quorid_directory::{Command, CommandOutcome, FeatureLevel};
+use quorid_directory::{Command, CommandOutcome, FeatureLevel, Time};
 use quorid_net::{named_server::NamedServer, tls::lacks_host};
 use quorid_storage::Fault;
 use tokio::{sync::MutexGuard, time::timeout};
@@ -98,6 +98,39 @@ impl From<Fault> for MembershipError {
     }
 }
 
+/// A member that has lost its vote and is about to be removed. Until then, repeating the request
+/// leads back here, so its certificates can be revoked without a gap.
+#[must_use = "the server stays a learner until the departure is finished"]
+pub struct Departure<'a> {
+    node: &'a RaftNode,
+    member: ClusterMember,
+    _one: MutexGuard<'a, ()>,
+}
+
+impl Departure<'_> {
+    /// Returns when the certificate of the newer member with the same name was issued, or `None` if
+    /// there is no such member.
+    pub async fn namesake_issued(&self) -> Result<Option<Time>, MembershipError> {
+        let name = &self.member.server.name;
+        let state = self.node.state();
+        let is_namesake =
+            |other: &&ClusterMember| other.server.name == *name && other.id != self.member.id;
+        let Some(namesake) = state.servers.iter().rfind(is_namesake) else {
+            return Ok(None);
+        };
+        let certificate = self.node.dialer().certificate(&namesake.server).await;
+        let certificate = certificate
+            .map_err(|error| not_ready(name, format!("cannot read its certificate: {error}")))?;
+        Ok(Some(certificate.at))
+    }
+
+    /// Removes the member.
+    pub async fn finish(self) -> Result<(), MembershipError> {
+        let ids = BTreeSet::from([self.member.id]);
+        self.node.change(ChangeMembers::RemoveNodes(ids)).await
+    }
+}
+
 impl RaftNode {
     /// Adds a server that was started with `--join` to the cluster. The server becomes a learner,
     /// and a voter once it has caught up, unless `stays_learner` is set.
@@ -122,15 +155,44 @@ impl RaftNode {
         Ok(())
     }
 
-    /// Removes a member from the cluster permanently. If the member is the leader, it first hands
-    /// over leadership.
-    pub async fn remove_server(&self, name: &str) -> Result<(), MembershipError> {
-        let _one = self.begin_change().await?;
+    /// Begins to remove a member from the cluster permanently. If the member is the leader, it
+    /// hands over leadership instead, and the request must be repeated at its successor.
+    pub async fn begin_removal(&self, name: &str) -> Result<Departure<'_>, MembershipError> {
+        let one = self.begin_change().await?;
         let member = self.member(name)?;
         if member.voter {
             self.check_removable(&member).await?;
+            self.step_aside(&member).await?;
+            // Raft cannot change voters and members in one step.
+            self.change(ChangeMembers::RemoveVoters(BTreeSet::from([member.id])))
+                .await?;
         }
-        self.remove_member(&member).await
+        self.departure(member, one).await
+    }
+
+    /// Fails after handing over leadership if `leaving` is this server, which could not finish the
+    /// change once its certificate is revoked.
+    async fn step_aside(&self, leaving: &ClusterMember) -> Result<(), MembershipError> {
+        if leaving.id != self.state().this {
+            return Ok(());
+        }
+        if let Some(successor) = self.successor() {
+            self.hand_over(&successor).await;
+        }
+        Err(self.not_leader(None).into())
+    }
+
+    async fn departure<'a>(
+        &'a self,
+        member: ClusterMember,
+        one: MutexGuard<'a, ()>,
+    ) -> Result<Departure<'a>, MembershipError> {
+        self.step_aside(&member).await?;
+        Ok(Departure {
+            node: self,
+            member,
+            _one: one,
+        })
     }
 
     /// Returns an error if the voters that remain after a removal would have no majority that
@@ -161,32 +223,31 @@ impl RaftNode {
         Err(MembershipError::Needed { name, why })
     }
 
-    /// Adds a new server to the cluster, and removes the lost server that it replaces.
-    pub async fn replace_server(
+    /// Adds a new server to the cluster, and begins to remove the lost server that it replaces.
+    pub async fn begin_replacement(
         &self,
         name: &str,
         new: NamedServer,
-    ) -> Result<(), MembershipError> {
-        let _one = self.begin_change().await?;
+    ) -> Result<Departure<'_>, MembershipError> {
+        let one = self.begin_change().await?;
         let old = self.member(name)?;
         let state = self.state();
+        let is_successor = |member: &ClusterMember| {
+            let is_new = if new.name == old.server.name {
+                member.server.name == new.name
+            } else {
+                member.server == new
+            };
+            is_new && member.voter && member.id > old.id
+        };
+        if !old.voter && state.servers.iter().any(is_successor) {
+            // An earlier attempt has already replaced the lost voter.
+            return self.departure(old, one).await;
+        }
         // An earlier attempt may have made the new server a learner.
         let is_other = |it: &ClusterMember| it.voter || it.server != new;
         if new.name != old.server.name && state.named(&new.name).is_some_and(is_other) {
             return Err(MembershipError::Exists(new.name));
-        }
-        let replaced =
-            |member: &ClusterMember| member.server.name == new.name && member.id != old.id;
-        if state
-            .servers
-            .iter()
-            .any(|member| member.voter && replaced(member))
-            && !old.voter
-        {
-            // An earlier attempt has already replaced the lost voter.
-            return self
-                .change(ChangeMembers::RemoveNodes(BTreeSet::from([old.id])))
-                .await;
         }
         let id = self.add_learner(&new).await?;
         if id == old.id {
@@ -207,8 +268,7 @@ impl RaftNode {
             voters.insert(id);
             self.change(ChangeMembers::ReplaceAllVoters(voters)).await?;
         }
-        self.change(ChangeMembers::RemoveNodes(BTreeSet::from([old.id])))
-            .await
+        self.departure(old, one).await
     }
 
     /// Changes the addresses of a cluster member in the log. The member must already answer at the
@@ -294,6 +354,16 @@ impl RaftNode {
         command: impl FnOnce(FeatureLevel) -> Command,
     ) -> Result<(FeatureLevel, CommandOutcome), MembershipError> {
         let _one = self.begin_change().await?;
+        let to = self.common_level(to).await?;
+        let reply = self.propose(command(to)).await?;
+        Ok((to, reply.outcome))
+    }
+
+    /// Checks that all servers support the level `to`. Without one, returns the highest that they do.
+    pub async fn common_level(
+        &self,
+        to: Option<FeatureLevel>,
+    ) -> Result<FeatureLevel, MembershipError> {
         let state = self.state();
         let asked = join_all(state.servers.iter().map(|member| self.supported_by(member)));
         let mut lowest = self.config().supports;
@@ -311,9 +381,7 @@ impl RaftNode {
             let name = member.server.name.clone();
             return Err(MembershipError::LevelNotSupported { name, why });
         }
-        let to = to.unwrap_or(lowest);
-        let reply = self.propose(command(to)).await?;
-        Ok((to, reply.outcome))
+        Ok(to.unwrap_or(lowest))
     }
 
     /// Asks a cluster member for the highest feature level that it supports. The error describes why the level is not
@@ -474,17 +542,6 @@ impl RaftNode {
     fn enlisted(&self, id: u64) -> Option<RaftMember> {
         let members = current_members(self.raft());
         members.membership().get_node(&id).cloned()
-    }
-
-    /// Removes a member from the cluster. A voter first becomes a learner, because Raft cannot change voters and
-    /// members in one step.
-    async fn remove_member(&self, member: &ClusterMember) -> Result<(), MembershipError> {
-        let ids = BTreeSet::from([member.id]);
-        if member.voter {
-            self.change(ChangeMembers::RemoveVoters(ids.clone()))
-                .await?;
-        }
-        self.change(ChangeMembers::RemoveNodes(ids)).await
     }
 
     async fn change(&self, change: ChangeMembers<u64, RaftMember>) -> Result<(), MembershipError> {

@@ -22,7 +22,7 @@ use tokio::{
     io::{AsyncRead, AsyncWrite, ReadBuf},
     time::timeout,
 };
-use tokio_rustls::{TlsConnector, client::TlsStream};
+use tokio_rustls::{TlsConnector, client::TlsStream, rustls::ClientConfig};
 use tonic::transport::{Channel, Endpoint};
 
 /// Time-out of the TLS handshake with another server.
@@ -109,7 +109,15 @@ impl PeerDialer {
         self.shake_hands(host, address).await.map(drop)
     }
 
+    /// Returns the certificate that a server presents at its peer port.
+    pub(crate) async fn certificate(&self, server: &NamedServer) -> io::Result<Issuance> {
+        let connection = self.connect(&server.name, &server.peer_address).await?;
+        let certificate = connection.certificate;
+        certificate.ok_or_else(|| io::Error::other("it is not a server certificate"))
+    }
+
     async fn connect(&self, name: &str, address: &str) -> io::Result<RevocablePeerConnection> {
+        let config = Arc::clone(&self.tls.config.borrow());
         let server_name = ServerName::try_from(peer_server_name(name)).map_err(io::Error::other)?;
         let stream = self.shake_hands(server_name, address).await?;
         let chain = stream.get_ref().1.peer_certificates();
@@ -117,7 +125,8 @@ impl PeerDialer {
         let stream = RevocablePeerConnection {
             stream,
             certificate,
-            revoked: self.tls.revoked.clone(),
+            config,
+            tls: self.tls.clone(),
         };
         stream.check()?;
         Ok(stream)
@@ -145,13 +154,15 @@ impl PeerDialer {
 struct RevocablePeerConnection {
     stream: TlsStream<BoxedIo>,
     certificate: Option<Issuance>,
-    revoked: RevocationList,
+    /// Has this server's own certificate at the time of the handshake.
+    config: Arc<ClientConfig>,
+    tls: PeerTlsClientConfig,
 }
 
 impl RevocablePeerConnection {
     fn check(&self) -> io::Result<()> {
         match &self.certificate {
-            Some(certificate) if self.revoked.has(certificate) => {
+            Some(certificate) if self.tls.revoked.has(certificate) => {
                 let reason = format!("the certificate of {} was revoked", certificate.holder);
                 Err(io::Error::new(io::ErrorKind::PermissionDenied, reason))
             }
@@ -167,7 +178,11 @@ impl AsyncRead for RevocablePeerConnection {
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
         self.check()?;
-        Pin::new(&mut self.stream).poll_read(context, buffer)
+        let read = Pin::new(&mut self.stream).poll_read(context, buffer);
+        if let Poll::Ready(Err(error)) = &read {
+            self.tls.note_failure(&self.config, error);
+        }
+        read
     }
 }
 

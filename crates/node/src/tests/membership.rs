@@ -20,6 +20,17 @@ use crate::{
     membership::joint_consensus::is_joint, start::bootstrap, types::current_members,
 };
 
+/// Whole changes, without the revocation that the service puts in between.
+impl RaftNode {
+    pub(super) async fn remove_server(&self, name: &str) -> Result<(), MembershipError> {
+        self.begin_removal(name).await?.finish().await
+    }
+
+    async fn replace_server(&self, name: &str, new: NamedServer) -> Result<(), MembershipError> {
+        self.begin_replacement(name, new).await?.finish().await
+    }
+}
+
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
 async fn servers_that_were_given_different_lists_are_refused() {
     let cluster = TestCluster::new(3).await;

@@ -84,6 +84,7 @@ fn peers(network: &Arc<impl Network>) -> PeerClientFactory {
     let tls = PeerTlsClientConfig {
         config: watch::Sender::new(Arc::new(tls)).subscribe(),
         revoked: RevocationList::default(),
+        denied: watch::Sender::new(None),
     };
     let dialer = PeerDialer::new(network, tls, OPTION);
     let roll = Arc::new(ClusterMemberRegistry::new(1, None));

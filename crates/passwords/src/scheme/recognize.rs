@@ -24,6 +24,27 @@ pub fn is_hash(text: &str) -> bool {
     has_braces || is_named || has_crypt_form(unversioned) || given_hash(text).is_ok()
 }
 
+/// Whether a text has the form of an MD5 or SHA digest without a scheme, in hexadecimal or base64.
+#[must_use]
+pub fn is_bare_digest(text: &str) -> bool {
+    const DIGEST_BYTES: [usize; 6] = [16, 20, 28, 32, 48, 64];
+    let text = text.trim();
+    // The prefixes of MySQL, SQL Server and PostgreSQL.
+    let mut prefixes = ["*", "0x", "\\x"].into_iter();
+    let hex = prefixes
+        .find_map(|prefix| text.strip_prefix(prefix))
+        .unwrap_or(text);
+    let is_hex = hex.bytes().all(|byte| byte.is_ascii_hexdigit());
+    let base64 = text.trim_end_matches('=');
+    let is_base64 = text.len().is_multiple_of(4)
+        && base64
+            .bytes()
+            .all(|byte| byte.is_ascii_alphanumeric() || b"+/".contains(&byte));
+    DIGEST_BYTES.into_iter().any(|bytes| {
+        is_hex && hex.len() == 2 * bytes || is_base64 && base64.len() == (4 * bytes).div_ceil(3)
+    })
+}
+
 /// Whether a text has the form `$scheme$...$digest`, or `scheme$...$digest` as in Django.
 fn has_crypt_form(text: &str) -> bool {
     const NAMES: [&str; 7] = [
@@ -40,4 +61,25 @@ fn has_crypt_form(text: &str) -> bool {
         && consists_of(head, "./+=-_$,:")
         && consists_of(digest, "./+=-_")
         && digest.len() >= DIGEST_CHARS_MIN
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn digests_are_recognized_by_their_length_and_alphabet() {
+        for (text, is_digest) in [
+            ("5f4dcc3b5aa765d61d8327deb882cf99", true),
+            (" 5BAA61E4C9B93F3F0682250B6CF8331B7EE68FD8 ", true),
+            ("*2470C0C06DEE42FD1618BB99005ADCA2EC9D1E19", true),
+            ("X03MO1qnZdYdgyfeuILPmQ==", true),
+            ("W6ph5Mm5Pz8GgiULbPgzG37mj9g=", true),
+            ("5f4dcc3b5aa765d61d83", false),
+            ("correcthorsebatterysta", false),
+            ("correct horse battery stapled up", false),
+        ] {
+            assert_eq!(is_bare_digest(text), is_digest, "{text}");
+        }
+    }
 }

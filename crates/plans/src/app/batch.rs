@@ -33,8 +33,6 @@ impl Batch {
         for Entry { place, value } in apps {
             let mut spec = value.clone();
             if mode == Mode::Whole {
-                // Here, only `everybody` gives an empty list a meaning.
-                spec.groups.take_if(|groups| groups.is_empty());
                 spec.groups = spec.groups.or(spec.everybody.map(|_| Vec::new()));
             }
             specs.push((

@@ -2,7 +2,9 @@
 
 use quorid_api::{Account, Client, Read};
 use quorid_directory::{
-    ALLOWS_REGISTRATION, ASKS_CONSENT, PUBLIC_CLIENT, access::OpenTo, app::App,
+    ALLOWS_REGISTRATION, ASKS_CONSENT, PUBLIC_CLIENT, SAML_STRICT,
+    access::OpenTo,
+    app::{App, uses_saml},
 };
 use quorid_presets::SsoAppPreset;
 
@@ -65,6 +67,10 @@ impl Exporter {
         if stored.is_set(ALLOWS_REGISTRATION) {
             flags.set_default(PUBLIC_CLIENT, false);
             flags.set_default(ASKS_CONSENT, false);
+        }
+        // A new SAML app is strict, unless the entry says otherwise.
+        if uses_saml(&stored) {
+            flags.set_default(SAML_STRICT, false);
         }
         let url = one(APP_ADDRESS).and_then(|stored| {
             address(&stored)

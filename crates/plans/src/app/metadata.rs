@@ -5,12 +5,11 @@
 
 use std::{
     collections::{BTreeSet, HashSet},
-    net::IpAddr,
     path::PathBuf,
 };
 
 use http::Uri;
-use quorid_directory::{AttributeSyntax, OauthSyntax};
+use quorid_directory::{AttributeSyntax, OauthSyntax, client::is_plain_http};
 use quorid_formats::text::read_text;
 use serde_json::{Map, Value};
 
@@ -171,7 +170,7 @@ impl Document {
                 DocumentError::RedirectUri { position, why }
             })?;
             let uri = uri.to_string();
-            if is_remote_http(&uri) {
+            if is_plain_http(&uri) {
                 return Err(DocumentError::Unencrypted(uri));
             }
             if seen.insert(uri.clone()) {
@@ -207,17 +206,6 @@ impl Keys {
             .map(Self::Published)
             .ok_or(DocumentError::ForeignKeys)
     }
-}
-
-/// Whether a redirect URI would send codes over the network without TLS (RFC 9700, section 2.6).
-fn is_remote_http(uri: &str) -> bool {
-    let is_loopback = |host: &str| {
-        let address = host.trim_matches(['[', ']']).parse::<IpAddr>();
-        host == "localhost" || address.is_ok_and(|address| address.is_loopback())
-    };
-    let uri = uri.to_ascii_lowercase();
-    let parsed = uri.parse::<Uri>();
-    uri.starts_with("http:") && !parsed.is_ok_and(|uri| uri.host().is_some_and(is_loopback))
 }
 
 /// The distinct hosts to which redirect URIs lead. A program's own scheme stands for its host, as in `editor:`.

@@ -3,6 +3,7 @@
 //! Their order ensures that an interruption never gives access to the wrong people. Repeating the
 //! command sends only the requests that are still needed.
 
+mod access;
 mod attributes;
 mod checks;
 mod client_ids;
@@ -181,8 +182,8 @@ impl Plan {
         stored.load(&mut spec, files).await?;
         stored.add_defaults(&mut spec);
         let after = stored.service_after(&spec, &names);
-        let mut warnings = checks::check(&spec, &to_service(account), &after)?;
-        warnings.extend(saml::complete(&mut spec, stored, &names, client).await?);
+        checks::check(&spec, &to_service(account), &after)?;
+        let mut warnings = saml::complete(&mut spec, stored, &names, client).await?;
         warnings.append(&mut spec.warnings);
         if let [key] = spec.values(SAML_KEY)
             && !values(account, SAML_KEY).contains(key)
@@ -202,15 +203,11 @@ impl Plan {
         let redirect_uris = stored.after(&spec, REDIRECT_URI);
         let app = App::parse(&after);
         let kind = app.kind;
-        // Otherwise a removed line would open the app.
-        if mode == Mode::Whole && kind != Kind::Machine && spec.groups.is_none() {
-            return Err(
-                Error::input("a file with `whole` set must specify who has access")
-                    .hint("groups = [\"NAME\"], or everybody = true, or everybody = false"),
-            );
+        if !planned.restored.contains(&spec.name) {
+            access::settle(&mut spec, stored, &app, access)?;
         }
         let hosts = spec.document.as_ref();
-        let group_changes = GroupChanges::new(&spec, stored, access, planned, client).await?;
+        let group_changes = GroupChanges::new(&spec, stored, &app, access, planned, client).await?;
         warnings
             .extend(warnings::of_request(&spec, account, &redirect_uris, &names, client).await?);
         warnings.extend_from_slice(&group_changes.warnings);
@@ -291,7 +288,10 @@ impl Plan {
             send(client, changes.revocations(&self.names)).await?;
             // An API without scopes needs no grant, so it gets its scopes before more groups may open it.
             let mut scopes = self.edits_of(&account);
-            scopes.retain(|edit| edit.attribute == API_SCOPE && !edit.values.is_empty());
+            let has_audience = is_api(&to_service(&account));
+            scopes.retain(|edit| {
+                has_audience && edit.attribute == API_SCOPE && !edit.values.is_empty()
+            });
             let account = self.update(client, account, scopes).await?;
             if changes.opens_to_all {
                 self.open_to_everybody(client, &account).await?;
@@ -446,6 +446,25 @@ impl Plan {
     pub fn changes_existing_app(&self) -> bool {
         self.present.as_ref().is_some_and(is_client) && !self.changes.is_empty()
     }
+
+    /// Whether creating the app would take over a service account. An interrupted creation leaves an
+    /// account without credentials, groups or attributes of its own, which does not count.
+    pub async fn adopts_service(&self, client: &Client) -> Result<bool> {
+        let Some(account) = self.present.as_ref().filter(|account| !is_client(account)) else {
+            return Ok(false);
+        };
+        let has_own_attribute = account
+            .attributes
+            .iter()
+            .any(|attribute| attribute.name != OPEN_TO && !self.decides(&attribute.name));
+        if account.has_password || !account.groups.is_empty() || has_own_attribute {
+            return Ok(true);
+        }
+        let name = account_name(account);
+        let tokens = client.tokens(Some(&name), Read::Linearizable);
+        let secrets = client.client_secrets(Some(&name), Read::Linearizable);
+        Ok(pin!(tokens).try_next().await?.is_some() || pin!(secrets).try_next().await?.is_some())
+    }
 }
 
 /// Replaces the ids of APIs by their names, and keys by their fingerprints.
@@ -497,7 +516,9 @@ async fn resolve_calls(
             _ => {
                 let why = format!("there is no API `{name}`");
                 let failure = Error::new(ErrorKind::NotFound(Reason::AccountNotFound), why);
-                return Err(failure.hint("quorid app create NAME --api URL, to register an API"));
+                return Err(failure.hint(
+                    "quorid app create NAME --api URL --scope SCOPE=GROUP, to register an API",
+                ));
             }
         };
         references.push(reference);

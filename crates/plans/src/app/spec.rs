@@ -68,14 +68,15 @@ pub struct AppSpec {
         value_name = "URL"
     )]
     pub logout_notice_address: Option<String>,
-    /// Group whose members have access to the app; may be repeated [default: everyone has access]
+    /// Group whose members have access to the app; may be repeated. A new app needs this option
+    /// or --everybody
     #[arg(long = "group", value_name = "GROUP_NAME")]
     pub groups: Option<Vec<String>>,
     /// Give everyone access to the app, not just the members of its assigned groups
     #[arg(long, action = ArgAction::SetTrue, conflicts_with = "groups")]
     pub everybody: Option<bool>,
-    /// Allow only these flows; may be repeated [default: all, except client_credentials for an
-    /// agent]
+    /// Allow only these flows; may be repeated [default: authorization_code and refresh_token
+    /// with a redirect URI, otherwise client_credentials and token_exchange]
     #[arg(long = "flow", value_name = "FLOW", hide_possible_values = false, value_parser = Flow::ALL.map(Flow::as_str))]
     pub flows: Option<Vec<String>>,
     /// The boolean options, each under its own key.
@@ -227,6 +228,10 @@ pub struct AppSpec {
     #[arg(skip)]
     #[serde(skip)]
     pub secret: Option<Password>,
+    /// Whether the entry is from an export of version 0.3, which wrote `groups = []` for an open app.
+    #[arg(skip)]
+    #[serde(skip)]
+    pub is_legacy_export: bool,
     /// Additional attributes, such as needs_second_factor
     #[arg(skip)]
     #[serde(default, skip_serializing_if = "Attributes::is_empty")]
@@ -255,6 +260,8 @@ pub struct CheckedSpec {
     pub groups: Option<Vec<String>>,
     /// Whether everybody may open the app afterwards.
     pub everybody: bool,
+    /// See [`AppSpec::is_legacy_export`].
+    pub is_legacy_export: bool,
     /// Scopes of an API with their groups. `None` keeps the present ones.
     pub scopes: Option<Vec<Grant>>,
     /// Roles with their groups. `None` keeps the present ones.
@@ -301,7 +308,7 @@ impl AppSpec {
     /// Validates the requested properties of the app and adds those from its preset.
     pub fn check(mut self, files: &dyn Files) -> Result<CheckedSpec> {
         let name = login_name(&self.name)?;
-        let everybody = self.opens_to_everybody();
+        let everybody = self.everybody == Some(true);
         let mut saml = self.take_saml(files)?;
         let document = self.document_source()?;
         let token_attributes = self.token_attributes(&name)?;
@@ -399,6 +406,7 @@ impl AppSpec {
             attributes,
             groups: self.groups.or(everybody.then(Vec::new)),
             everybody,
+            is_legacy_export: self.is_legacy_export,
             scopes: self.scopes,
             roles: self.roles,
             calls: self
@@ -422,12 +430,6 @@ impl AppSpec {
         if self.flags.get(ALLOWS_REGISTRATION) == Some(true) {
             self.flags.set(ASKS_CONSENT, true);
         }
-    }
-
-    /// An empty list of groups means everybody, unless the file says otherwise.
-    fn opens_to_everybody(&self) -> bool {
-        let has_no_groups = self.groups.as_ref().map(Vec::is_empty);
-        self.everybody.or(has_no_groups).unwrap_or(false)
     }
 
     fn document_source(&self) -> Result<Option<Source>> {

@@ -1,6 +1,8 @@
 //! Reads the service account of an app, an API or a machine.
 
-use quorid_api::{Account, AccountName, Client, Code, Error as ApiError, Read};
+use quorid_api::{
+    Account, AccountName, Attribute, Client, Code, Error as ApiError, NewAccount, Read, Reason,
+};
 use quorid_directory::{AttributeValue, DirectoryObject, Schema, is_oauth_client};
 use quorid_formats::SERVICE;
 
@@ -43,6 +45,31 @@ pub async fn get(
         }
         Err(ApiError::Rejected(why)) if why.code == Code::NotFound => Ok(None),
         Err(error) => Err(error),
+    }
+}
+
+/// Whether the directory has the feature level of a flag. Only a dry run tells every admin.
+pub(crate) async fn supports(
+    flag: &str,
+    name: &str,
+    names: &Names,
+    client: &Client,
+) -> Result<bool> {
+    let sample = NewAccount {
+        login_name: name.to_owned(),
+        service: true,
+        attributes: vec![Attribute {
+            name: names.actual(flag).to_owned(),
+            values: vec!["true".to_owned()],
+        }],
+        ..NewAccount::default()
+    };
+    match client.dry_run().create_account(sample).await {
+        // The plan meets other refusals again, and explains them.
+        Err(ApiError::Rejected(why)) => {
+            Ok(![Reason::FeatureLevel, Reason::UnknownAttribute].contains(&why.reason))
+        }
+        created => Ok(created.map(|_| true)?),
     }
 }
 

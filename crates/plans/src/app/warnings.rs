@@ -1,10 +1,9 @@
 //! Warnings of settings that are allowed, but rarely meant.
 
 use futures_util::TryStreamExt as _;
-use quorid_api::{Account, AccountKinds, Client, Read, Setting, UpdateAccount};
+use quorid_api::{Account, AccountKinds, Client, Read, Setting};
 use quorid_directory::{
-    DirectoryObject, DirectorySetting, ObjectKind, Schema, app::App, duration_ms,
-    providers::is_provider,
+    DirectorySetting, app::PROXY_CALLBACK, duration_ms, providers::is_provider,
 };
 
 use super::{
@@ -14,13 +13,10 @@ use super::{
         REFRESH_TOKEN_LIFETIME,
     },
     groups::AppGroups,
-    spec::{CheckedSpec, distinct},
-    stored::{self, is_client, to_service, values},
+    spec::CheckedSpec,
+    stored::{is_client, to_service, values},
 };
 use crate::{Result, names::Names};
-
-/// End of the redirect URI of an app with forward authentication.
-const PROXY_CALLBACK_PATH: &str = "/.quorid/callback";
 
 /// Names the mixtures from below feature level 14 that a client is part of.
 pub fn of_stored(app: &Account, services: &[Account]) -> Vec<String> {
@@ -72,7 +68,7 @@ pub(crate) async fn of_request(
     }
     let is_behind_proxy = redirect_uris
         .iter()
-        .any(|uri| uri.ends_with(PROXY_CALLBACK_PATH));
+        .any(|uri| uri.ends_with(PROXY_CALLBACK));
     for (attribute, effect) in [
         (NEEDS_PUSHED_REQUESTS, "locks everyone out"),
         (NEEDS_DPOP, "has no effect"),
@@ -131,45 +127,6 @@ pub(crate) async fn of_request(
         }
     }
     Ok(warnings)
-}
-
-/// A service before `quorid modify` edits its attributes, which no plan checks.
-#[derive(Debug)]
-pub struct Baseline {
-    service: DirectoryObject,
-    names: Names,
-}
-
-impl Baseline {
-    /// Reads the account that `change` edits. `None` if the edits concern no app option, or if the
-    /// account cannot be read: a missing warning must not prevent the change.
-    pub async fn read(change: &UpdateAccount, client: &Client) -> Option<Self> {
-        // A built-in attribute has a prefix if a custom one has taken its name.
-        let is_edited = |name: &str| {
-            change
-                .edits
-                .iter()
-                .any(|edit| edit.attribute.ends_with(name))
-        };
-        let mut rows = Schema::builtin().rows().iter();
-        if !rows.any(|row| row.kinds == ObjectKind::SERVICES && is_edited(&row.name)) {
-            return None;
-        }
-        let names = Names::read(client, Read::Linearizable).await.ok()?;
-        let account = stored::get(&change.account, Read::Linearizable, &names, client).await;
-        let service = to_service(&account.ok()??);
-        Some(Self { service, names })
-    }
-
-    /// Warns of each violation that the edits have added.
-    pub fn warnings(&self, changed: &Account) -> Vec<String> {
-        let mut changed = changed.clone();
-        self.names.normalize(&mut changed.attributes);
-        let service = to_service(&changed);
-        let before = App::parse(&self.service);
-        let after = App::parse(&service);
-        distinct(after.edit_warnings(&before, &changed.login_name))
-    }
 }
 
 /// Warns if groups still grant scopes or roles under the former name of a service.

@@ -5,6 +5,7 @@
     reason = "the comments are the descriptions in the published JSON Schema"
 )]
 
+mod plain_http;
 mod site;
 
 use std::{
@@ -26,6 +27,10 @@ use crate::{
     source_spec::SourceSpec,
 };
 
+/// The first words of the exports that have no `exported_from`.
+const EXPORT_OF_0_3: &str = "# Configuration for `quorid apply`. It has no persons,";
+const EXPORT_OF_0_4: &str = "# Configuration for `quorid apply`. It has no secrets or images,";
+
 /// Configuration of a directory of Quorid. What it leaves out stays as it is, unless it has `whole`.
 #[derive(Debug, Default, Deserialize, Serialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema), schemars(rename = "quorid apply"))]
@@ -44,6 +49,9 @@ pub struct Document {
     /// Whether [`Self::keep_omitted`] has overridden `whole`.
     #[serde(skip)]
     pub(super) was_whole: bool,
+    /// Whether it is an export of another cluster, or of a version that did not name its cluster.
+    #[serde(skip)]
+    pub(super) is_other_export: bool,
     /// Values of managed_by whose objects a whole directory may have besides the file's, such as keycloak:office.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub other_owners: Vec<String>,
@@ -279,6 +287,7 @@ impl Document {
         for app in &mut self.app {
             app.value.drop_leftovers();
         }
+        self.is_other_export = true;
     }
 
     /// Whether the file says `whole`, even if overridden. Such a file may list unknown users, and
@@ -372,6 +381,13 @@ impl Document {
                 |entry: Spanned<toml::Value>| line(entry.span().start),
             );
         }
+        if text.starts_with(EXPORT_OF_0_3) {
+            for app in &mut document.app {
+                app.value.is_legacy_export = true;
+            }
+        }
+        document.is_other_export =
+            text.starts_with(EXPORT_OF_0_3) || text.starts_with(EXPORT_OF_0_4);
         // A file that a failed step has emptied must not look like one that is applied.
         if text
             .lines()

@@ -133,7 +133,7 @@ impl<'a> Plan<'a> {
         let planned = planned(&wanted, &identities, &first, &directory);
         let apps = Batch::new(&document.app, mode(document), planned, client, files).await?;
         for wanted in &mut wanted {
-            wanted.complete(&apps, &absent, &schema);
+            wanted.complete(&apps, &absent);
         }
 
         let mut leftovers = Leftovers::default();

@@ -250,6 +250,10 @@ pub(super) async fn settings(document: &Document, client: &Client) -> Result<Opt
     let mut place = "the settings".to_owned();
     let mut shown = Vec::new();
     for (name, entry) in &document.settings {
+        // Exports of earlier versions contain this setting, which no longer has an effect.
+        if name == quorid_directory::DirectorySetting::Confirmations.as_str() {
+            continue;
+        }
         let text = if let Values::Flag(flag) = entry.value {
             u8::from(flag).to_string()
         } else {
@@ -303,11 +307,7 @@ pub(super) fn omitted_settings<'a>(
     document: &Document,
     known: &'a [Setting],
 ) -> impl Iterator<Item = &'a Setting> {
-    // An upgrade stores this one, which is no drift for a file of an earlier version.
-    let archive = quorid_directory::DirectorySetting::LogArchive.as_str();
     known.iter().filter(move |setting| {
-        setting.value != setting.default_value
-            && !document.settings.contains_key(&setting.name)
-            && (setting.name != archive || document.exported_from.is_some())
+        setting.value != setting.default_value && !document.settings.contains_key(&setting.name)
     })
 }

@@ -28,7 +28,7 @@ use super::{
     ledger::content_hash,
     pace::PasswordRequestLimit,
     report::{Effect, Imported, Rejection},
-    sync::{PrivilegedRules, Writer},
+    sync::{PrivilegedRules, Writer, shortfall},
 };
 use crate::{Error, ErrorKind, Result, names::values};
 
@@ -133,9 +133,12 @@ impl AccountImporter {
         let mut object = Imported {
             real_name: account.real_name,
             content,
-            warnings: account.warnings,
             ..Imported::new(effect, account.login_name.clone(), fields)
         };
+        // The plan of a sync has its own warnings.
+        if self.writer.is_none() {
+            object.warning = shortfall(&self.schema, line, &account.attributes);
+        }
         if effect != Effect::Unchanged {
             object.attributes = account.attributes;
             let is_assigned = |attribute: &Attribute| {
@@ -152,7 +155,45 @@ impl AccountImporter {
         Ok((object, references))
     }
 
-    async fn write(&self, line: &ParsedAccount) -> Result<AccountImportResult> {
+    /// Writes the account of a line, without its password if that is a digest or too weak.
+    async fn write(&self, line: &mut ParsedAccount) -> Result<AccountImportResult> {
+        let why = if line.has_digest_as_password() {
+            "it looks like a hash without a scheme; put hashes in password_hash, with their scheme prefix"
+                .to_owned()
+        } else {
+            match self.write_whole(line).await {
+                Err(error) if error.is_rejection(&Reason::WeakPassword) => error.message,
+                result => return result,
+            }
+        };
+        if self.may_be_open().await? {
+            let why = format!("the password is not accepted: {why}");
+            return Err(Error::new(ErrorKind::Refused(Reason::WeakPassword), why));
+        }
+        line.drop_password();
+        let (effect, fields, account) = self.write_whole(line).await?;
+        // Other lines would have left an existing password alone anyway.
+        if !account.has_password {
+            line.left_out
+                .push(format!("the password was left out: {why}"));
+        } else if line.replaces_password {
+            line.left_out.push(format!(
+                "the password was left out, and the old one still works: {why}"
+            ));
+        }
+        Ok((effect, fields, account))
+    }
+
+    /// Whether anybody might take over an account without a password. Only admins can find out.
+    async fn may_be_open(&self) -> Result<bool> {
+        match self.client.sso().await.map_err(Error::from) {
+            Ok(sso) => Ok(sso.open_access),
+            Err(error) if error.is_denied() => Ok(true),
+            Err(error) => Err(error),
+        }
+    }
+
+    async fn write_whole(&self, line: &ParsedAccount) -> Result<AccountImportResult> {
         if self.update {
             self.update(line).await
         } else {
@@ -277,7 +318,8 @@ impl AccountImporter {
                 Some(mut account) => {
                     let difference = match &self.writer {
                         Some(writer) => writer.diff(&account, line),
-                        None => AccountDiff::of(&self.schema, &account, line),
+                        None => AccountDiff::of(&self.schema, &account, line)
+                            .keeping_holds(&self.schema, &account),
                     };
                     let mut fields = difference.fields();
                     let is_same = fields.is_empty();
@@ -465,7 +507,7 @@ fn check_new_account(line: &ParsedAccount) -> Result {
             format!("there is no account {id}, and the line has no login_name to create one")
         }
         // Without a name and a password, the line is more likely a change with a mistyped login name.
-        (_, None) if line.password.is_none() && line.password_hash.is_none() => format!(
+        (_, None) if !line.states_password() => format!(
             "there is no account with the username `{}`, and the line has no real_name to create one",
             line.login_name
         ),

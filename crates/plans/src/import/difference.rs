@@ -6,11 +6,13 @@ use quorid_api::{
     Account, AccountName, Attribute, AttributeEdit, Password, PasswordChange, UpdateAccount,
     proto::ReferencedAccount,
 };
-use quorid_directory::{AttributeSyntax, SECOND_FACTORS, Schema};
+use quorid_directory::{AttributeSyntax, DISABLED, HOLDS, SECOND_FACTORS, Schema, is_true};
 use quorid_formats::{
     SERVICE,
     account::{POSIX_NUMBER_NAME, ParsedAccount},
 };
+
+use crate::names::values;
 
 /// Changes that give an account the values of its line in an import file.
 #[derive(Debug, Default)]
@@ -71,6 +73,29 @@ impl AccountDiff {
             edits: edits.chain(assigned).chain(cleared).collect(),
             password,
         }
+    }
+
+    /// Drops what would lift a hold. A plain import has none of its own, and may be an old list.
+    pub(super) fn keeping_holds(mut self, schema: &Schema, account: &Account) -> Self {
+        let (disabled, holds) = (schema.name(DISABLED).name, schema.name(HOLDS).name);
+        let is_disabled = values(&account.attributes, &disabled)
+            .iter()
+            .any(|flag| is_true(flag));
+        if !is_disabled {
+            return self;
+        }
+        let stored = values(&account.attributes, &holds);
+        self.edits.retain_mut(|edit| {
+            if edit.attribute == holds {
+                edit.values.retain(|hold| !stored.contains(hold));
+                *edit = AttributeEdit::add(&holds, edit.values.clone());
+                return !edit.values.is_empty();
+            }
+            // The server rejects an invalid flag.
+            let is_invalid = |flag: &String| AttributeSyntax::Flag.parse(flag).is_err();
+            edit.attribute != disabled || edit.values.iter().any(is_invalid)
+        });
+        self
     }
 
     /// Names of the account's fields that the import changes. Empty if the account has all values of its line already.

@@ -194,8 +194,8 @@ pub struct Imported {
     pub attributes: Vec<Attribute>,
     /// Hash of the import line, by which a dry run recognizes repeated lines.
     pub content: u64,
-    /// Warnings of the server.
-    pub warnings: Vec<String>,
+    /// Why the account has less access than its line states.
+    pub warning: Option<String>,
 }
 
 /// Effect of an import on an account or a group.
@@ -221,7 +221,7 @@ impl Imported {
             fields,
             attributes: Vec::new(),
             content: 0,
-            warnings: Vec::new(),
+            warning: None,
         }
     }
 

@@ -12,6 +12,8 @@
 //! **Invariant:** a bad record blocks only its own user and what follows from absence. It never
 //! blocks another user's termination.
 //!
+//! **Invariant:** a user with a role is enabled again only with approval.
+//!
 //! **Invariant:** an unchanged user costs no request.
 
 mod deletions;
@@ -22,6 +24,7 @@ mod plan;
 mod planner;
 mod privileges;
 mod realm;
+mod returning;
 mod run;
 mod snapshot;
 mod status;
@@ -38,7 +41,7 @@ pub use self::{
     realm::{RealmPlan, RealmPlanner, Standing},
     run::Outcome,
 };
-pub(super) use self::{privileges::PrivilegedRules, writer::Writer};
+pub(super) use self::{privileges::PrivilegedRules, status::shortfall, writer::Writer};
 use crate::names::values;
 
 /// Start of the ID of a live source.
@@ -65,8 +68,9 @@ pub enum Mode {
     /// The source owns its users and groups through `managed_by`, and its key is the employee
     /// number. Missing users are disabled, within the deletion threshold, and nobody gets a role.
     Sync,
-    /// The source is being replaced, so it owns nothing and leaves missing users alone. Records
-    /// have their key in `source_id`, and accounts keep it in `external_id`.
+    /// The source is being replaced, so it owns nothing. Missing users are disabled, within the
+    /// deletion threshold. Records have their key in `source_id`, and accounts keep it in
+    /// `external_id`.
     Migration,
     /// The leader syncs the source on a schedule, and it checks its users' passwords. It owns its
     /// groups, and missing users are disabled, within the deletion threshold. Records have their
@@ -74,13 +78,13 @@ pub enum Mode {
     /// the source may give roles.
     Live,
     /// A Keycloak realm that is being replaced. It owns its users through `managed_by`, finds them
-    /// only by `former_subject`, and leaves missing users enabled.
+    /// only by `former_subject`, and disables missing users, within the deletion threshold.
     Realm,
 }
 
 impl Mode {
-    /// Whether an admin runs the source until it is replaced. It then has no deletion threshold,
-    /// and the planner leaves its groups to the reader.
+    /// Whether an admin runs the source until it is replaced. Only missing users then count
+    /// toward the deletion threshold, and the planner leaves its groups to the reader.
     fn is_migration(self) -> bool {
         matches!(self, Self::Migration | Self::Realm)
     }

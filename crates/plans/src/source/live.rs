@@ -101,6 +101,7 @@ impl Client {
         let needs_approval = plan.needs_approval();
         let mut recorder = Recorder::new(&mut *report, import);
         let outcome = plan.run(import, None, &mut recorder).await?;
+        report.held_back = outcome.held_back;
         if !needs_approval {
             groups.nest(report).await?;
         }

@@ -18,9 +18,10 @@ pub const USERS: &str = "(|(objectClass=person)(objectClass=posixAccount)(object
 pub const GROUPS: &str = "(|(objectClass=groupOfNames)(objectClass=groupOfUniqueNames)(objectClass=posixGroup)(objectClass=group))";
 
 /// LDAP attributes to request for each entry. `*` does not include the operational attributes for
-/// locks and ids, so they are named.
-const ASKED_FOR: [&str; 5] = [
+/// locks, password changes and ids, so they are named.
+const ASKED_FOR: [&str; 6] = [
     "*",
+    "pwdChangedTime",
     "nsAccountLock",
     "pwdAccountLockedTime",
     "entryUUID",

@@ -14,6 +14,8 @@ pub(super) struct RunReport {
     updated: u32,
     unchanged: u32,
     losses: u32,
+    /// Users with a role whose return needs approval too.
+    pub(super) held_back: usize,
     rejected: u32,
     /// Losses, gains, rejections and warnings. They come first, because the list may be cut.
     notable: Vec<String>,
@@ -42,7 +44,7 @@ impl RunReport {
                 "users: {} created, {} updated, {} unchanged, {} losing access; rejected entries: {}",
                 self.created, self.updated, self.unchanged, self.losses, self.rejected
             ),
-            losses: self.losses,
+            losses: self.losses.saturating_add(self.held_back.try_into().unwrap_or(u32::MAX)),
             rejected: self.rejected,
             details: self.notable,
             ..SourceRun::default()

@@ -63,6 +63,9 @@ pub struct AuditLine {
     /// Number of earlier refused requests that have no audit log line of their own.
     #[serde(skip_serializing_if = "is_empty")]
     pub left_out: u64,
+    /// Whether the request needed no credentials, even if it succeeded. Not written.
+    #[serde(skip)]
+    pub is_anonymous: bool,
 }
 
 #[derive(Serialize)]
@@ -87,6 +90,11 @@ impl AuditLine {
     /// Sets the reason in the audit log line why the request failed, cut to the maximum length.
     pub fn set_reason(&mut self, why: &str) {
         self.reason = why.chars().take(REASON_MAX).collect();
+    }
+
+    /// Whether a client without any permissions can cause such lines at will.
+    pub(super) fn can_flood(&self) -> bool {
+        self.is_anonymous || self.outcome == AuditedRequestOutcome::Refused
     }
 
     /// Encodes the audit log line as JSON with a newline at the end.

@@ -17,6 +17,8 @@ use super::{AuditLogDestination, PATIENCE};
 const SYSLOG_SOCKET: &str = "/dev/log";
 /// Syslog priority of audit log lines: facility `authpriv`, severity `info`.
 const SYSLOG_PRIORITY: u8 = 10 * 8 + 6;
+/// Denied requests get one in this many bytes of a file, and of the limit for their own files.
+const DENIED_SHARE: u64 = 4;
 
 pub(super) enum AuditLineSink {
     File(AuditLogFile),
@@ -46,6 +48,29 @@ impl AuditLineSink {
         Ok(Self::Syslog { socket, path })
     }
 
+    /// Counts the line of a denied request. Returns false if such lines have used up their share of
+    /// the current file.
+    pub(super) fn admit_denial(&mut self, bytes: usize) -> bool {
+        let Self::File(file) = self else {
+            return true;
+        };
+        file.denied_bytes += bytes as u64;
+        file.bytes_max
+            .is_none_or(|bytes_max| file.denied_bytes <= bytes_max / 2 / DENIED_SHARE)
+    }
+
+    /// Writes the lines that were not admitted, and removes them from the buffer.
+    pub(super) fn write_overflow(&self, lines: &mut Vec<u8>) -> io::Result<()> {
+        match self {
+            Self::File(file) if !lines.is_empty() => {
+                let bytes_max = file.bytes_max.map(|bytes_max| bytes_max / DENIED_SHARE);
+                AuditLogFile::open(&file.path.with_added_extension("denied"), bytes_max)?
+                    .write(lines)
+            }
+            Self::File(_) | Self::Syslog { .. } => Ok(()),
+        }
+    }
+
     /// Writes audit log lines to their destination, and removes the written lines from the buffer.
     pub(super) fn write(&mut self, lines: &mut Vec<u8>) -> io::Result<()> {
         match self {
@@ -72,6 +97,8 @@ pub(super) struct AuditLogFile {
     torn: bool,
     /// Limit for this file and its predecessor together.
     bytes_max: Option<u64>,
+    /// Size of the lines of denied requests since this file was opened.
+    denied_bytes: u64,
 }
 
 impl AuditLogFile {
@@ -89,6 +116,7 @@ impl AuditLogFile {
             file,
             torn: last != [b'\n'],
             bytes_max,
+            denied_bytes: 0,
         })
     }
 

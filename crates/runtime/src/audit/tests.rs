@@ -61,6 +61,36 @@ async fn lines_continue_in_a_new_file_after_log_rotation() {
 }
 
 #[tokio::test]
+async fn a_flood_of_denied_requests_pushes_out_no_other_line() {
+    const BYTES_MAX: u64 = 8_000;
+    let dir = tempfile::tempdir().expect("a directory");
+    let path = dir.path().join("audit.log");
+    let to = AuditLogDestination::File(path.clone());
+    let audit = AuditLineQueue::start(&to, Some(BYTES_MAX), "n1", Arc::new(SystemClock), metrics());
+    let audit = audit.expect("started");
+    audit.write(line(0)).await;
+    for id in 1..=200 {
+        let denied = AuditLine {
+            outcome: AuditedRequestOutcome::Refused,
+            ..line(id)
+        };
+        audit.write(denied).await;
+    }
+    audit.write(line(201)).await;
+
+    let kept = ids(&path);
+    assert_eq!(kept[..2], ["0", "1"]);
+    assert_eq!(kept.last().expect("a line"), "201");
+    let overflow = ids(&dir.path().join("audit.log.denied"));
+    assert_eq!(overflow.last().expect("a line"), "200");
+    let files = fs::read_dir(dir.path()).expect("listed").flatten();
+    let bytes: u64 = files
+        .map(|file| file.metadata().expect("a file").len())
+        .sum();
+    assert!(bytes < BYTES_MAX / 2, "{bytes}");
+}
+
+#[tokio::test]
 async fn a_full_disk_delays_no_request_and_lines_are_written_later() {
     let dir = tempfile::tempdir().expect("a directory");
     let path = dir.path().join("audit.log");

@@ -198,7 +198,7 @@ fn only_an_encrypted_backup_contains_the_cluster_secret() {
         };
         assert_eq!(secrets(), Vec::from_iter(expected));
         // `quorid recover` rewrites the data directory, but must keep the cluster secrets.
-        recover(&data, false, None).expect("recovered");
+        recover(&data, false, Time(0)).expect("recovered");
         assert_eq!(secrets(), Vec::from_iter(expected));
     }
 }

@@ -11,9 +11,7 @@ use quorid_net::{
     tls::{PublicCertPaths, ServerTlsFilePaths},
 };
 use quorid_outbound::mail::{INVITATIONS_PER_MINUTE_MAX, MailSettings};
-use quorid_passwords::{
-    ITERATIONS_MAX, MEMORY_KIB_MAX, NIST_LENGTH_MIN, PARALLELISM_MAX, PasswordSettings,
-};
+use quorid_passwords::{ITERATIONS_MAX, MEMORY_KIB_MAX, PARALLELISM_MAX, PasswordSettings};
 use quorid_runtime::traces::TraceExportSettings;
 
 use super::{
@@ -371,12 +369,6 @@ pub(super) fn password(
     memory_bytes: u64,
 ) -> Result<PasswordSettings, ServerConfigError> {
     let preset = PasswordSettings::for_cores(cores());
-    let nist = flags.nist.unwrap_or(preset.nist);
-    let (length_default, length_lowest) = if nist {
-        (NIST_LENGTH_MIN, NIST_LENGTH_MIN)
-    } else {
-        (preset.length_min, 1)
-    };
     let memory_kib = flags.memory_kib.unwrap_or(preset.memory_kib);
     let server_memory_kib = u32::try_from(memory_bytes / 1024).unwrap_or(u32::MAX);
     let affordable_threads = (server_memory_kib / 4 / memory_kib.max(1)).max(1) as usize;
@@ -389,19 +381,20 @@ pub(super) fn password(
             .threads
             .unwrap_or(preset.threads.min(affordable_threads)),
         queue: flags.queue.unwrap_or(preset.queue),
-        length_min: flags.length_min.unwrap_or(length_default),
-        nist,
+        length_min: flags.length_min,
         shared_networks: parse_all("password.shared_networks", &flags.shared_networks)?,
     };
     let (lanes, memory) = (settings.parallelism, settings.memory_kib);
     within("password.parallelism", lanes, 1..=PARALLELISM_MAX)?;
     // Argon2 needs at least eight blocks of 1 KiB for each lane (degree of parallelism).
     within("password.memory_kib", memory, 8 * lanes..=MEMORY_KIB_MAX)?;
-    let (iterations, length_min) = (settings.iterations, settings.length_min);
+    let iterations = settings.iterations;
     within("password.iterations", iterations, 1..=ITERATIONS_MAX)?;
     within("password.threads", settings.threads, 1..=256)?;
     within("password.queue", settings.queue, 0..=65_536)?;
-    within("password.length_min", length_min, length_lowest..=64)?;
+    if let Some(length_min) = settings.length_min {
+        within("password.length_min", length_min, 1..=64)?;
+    }
     Ok(settings)
 }
 
@@ -428,12 +421,7 @@ pub(super) fn backup(
     if flags == BackupConfigSection::default() && fallback.backup_directory.is_none() {
         return Ok(None);
     }
-    let mut fallback_recipients =
-        parse_all("fallback.backup_recipients", &fallback.backup_recipients)?;
-    // Whoever names a directory may not know the key that `quorid init` has shown.
-    if flags.directory.is_some() {
-        fallback_recipients.clear();
-    }
+    let fallback_recipients = parse_all("fallback.backup_recipients", &fallback.backup_recipients)?;
     let bounded =
         |key, value: Option<u32>, max| value.map(|value| within(key, value, 1..=max)).transpose();
     let directory = flags

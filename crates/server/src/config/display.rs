@@ -55,9 +55,6 @@ impl fmt::Display for ValidatedServerConfig {
         if let Some(http) = &self.http {
             writeln!(f, "http_listen = {}", quoted(&http.listen))?;
             writeln!(f, "http_proxies = {}", list(&http.proxies))?;
-            if self.http_public {
-                lines!(f, self => http_public);
-            }
         }
         lines!(f, self => server_threads);
         lines!(f, self => cache_bytes, log_cache_bytes);
@@ -148,7 +145,9 @@ impl fmt::Display for ValidatedServerConfig {
         }
         writeln!(f, "\n[password]")?;
         lines!(f, self.password => memory_kib, iterations, parallelism, threads, queue);
-        lines!(f, self.password => length_min, nist);
+        if let Some(length_min) = self.password.length_min {
+            writeln!(f, "length_min = {length_min}")?;
+        }
         write!(
             f,
             "shared_networks = {}",
@@ -158,10 +157,7 @@ impl fmt::Display for ValidatedServerConfig {
             return Ok(());
         };
         writeln!(f, "\n\n[backup]")?;
-        // As a setting of this table, the fallback's directory would lose the fallback's recipients.
-        if backup.fallback_recipients.is_empty() {
-            writeln!(f, "directory = {}", path(&backup.directory))?;
-        }
+        writeln!(f, "directory = {}", path(&backup.directory))?;
         for (key, value) in [
             ("every_minutes", backup.every_minutes),
             ("keep", backup.keep),
@@ -187,6 +183,7 @@ impl fmt::Display for FallbackConfigSection {
                 self.backup_recipients.as_deref().map(list),
             ),
             ("audit_log", path(&self.audit_log)),
+            ("defaults", self.defaults.as_ref().map(ToString::to_string)),
         ] {
             if let Some(value) = value {
                 writeln!(f, "{key} = {value}")?;

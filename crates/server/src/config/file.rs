@@ -203,7 +203,6 @@ mod tests {
             proxy_protocol_from = ["10.0.0.5"]
             http_listen = "127.0.0.1:7480"
             http_proxies = ["127.0.0.1"]
-            http_public = true
             server_threads = 10
             cache_bytes = 8
             log_cache_bytes = 9

@@ -231,9 +231,6 @@ settings! {
         /// with commas [default: 127.0.0.0/8, ::1]
         #[arg(long, with_env(), value_name = "NETWORK", value_delimiter = ',')]
         pub http_proxies: Option<Vec<String>>,
-        /// Do not serve metrics or gRPC on --http-listen; for proxies that forward every path
-        #[arg(long, with_env(), optional_bool())]
-        pub http_public: Option<bool>,
         /// Number of server threads. One handles replication; the others, if any, serve clients
         /// [default: one per core, up to 8]
         #[arg(long, with_env(), value_name = "N")]
@@ -349,13 +346,9 @@ settings! {
         /// [default: 64]
         #[arg(long, in_table("password"), value_name = "N")]
         pub queue: Option<usize>,
-        /// Minimum length of a new password, in characters [default: 8, or 15 with --password-nist]
+        /// Minimum length of every new password, in characters [default: 15, or 8 for users with MFA]
         #[arg(long, in_table("password"), value_name = "N")]
         pub length_min: Option<usize>,
-        /// Follow NIST SP 800-63B-4: new passwords must have at least 15 characters, and must not
-        /// be a repetition, a sequence or a common word with digits [default: false]
-        #[arg(long, in_table("password"), optional_bool())]
-        pub nist: Option<bool>,
         /// Networks where many users log in from the same IP address, such as proxies and web apps.
         /// Failed logins from these networks are not counted by IP address alone; repeat the flag,
         /// or separate with commas [default: none]
@@ -495,15 +488,15 @@ settings! {
         /// Directory for scheduled backups, unless --backup-directory is given
         #[arg(long, in_table("fallback"), value_name = "DIR")]
         pub backup_directory: Option<PathBuf>,
-        /// Public keys for encrypting the backups in --fallback-backup-directory; used only if none
-        /// are set cluster-wide or with --backup-recipients
+        /// Public keys for encrypting scheduled backups; used only if none are set cluster-wide or
+        /// with --backup-recipients
         #[arg(long, in_table("fallback"), value_name = "AGE1...", value_delimiter = ',')]
         pub backup_recipients: Option<Vec<String>>,
         /// File for the audit log, unless --audit-log is given
         #[arg(long, in_table("fallback"), id = "fallback.audit_log", value_name = "FILE")]
         pub audit_log: Option<PathBuf>,
-        /// Keep scheduled backups and an audit log in the data directory, as `quorid init` does in a
-        /// container
+        /// Keep scheduled backups and an audit log in the data directory, unless they have other
+        /// locations [default: true]
         #[arg(long, in_table("fallback"), optional_bool())]
         pub defaults: Option<bool>,
     }

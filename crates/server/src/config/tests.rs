@@ -79,6 +79,19 @@ fn missing_settings_have_the_documented_default() {
 }
 
 #[test]
+fn backups_and_an_audit_log_are_kept_unless_turned_off() {
+    let config = trio_and(&[]).expect("valid");
+    let audit_log = AuditLogDestination::File(config.data_dir.join("audit.log"));
+    assert_eq!(config.audit_log, Some(audit_log));
+    let backup = config.backup.expect("scheduled backups");
+    assert_eq!(backup.directory, config.data_dir.join("backups"));
+
+    let config = trio_and(&["--fallback-defaults=false"]).expect("valid");
+    assert!(config.backup.is_none() && config.audit_log.is_none());
+    assert!(config.to_string().contains("defaults = false"));
+}
+
+#[test]
 fn a_flag_wins_over_the_file_and_the_file_over_the_default() {
     let dir = tempfile::tempdir().expect("directory");
     let path = dir.path().join("quorid.toml");
@@ -127,7 +140,6 @@ fn the_printed_settings_can_be_loaded_again() {
         "--mail-client-secret-file=/secret",
         "--mail-scope=a b",
         "--http-listen=127.0.0.1:7480",
-        "--http-public",
         "--url=https://id.example.org",
         "-v",
     ])
@@ -209,10 +221,7 @@ fn errors_name_the_key_and_the_reason() {
         ),
         (&["--checkpoint-interval-ms=1"], "between 10 and 60000"),
         (&["--password-memory-kib=1"], "`password.memory_kib`"),
-        (
-            &["--password-nist", "--password-length-min=14"],
-            "`password.length_min`",
-        ),
+        (&["--password-length-min=65"], "`password.length_min`"),
         (
             &["--password-iterations=99"],
             "`password.iterations`: 99 is out of range",

@@ -19,8 +19,8 @@ use quorid_storage::{
 };
 
 use super::{
-    BackupRestoreError, BackupRestoreSummary, LOOKING, RestoreOptions, check_no_server,
-    check_server, install, open_state, taken,
+    BackupRestoreError, BackupRestoreSummary, LOOKING, LaterRevocations, RestoreOptions,
+    check_no_server, check_server, install, open_state, taken,
 };
 use crate::backup::{
     BackupDecryptionKeys, BackupFileError, BackupReader, VerifiedBackupSummary,
@@ -56,6 +56,8 @@ pub enum Progress<'a> {
     Skipped(&'a Made, &'a BackupFileError),
     /// The state has reached this point.
     Replayed(Point),
+    /// The target is reached, and the rest of the archive is searched for revocations.
+    ReadingRest,
 }
 
 /// Reason why a rebuild has not reached its target.
@@ -91,6 +93,8 @@ pub struct Rebuilt {
     pub summary: VerifiedBackupSummary,
     /// The backup from which the replay began.
     pub base: Made,
+    /// What the archive revokes after the restored point.
+    pub later: LaterRevocations,
     scratch: Scratch,
 }
 
@@ -141,24 +145,46 @@ impl Rebuild<'_> {
         }
         let (scratch, state) = Scratch::open(directory)?;
         let (base, head) = self.load_best(&state)?;
-        let point = Point {
-            revision: head.revision,
-            time: Time(head.time_ms),
-        };
-        let mut replay = Replay {
-            state: &state,
-            head,
-            point,
-            verified: point,
-            unwritten_bytes: 0,
-        };
+        let mut replay = Replay::new(&state, head);
         self.replay(&mut replay)?;
         let summary = replay.finish().map_err(BackupRestoreError::Fault)?;
+        let mut later = LaterRevocations::default();
+        if summary.head.revision < end.revision {
+            later = self.later_revocations(&state, &directory.join(FOLDER))?;
+        }
         Ok(Rebuilt {
             summary,
             base: base.clone(),
+            later,
             scratch,
         })
+    }
+
+    /// Rebuilds the latest state too, inside `folder`, and compares it with the restored one. A gap
+    /// is no error here, because it may be the reason for the earlier target.
+    fn later_revocations(
+        &self,
+        restored: &DirectoryStore,
+        folder: &Path,
+    ) -> Result<LaterRevocations, BackupRestoreError> {
+        (self.progress)(Progress::ReadingRest);
+        let latest = Rebuild {
+            until: Until::Latest,
+            progress: &|_| {},
+            ..*self
+        };
+        let (_scratch, state) = Scratch::open(folder)?;
+        let replayed = latest
+            .load_best(&state)
+            .and_then(|(_, head)| latest.replay(&mut Replay::new(&state, head)));
+        let restored = restored.read()?;
+        let later = state.read()?;
+        let mut found = LaterRevocations::default();
+        if later.revision()? > restored.revision()? {
+            found = LaterRevocations::between(&restored, &later, later.last_time()?)?;
+        }
+        found.gap = replayed.err().map(|error| error.to_string());
+        Ok(found)
     }
 
     /// Loads the newest usable backup that is not past the target.
@@ -324,7 +350,21 @@ fn misnamed() -> BackupFileError {
     BackupFileError::Damaged("its content does not match its name".to_owned())
 }
 
-impl Replay<'_> {
+impl<'a> Replay<'a> {
+    fn new(state: &'a DirectoryStore, head: BackupHead) -> Self {
+        let point = Point {
+            revision: head.revision,
+            time: Time(head.time_ms),
+        };
+        Self {
+            state,
+            head,
+            point,
+            verified: point,
+            unwritten_bytes: 0,
+        }
+    }
+
     /// Applies the new entries of a segment. Returns true if the target is inside it.
     fn apply(&mut self, segment: &Segment, until: Until) -> Result<bool, RebuildError> {
         let new = segment
@@ -517,7 +557,7 @@ impl Rebuilt {
             server,
             options,
             &self.summary,
-            |_| Ok(()),
+            |state| Ok(self.later.repeat(state)?),
         )
     }
 }

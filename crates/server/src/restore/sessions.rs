@@ -4,7 +4,7 @@
 
 use std::collections::BTreeSet;
 
-use quorid_directory::{Time, end_sessions};
+use quorid_directory::{Remedy, Time};
 use quorid_state::DirectoryStore;
 use quorid_storage::Fault;
 
@@ -22,7 +22,7 @@ pub(crate) fn end_all(state: &DirectoryStore, now: Time) -> Result<(), Fault> {
         let accounts: BTreeSet<_> = tokens.iter().map(|token| token.account).collect();
         state.write(|batch| {
             for account in &accounts {
-                for event in end_sessions(&*batch, now, account)? {
+                for event in Remedy::Restored.apply(&*batch, now, account, None)? {
                     batch.record(&event)?;
                 }
             }

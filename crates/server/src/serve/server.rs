@@ -325,8 +325,7 @@ impl RunningServer {
             config.sso,
             config.language,
         ));
-        let router = || routes::router(&frontend, &web);
-        door.open(router());
+        door.open(routes::router(&frontend, &web));
         // The LDAP and reverse proxy ports open last, when the server can answer requests. Their
         // clients try the next server if a port is closed, but not if it does not respond.
         let mut other_ports = match &config.ldap {
@@ -337,11 +336,7 @@ impl RunningServer {
             None => Vec::new(),
         };
         if let Some(settings) = config.http.clone() {
-            let router = if config.http_public {
-                routes::public_router(&frontend, &web)
-            } else {
-                router()
-            };
+            let router = routes::public_router(&frontend, &web);
             other_ports.push(ports.open_http(settings, router).await?);
         }
         let public_ports = PublicPortTask {

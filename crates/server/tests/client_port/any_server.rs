@@ -38,7 +38,7 @@ fn creation(login_name: &str) -> CreateAccountRequest {
             real_name: "Somebody".to_owned(),
             ..Account::default()
         }),
-        password: "open sesame".to_owned(),
+        password: "open millet".to_owned(),
         ..CreateAccountRequest::default()
     }
 }
@@ -110,7 +110,7 @@ async fn accounts_are_changed_and_read_at_servers_that_do_not_lead() {
 
     // A client without a certificate can log in at every server.
     let mut ana = accounts(&follower.connect_without_certificate().await);
-    let right = ana.check_password(guess("ana", "open sesame")).await;
+    let right = ana.check_password(guess("ana", "open millet")).await;
     right.expect("right");
     let renewed = UpdateAccountRequest {
         new_password: "open barley".to_owned(),
@@ -121,7 +121,7 @@ async fn accounts_are_changed_and_read_at_servers_that_do_not_lead() {
         ..titled("")
     };
     let renewed = ana
-        .update_account(with_login("ana:open sesame", renewed))
+        .update_account(with_login("ana:open millet", renewed))
         .await;
     renewed.expect("changed by the account itself");
     let mut ana = accounts(&other.connect_without_certificate().await);
@@ -133,7 +133,9 @@ async fn accounts_are_changed_and_read_at_servers_that_do_not_lead() {
         current_password: "open barley".to_owned(),
         ..DeleteAccountRequest::default()
     };
-    ana.delete_account(delete).await.expect("deleted");
+    let denied = refusal(ana.delete_account(delete.clone()).await);
+    assert_eq!(denied, (Code::PermissionDenied, "NOT_PERMITTED".to_owned()));
+    operator.delete_account(delete).await.expect("deleted");
     let gone = refusal(operator.get_account(look_up("ana")).await);
     assert_eq!(gone, (Code::NotFound, "ACCOUNT_NOT_FOUND".to_owned()));
 
@@ -305,7 +307,7 @@ async fn wrong_passwords_at_different_servers_are_counted_together() {
         }
         for server in &mut servers {
             let answer = server
-                .check_password(guess(login_name, "open sesame"))
+                .check_password(guess(login_name, "open millet"))
                 .await;
             let held_up = (Code::ResourceExhausted, "TOO_MANY_FAILURES".to_owned());
             assert_eq!(refusal(answer), held_up, "{login_name}");

@@ -75,7 +75,9 @@ async fn the_audit_log_has_the_actor_the_request_and_its_outcome() {
     let stranger = server.connect_without_certificate().await;
     let mut anyone = accounts(&stranger);
 
-    let made = operator.create_account(person("ana", "top secret")).await;
+    let made = operator
+        .create_account(person("ana", "my own secret"))
+        .await;
     made.expect("made");
     let expected = json!({
         "action": "create", "outcome": "done", "actor": "operator root", "kind": "account",
@@ -84,7 +86,7 @@ async fn the_audit_log_has_the_actor_the_request_and_its_outcome() {
     });
     assert_eq!(next(&mut audit, "create").await, expected);
 
-    for (password, outcome) in [("hidden guess", "refused"), ("top secret", "done")] {
+    for (password, outcome) in [("hidden guess", "refused"), ("my own secret", "done")] {
         let checked = anyone.check_password(check("ana", password)).await;
         assert_eq!(checked.is_ok(), outcome == "done");
         let expected = json!({
@@ -92,6 +94,11 @@ async fn the_audit_log_has_the_actor_the_request_and_its_outcome() {
         });
         assert_eq!(next(&mut audit, "login").await, expected);
     }
+
+    // The password was typed into the field for the username.
+    refusal(anyone.check_password(check("top-secret", "ana")).await);
+    let expected = json!({ "action": "login", "outcome": "refused" });
+    assert_eq!(next(&mut audit, "login").await, expected);
 
     let group = CreateGroupRequest {
         group: Some(Group {
@@ -103,7 +110,7 @@ async fn the_audit_log_has_the_actor_the_request_and_its_outcome() {
     let mut groups = GroupsClient::new(stranger);
     let (code, _) = refusal(
         groups
-            .create_group(with_login("ana:top secret", group))
+            .create_group(with_login("ana:my own secret", group))
             .await,
     );
     assert_eq!(code, Code::PermissionDenied);
@@ -128,7 +135,7 @@ async fn the_audit_log_has_the_actor_the_request_and_its_outcome() {
         ..UpdateAccountRequest::default()
     };
     let changed = anyone
-        .update_account(with_login("ana:top secret", titled))
+        .update_account(with_login("ana:my own secret", titled))
         .await;
     changed.expect("changed");
     let expected = json!({

@@ -212,7 +212,18 @@ async fn browsers_get_the_public_certificate_by_its_name_and_others_that_of_the_
             assert_eq!(trusted, expected, "{name} {protocols:?}");
         }
     }
-    let metrics = ask(PROXY, &server.http, "GET /metrics", &[], "").await;
+    let proxied = ask(PROXY, &server.http, "GET /metrics", &[], "").await;
+    assert!(proxied.starts_with("HTTP/1.1 404"), "{proxied}");
+    // For localhost, the client port presents the public certificate.
+    let stream = TcpStream::connect(server.address())
+        .await
+        .expect("connected");
+    let stream = shake_hands(stream, "n1.server.quorid", &[b"http/1.1"], &cluster).await;
+    let mut stream = stream.expect("a handshake");
+    let request = b"GET /metrics HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n";
+    stream.write_all(request).await.expect("sent");
+    let mut metrics = String::new();
+    stream.read_to_string(&mut metrics).await.expect("answered");
     let expires = "\nquorid_public_certificate_expires_timestamp_seconds ";
     let (_, expires) = metrics.split_once(expires).expect("a metric");
     assert!(!expires.starts_with('0'), "{metrics}");

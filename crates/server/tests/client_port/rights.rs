@@ -18,7 +18,7 @@ use tonic::{Code, Status, transport::Channel};
 use self::asking::{AuthorizationTestGrpcClient, TestGrpcCallMode};
 use crate::{
     last_logins::wait_for_logins,
-    support::{TestServer, accounts, refusal, revision, with_login},
+    support::{TestServer, accounts, change_setting, refusal, revision, with_login},
 };
 
 /// Types of callers in the tests of authorization: the letter in the tables, and the login if there
@@ -314,6 +314,8 @@ async fn every_call_is_allowed_as_in_the_table() {
     );
     fill(&operator).await;
     add_leaver(&operator).await;
+    // One of the calls sets up single sign-on.
+    change_setting(&operator, "roles_need_second_factor", Some(0)).await;
     let mut audit = server.audit();
     audit.new_ones(&operator).await;
     let ways = [TestGrpcCallMode::Single, TestGrpcCallMode::Streamed].into_iter();

@@ -153,7 +153,7 @@ fn has(whole: &Json, expected: &Json) -> bool {
     }
 }
 
-/// Creates the service account `okta` with the role to manage users. Its password is `open sesame`. Returns a token
+/// Creates the service account `okta` with the role to manage users. Its password is `open millet`. Returns a token
 /// of the account.
 async fn with_program(servers: &[TestServer]) -> String {
     let channel = servers[0].connect_as_operator().await;
@@ -163,7 +163,7 @@ async fn with_program(servers: &[TestServer]) -> String {
             kind: "service".to_owned(),
             ..Account::default()
         }),
-        password: "open sesame".to_owned(),
+        password: "open millet".to_owned(),
         ..CreateAccountRequest::default()
     };
     let created = accounts(&channel).create_account(program).await;
@@ -248,7 +248,7 @@ async fn okta_provisions_people_and_groups_at_any_server() {
 /// both users, and the group all with staff. Returns their ids.
 async fn filled(client: &mut ScimTestClient<'_>) -> [String; 4] {
     let ana = json!({
-        "userName": "ana", "displayName": "Ana Lima", "password": "open sesame", "externalId": "7",
+        "userName": "ana", "displayName": "Ana Lima", "password": "open millet", "externalId": "7",
         "emails": [{"value": "a@example.org"}, {"value": "ana@example.org", "primary": true}],
         "urn:ietf:params:scim:schemas:extension:quorid:2.0:User": {"posix_number": 70001},
     });
@@ -324,7 +324,7 @@ async fn filters_find_the_expected_resources_and_pages_have_all_of_them() {
     for (filter, kind) in [
         ("userName eq ana", "invalidFilter"),
         ("colour eq \"red\"", "invalidFilter"),
-        ("password eq \"open sesame\"", "invalidFilter"),
+        ("password eq \"open millet\"", "invalidFilter"),
     ] {
         let refused = client.get(&filtered("/Users", filter)).await;
         assert_eq!(

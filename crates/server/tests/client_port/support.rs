@@ -470,6 +470,7 @@ async fn start_server(
         },
         ..ServerSettings::default()
     };
+    settings.fallback.defaults = Some(false);
     change(&mut settings);
     let mut config = ValidatedServerConfig::from_settings(settings).expect("configuration");
     config.supports = supports;

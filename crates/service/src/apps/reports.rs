@@ -4,6 +4,7 @@
 //!
 //! A page token names a revision, so a later page is a report about the past, and no server keeps a view for it.
 
+mod counts;
 mod pages;
 
 use std::{
@@ -24,6 +25,7 @@ use quorid_state::ReadView;
 use quorid_storage::Fault;
 use tokio::time::Instant;
 
+pub use self::counts::Count;
 use crate::{
     AtRevision, Caller, ChangeRequest, CreateRequest, DirectoryService, ReadConsistency,
     ServiceError,
@@ -182,6 +184,22 @@ impl Reports<'_> {
             report.entries(account)
         })
         .await
+    }
+
+    /// Counts the accounts that [`entries`](Self::entries) lists for each of these apps and APIs.
+    pub async fn counts(
+        self,
+        caller: &Caller,
+        services: Vec<ObjectId>,
+    ) -> Result<Vec<Count>, ServiceError> {
+        let permissions = self.service.permissions();
+        permissions
+            .authorize(caller, Action::ReadHistory(None), WHAT)
+            .await?;
+        let counts = self.run(caller, false, move |view, setup, now| {
+            Ok::<_, ServiceError>(counts::read(view, setup, now, &services)?)
+        });
+        Ok(counts.await?.value)
     }
 
     /// Lists who has gained and lost access since a time.
@@ -347,12 +365,12 @@ impl Reports<'_> {
         }
     }
 
-    async fn run<T: Send + 'static>(
+    async fn run<T: Send + 'static, E: From<ServiceError> + From<Fault> + Send + 'static>(
         self,
         caller: &Caller,
         is_short: bool,
-        work: impl FnOnce(&ReadView, Setup, Time) -> Result<T, Error> + Send + 'static,
-    ) -> Result<AtRevision<T>, Error> {
+        work: impl FnOnce(&ReadView, Setup, Time) -> Result<T, E> + Send + 'static,
+    ) -> Result<AtRevision<T>, E> {
         let service = self.service;
         let queue = if is_short {
             &service.reports.short

@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 
 use quorid_directory::{
     Action, AttributeEdit, AttributeSyntax, Command, ObjectId, ObjectView as _, Operation,
-    PasswordAction, Principal, Role, Schema, WriteAccess, has_second_factor, roles_of,
+    PasswordAction, Principal, Role, Schema, WriteAccess, has_second_factor, roles_in_use,
 };
 use quorid_node::RaftNode;
 use quorid_runtime::access::AccessDenied;
@@ -24,8 +24,7 @@ pub(crate) fn usable_roles(
     view: &ReadView,
     principal: &Principal,
 ) -> Result<BTreeSet<Role>, Fault> {
-    let roles = principal.account().map(|id| roles_of(view, &id));
-    let mut roles = roles.transpose()?.unwrap_or_default();
+    let mut roles = roles_in_use(view, principal)?;
     if !roles.is_empty() && owner(caller, view, principal)?.is_some() {
         roles.clear();
     }

@@ -18,7 +18,7 @@ use tokio::time::Instant;
 
 use super::Authenticated;
 use super::login_names::is_name_of;
-use crate::{Authenticator, Caller, LoginCredentials, ServiceError};
+use crate::{Authenticator, Caller, LoginCredentials, LoginWay, ServiceError};
 
 /// Interval at which the use of the same access token is recorded again.
 const RECORD_INTERVAL: Duration = Duration::from_secs(300);
@@ -56,15 +56,18 @@ impl Authenticator<'_> {
         presented: &PresentedToken,
         purpose: TokenPurpose,
     ) -> Result<Authenticated, ServiceError> {
-        let verified = self.verify_token_and_account(
-            &self.service.node.read()?,
-            login_name,
-            presented,
-            purpose,
-        )?;
+        let view = self.service.node.read()?;
+        let verified = self.verify_token_and_account(&view, login_name, presented, purpose)?;
         let Some((token, account)) = verified else {
+            drop(view);
             return Err(self.reject_token(caller, presented).await);
         };
+        if token.lacks_required_mfa(&view)? {
+            let denial = AccessDenied::PasswordOnlyToken;
+            let factors = self.service.factors();
+            return Err(factors.deny_without_mfa(caller, &account, LoginWay::Token, denial));
+        }
+        drop(view);
         self.accept_token(caller, &token, &account)
     }
 

@@ -316,16 +316,28 @@ impl Factors<'_> {
         {
             return Ok(());
         }
-        let (way, failure) = (LoginWay::Password, LoginFailure::SecondFactorNeeded);
+        let denial = AccessDenied::SecondFactorNeeded;
+        Err(match self.service.node.read()?.object(id)? {
+            Some(account) => self.deny_without_mfa(caller, &account, LoginWay::Password, denial),
+            None => denial.into(),
+        })
+    }
+
+    /// Records that a valid password or token was denied because its user needs MFA.
+    pub(crate) fn deny_without_mfa(
+        self,
+        caller: &Caller,
+        user: &DirectoryObject,
+        way: LoginWay,
+        denial: AccessDenied,
+    ) -> ServiceError {
+        let failure = LoginFailure::SecondFactorNeeded;
         self.service
             .logins()
-            .failed(caller, Some(*id), way, failure);
-        let refusal = AccessDenied::SecondFactorNeeded;
-        if let Some(account) = self.service.node.read()?.object(id)? {
-            self.service
-                .audit()
-                .record_denied_login(caller, &account, &refusal.to_string());
-        }
-        Err(refusal.into())
+            .failed(caller, Some(user.id), way, failure);
+        self.service
+            .audit()
+            .record_denied_login(caller, user, &denial.to_string());
+        denial.into()
     }
 }

@@ -1,17 +1,16 @@
 //! Checks an account's password for a client, and hashes new passwords.
 
 use quorid_directory::{
-    AttributeEdit, AttributeValue, ClearTextPassword, DirectoryObject, LOGIN_NAME, ObjectSelector,
-    ObjectView as _, PlantedBug, Principal, REAL_NAME, StateView as _, StoredHash,
-    WeakPasswordReason, is_planted,
+    AttributeEdit, AttributeValue, ClearTextPassword, DirectoryObject, LOGIN_NAME, MAIL,
+    ObjectSelector, ObjectView as _, PasswordContext, PlantedBug, Principal, REAL_NAME,
+    StateView as _, StoredHash, has_second_factor, is_planted,
 };
-use quorid_passwords::{PasswordHashPriority, Scope};
+use quorid_passwords::{PasswordHashPriority, PasswordHashingError, Scope};
 use quorid_runtime::access::AccessDenied;
 
 use crate::{
-    AtRevision, Caller, DirectoryService, FailedLoginCounts, Interface, ReadConsistency,
-    ServiceError, VisibleObject, authentication::guard::LoginAttempt,
-    permissions::visibility::Visibility,
+    AtRevision, Caller, DirectoryService, FailedLoginCounts, ReadConsistency, ServiceError,
+    VisibleObject, authentication::guard::LoginAttempt, permissions::visibility::Visibility,
 };
 
 /// The service's operations for checking, hashing and resetting passwords.
@@ -130,10 +129,12 @@ impl Passwords<'_> {
         self.state.passwords.in_flight()
     }
 
-    /// Minimum length of a new password at this server, in characters.
+    /// Minimum length of a new password for this account, or for a new one, in characters.
     #[must_use]
-    pub fn password_length_min(self) -> usize {
-        self.state.passwords.length_min()
+    pub fn length_min(self, account: Option<&DirectoryObject>) -> usize {
+        self.state
+            .passwords
+            .length_min(account.is_some_and(has_second_factor))
     }
 
     /// Checks that a new password is hard to guess, and hashes it. In a dry run, returns a placeholder for the hash.
@@ -144,7 +145,7 @@ impl Passwords<'_> {
         password: ClearTextPassword,
         present: Option<&DirectoryObject>,
         edits: &[AttributeEdit],
-    ) -> Result<(StoredHash, Option<WeakPasswordReason>), ServiceError> {
+    ) -> Result<StoredHash, ServiceError> {
         let names = |attribute| -> Vec<&str> {
             let edits = edits.iter().filter(|edit| edit.attribute == attribute);
             let new = edits.flat_map(|edit| edit.action.values());
@@ -153,22 +154,23 @@ impl Passwords<'_> {
                 .filter_map(AttributeValue::as_text)
                 .collect()
         };
-        let (logins, reals) = (names(LOGIN_NAME), names(REAL_NAME));
-        let weakness = self.state.passwords.check_strength(
-            &password,
-            &logins,
-            &reals,
-            caller.interface == Interface::Web,
-        )?;
+        let sso = self.service.node.read()?.sso_configuration()?;
+        let site_name = sso.map(|sso| sso.appearance.name).unwrap_or_default();
+        let context = PasswordContext {
+            usernames: names(LOGIN_NAME),
+            full_names: names(REAL_NAME),
+            emails: names(MAIL),
+            site_name: &site_name,
+        };
+        password
+            .check_strength(self.length_min(present), &context)
+            .map_err(PasswordHashingError::Weak)?;
         if caller.dry_run {
-            return Ok((self.state.passwords.placeholder(), weakness));
+            return Ok(self.state.passwords.placeholder());
         }
         let priority = PasswordHashPriority::at(&caller.address);
-        let account = logins.join(" ");
+        let account = context.usernames.join(" ");
         let scope = caller.scope(account.as_bytes());
-        Ok((
-            self.state.passwords.hash(password, priority, scope).await?,
-            weakness,
-        ))
+        Ok(self.state.passwords.hash(password, priority, scope).await?)
     }
 }

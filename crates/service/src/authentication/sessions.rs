@@ -210,64 +210,21 @@ impl Sessions<'_> {
         Ok(sessions)
     }
 
-    /// Ends all web console sessions of the user, the current one last.
-    pub async fn revoke_own(self, caller: &Caller) -> Result<(), ServiceError> {
-        let principal = self.service.authenticator().authenticate(caller).await?;
-        let account = principal.account().ok_or(AccessDenied::LoginNeeded)?;
-        self.revoke_each(caller, &account, |token| {
-            token.purpose == TokenPurpose::Session
-        })
-        .await
-    }
-
-    /// Ends all sessions of an account and the access of all its apps, which get logout notices, and forgets its
-    /// remembered devices. Tokens of programs stay. For the account itself, and for those who may set its password.
-    pub async fn revoke_all(self, caller: &Caller, account: &ObjectId) -> Result<(), ServiceError> {
-        self.service
-            .permissions()
-            .refresh_permissions(caller)
-            .await?;
-        let named = ObjectSelector::AccountId(*account);
-        let principal = self
-            .service
-            .tokens()
-            .authorize_revocation(caller, &TokenSelector::AllOfAccount(named))
-            .await?;
-        // The grants come last, because a session can create new ones until it has ended.
-        if principal.account() != Some(*account) {
-            self.revoke_each(caller, account, |token| {
-                token.purpose == TokenPurpose::Session
-            })
-            .await?;
-        }
-        self.revoke_each(caller, account, |token| {
-            [TokenPurpose::Session, TokenPurpose::RememberedDevice].contains(&token.purpose)
-                || token.grant.is_some() && !token.is_ended_grant()
-        })
-        .await
-    }
-
-    /// Revokes the selected tokens of an account, the client's own one last. Sessions that have timed out are ended too,
-    /// because their apps may still be open.
-    async fn revoke_each(
+    /// Finds all sessions of an account like [`stored_session`](Self::stored_session).
+    pub(crate) fn stored_sessions(
         self,
-        caller: &Caller,
         account: &ObjectId,
-        is_selected: fn(&AccountToken) -> bool,
-    ) -> Result<(), ServiceError> {
-        let own = match &caller.login {
-            Some(LoginCredentials::Token { token, .. }) => Some(token.id),
-            Some(LoginCredentials::Password { .. } | LoginCredentials::Verified { .. }) | None => {
-                None
-            }
-        };
-        let mut tokens = self.service.node.read()?.tokens_of(account)?;
-        tokens.retain(is_selected);
-        tokens.sort_by_key(|token| Some(token.id) == own);
-        for token in tokens {
-            self.revoke(caller, token.id).await?;
-        }
-        self.service.await_settled().await;
+    ) -> Result<Vec<AccountToken>, ServiceError> {
+        let mut tokens = self.service.node.read()?.tokens_at(account, None)?;
+        tokens.retain(|token| token.purpose == TokenPurpose::Session);
+        Ok(tokens)
+    }
+
+    /// Revokes all sessions, app logins, tokens and links of a user. For the user, and for those
+    /// who may set the password.
+    pub async fn revoke_all(self, caller: &Caller, account: &ObjectId) -> Result<(), ServiceError> {
+        let all = TokenSelector::AllOfAccount(ObjectSelector::AccountId(*account));
+        self.service.tokens().revoke(caller, all, None).await?;
         Ok(())
     }
 

@@ -16,8 +16,8 @@ use parking_lot::Mutex;
 use quorid_directory::{
     Action, AttributeEdit, ChangeAuthor, ChangeMetadata, Command, DirectoryObject, Effect,
     GROUP_NAME, GroupMemberEdits, HashChange, ImportedAccount, ImportedCredentials, LOGIN_NAME,
-    ObjectKind, ObjectSelector, ObjectView as _, Operation, Principal, Rejection, Schema,
-    SourceStep, TokenPurpose, TokenSelector, provisioning::Control,
+    LoginName, ObjectKind, ObjectSelector, ObjectView as _, Operation, Principal, Rejection,
+    Schema, SourceStep, TokenPurpose, TokenSelector, provisioning::Control,
 };
 use quorid_node::{MembershipError, ServerUnavailable};
 use quorid_runtime::{
@@ -183,8 +183,8 @@ impl Audit<'_> {
                 _ if !line.actor.is_empty() => {}
                 (Some(name), _) => line.actor = ChangeAuthor::Operator(name.clone()).to_string(),
                 (None, Some(login)) => {
-                    let login_name = login.login_name().map(ToString::to_string);
-                    line.actor_login_name = login_name.unwrap_or_default();
+                    let login_name = login.login_name().filter(|name| self.is_known(name));
+                    line.actor_login_name = login_name.map(ToString::to_string).unwrap_or_default();
                     match login {
                         LoginCredentials::Token { token, .. } => line.token = token.id.to_string(),
                         LoginCredentials::Verified {
@@ -205,6 +205,13 @@ impl Audit<'_> {
             audit.add(line);
         }
         answer
+    }
+
+    /// Whether an account has this username. Any other text may be a mistyped password.
+    fn is_known(self, name: &LoginName) -> bool {
+        let selector = ObjectSelector::LoginName(name.clone());
+        let view = self.service.node.read();
+        view.is_ok_and(|view| matches!(selector.find_in(&view, |id| view.object(id)), Ok(Ok(_))))
     }
 
     /// Counts a line that anybody can cause. Returns none if there were too many in this second, and otherwise the number
@@ -719,11 +726,14 @@ fn outcome(error: &ServiceError) -> AuditedRequestOutcome {
 fn is_by_rights(error: &ServiceError) -> bool {
     matches!(
         error,
-        ServiceError::Denied(AccessDenied::OperatorNeeded { .. } | AccessDenied::BarePassword)
-            | ServiceError::Rejected {
-                rejection: Rejection::NotPermitted { .. } | Rejection::OutOfScope { .. },
-                ..
-            }
+        ServiceError::Denied(
+            AccessDenied::OperatorNeeded { .. }
+                | AccessDenied::BarePassword
+                | AccessDenied::OwnDeletion
+        ) | ServiceError::Rejected {
+            rejection: Rejection::NotPermitted { .. } | Rejection::OutOfScope { .. },
+            ..
+        }
     )
 }
 

@@ -107,7 +107,8 @@ impl DirectoryService {
                 .await?;
         }
         let command = self.command(&caller.address, principal, request, operation);
-        let allowed = bare_password::check_command(caller, &self.node, &command);
+        let allowed = bare_password::check_command(caller, &self.node, &command)
+            .and_then(|()| self.permissions().check_own_deletion(&command));
         if caller.dry_run {
             allowed?;
             self.read_barrier(caller).await?;

@@ -1,8 +1,9 @@
 //! Creates, changes, deletes and reads one account or group.
 
 use quorid_directory::{
-    Action, DirectoryObject, HashChange, LOGIN_NAME, ObjectId, ObjectKind, ObjectSelector,
-    Operation,
+    Action, AttributeEdit, DirectoryObject, HashChange, LOGIN_NAME, ObjectId, ObjectKind,
+    ObjectSelector, ObjectView as _, Operation, Principal, Rejection, Schema, SchemaViolation,
+    app::App, is_oauth_client,
 };
 use quorid_runtime::{access::AccessDenied, seams::BoxFuture};
 use quorid_state::ReadView;
@@ -58,7 +59,6 @@ impl<'a> Objects<'a> {
             self.service
                 .check_growth(caller, new.request, &operation)
                 .await?;
-            let mut weakness = None;
             if let (
                 Some(password),
                 Operation::Create {
@@ -66,24 +66,23 @@ impl<'a> Objects<'a> {
                 },
             ) = (new.password, &mut operation)
             {
-                let (hash, weak) = self
+                let hash = self
                     .service
                     .passwords()
                     .hash_new_password(caller, password, None, edits)
                     .await?;
-                (*verifier, weakness) = (Some(hash), weak);
+                *verifier = Some(hash);
             }
-            let created = if is_group {
+            if is_group {
                 self.service
                     .groups()
                     .propose_with_members(caller, principal, new.request, operation)
-                    .await?
+                    .await
             } else {
                 self.service
                     .propose(caller, principal, new.request, operation)
-                    .await?
-            };
-            Ok(created.map(|shown| VisibleObject { weakness, ..shown }))
+                    .await
+            }
         })
     }
 
@@ -130,7 +129,6 @@ impl<'a> Objects<'a> {
                     .passwords()
                     .check_may_supply_hashes(caller, &proven.principal)?;
             }
-            let mut weakness = None;
             // The password is hashed only after the client's right to change the account was checked,
             // because hashing is expensive.
             let verifier = match &change.password {
@@ -145,23 +143,57 @@ impl<'a> Objects<'a> {
                         present.as_ref(),
                         &change.edits,
                     );
-                    let (hash, weak) = hash.await?;
-                    weakness = weak;
-                    HashChange::Set(hash)
+                    HashChange::Set(hash.await?)
                 }
             };
+            let operation = || Operation::Change {
+                target: change.target.clone(),
+                expected_version: change.expected_version,
+                edits: change.edits.clone(),
+                verifier: verifier.clone(),
+                members: None,
+            };
+            if edits_app_option(&change.edits) {
+                self.check_app_options(caller, &proven.principal, operation())
+                    .await?;
+            }
             self.service
                 .permissions()
-                .propose_account_change(caller, &claim, proven.principal, || Operation::Change {
-                    target: change.target.clone(),
-                    expected_version: change.expected_version,
-                    edits: change.edits.clone(),
-                    verifier: verifier.clone(),
-                    members: None,
-                })
+                .propose_account_change(caller, &claim, proven.principal, operation)
                 .await
-                .map(|changed| changed.map(|shown| VisibleObject { weakness, ..shown }))
         })
+    }
+
+    /// Rejects a change that adds a contradiction to the options of an app.
+    async fn check_app_options(
+        self,
+        caller: &Caller,
+        principal: &Principal,
+        change: Operation,
+    ) -> Result<(), ServiceError> {
+        self.service.read_barrier(caller).await?;
+        let view = self.service.node.read()?;
+        let command = self
+            .service
+            .command(&caller.address, principal.clone(), None, change);
+        // The proposal meets any other rejection again.
+        let Some(after) = view.dry_run(&command)?.object.filter(is_oauth_client) else {
+            return Ok(());
+        };
+        let Some(before) = view.object(&after.id)? else {
+            return Ok(());
+        };
+        let added = App::parse(&after).added_violations(&App::parse(&before));
+        let Some(violation) = added.first() else {
+            return Ok(());
+        };
+        let rejection = Rejection::SchemaViolation {
+            attribute: view.schema().name(violation.option()),
+            violation: SchemaViolation::ConflictingOption {
+                reason: violation.describe(after.login_name()),
+            },
+        };
+        Err(ServiceError::rejected(rejection, view.revision()?))
     }
 
     /// Deletes an account or a group. Returns its last version.
@@ -270,4 +302,11 @@ pub(crate) fn find_existing(
         Ok(object) => Ok(object),
         Err(rejection) => Err(ServiceError::rejected(rejection, view.revision()?)),
     }
+}
+
+fn edits_app_option(edits: &[AttributeEdit]) -> bool {
+    edits
+        .iter()
+        .filter_map(|edit| Schema::builtin().by_number(edit.attribute))
+        .any(|row| row.kinds == ObjectKind::SERVICES)
 }

@@ -3,9 +3,8 @@
 use std::collections::BTreeSet;
 
 use quorid_directory::{
-    Action, AttributeEdit, AttributeNumber, DirectoryObject, EditAction, LOGIN_NAME, ObjectId,
-    ObjectView as _, PasswordAction, Principal, Role, TokenPurpose, WriteAccess, authorize,
-    roles_of,
+    Action, AttributeEdit, AttributeNumber, DirectoryObject, EditAction, LOGIN_NAME,
+    ObjectView as _, PasswordAction, Principal, TokenPurpose, WriteAccess, authorize,
 };
 
 use crate::{Caller, Permissions, ServiceError};
@@ -35,11 +34,6 @@ pub struct AllowedObjectActions {
 }
 
 impl Permissions<'_> {
-    /// Whether an account has the role `operator`.
-    pub fn is_operator(self, account: &ObjectId) -> Result<bool, ServiceError> {
-        Ok(roles_of(&self.service.node.read()?, account)?.contains(&Role::Operator))
-    }
-
     /// Returns the actions that a web console user may execute on an object. The state machine
     /// checks the rights again when an action is executed.
     pub async fn allowed_actions(
@@ -86,7 +80,8 @@ impl Permissions<'_> {
                 && may(Action::Change(object, &[], PasswordAction::Set))?.is_ok(),
             factors: !is_itself && may(Action::ChangeFactors(object))?.is_ok(),
             members: may(Action::ChangeMembers(object))?.is_ok(),
-            delete: may(Action::Delete(object))?.is_ok(),
+            delete: (!is_itself || self.service.access.anonymous_can_write())
+                && may(Action::Delete(object))?.is_ok(),
             history,
             logins: sessions || history && object.kind.is_account(),
             sessions,

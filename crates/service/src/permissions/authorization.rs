@@ -1,6 +1,9 @@
 //! Determines the principal of a requesting client, and checks its rights. No other module does this.
 
-use quorid_directory::{Action, ObjectId, ObjectView as _, Principal, Role, authorize, roles_of};
+use quorid_directory::{
+    Action, Command, DirectoryHistoryReader as _, ObjectChangeKind, ObjectId, ObjectView as _,
+    Operation, Principal, Role, StateView as _, authorize, roles_of,
+};
 use quorid_runtime::access::AccessDenied;
 use quorid_state::ReadView;
 
@@ -110,6 +113,41 @@ impl Permissions<'_> {
         authorize(view, self.service.clock.now(), principal, action)?
             .map_err(|rejection| ServiceError::rejected(rejection, revision))?;
         bare_password::check_action(caller, view, principal, action)
+    }
+
+    /// Denies a command by which an account deletes itself, unless the directory is open. The
+    /// replicated rules cannot, because the state does not have the access mode.
+    pub(crate) fn check_own_deletion(self, command: &Command) -> Result<(), ServiceError> {
+        let Some(own) = command.principal.account() else {
+            return Ok(());
+        };
+        if self.service.access.anonymous_can_write() {
+            return Ok(());
+        }
+        let deleted = if let Operation::Delete { target, .. } = &command.operation {
+            let found = self.service.node.read()?.find(target)?;
+            found.ok().map(|object| object.id)
+        } else if let Operation::Revert { revision } = command.operation {
+            let began = [ObjectChangeKind::Created, ObjectChangeKind::Restored];
+            let record = self.service.node.read()?.change(revision)?;
+            record
+                .filter(|record| began.contains(&record.done))
+                .map(|record| record.id)
+        } else {
+            None
+        };
+        // A retry only gets its first outcome again.
+        if deleted == Some(own)
+            && self
+                .service
+                .node
+                .read()?
+                .outcome(&command.request)?
+                .is_none()
+        {
+            return Err(AccessDenied::OwnDeletion.into());
+        }
+        Ok(())
     }
 
     /// Whether an account may change its own login name. Accounts with the operator role always

@@ -154,7 +154,6 @@ impl Visibility {
             schema: self.schema.clone(),
             referenced: Vec::new(),
             actors: [None, None],
-            weakness: None,
         }
     }
 

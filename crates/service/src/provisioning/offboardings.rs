@@ -1,70 +1,95 @@
 //! The offboardings that still have open tasks.
 //!
-//! Each user who has opened an app has a checklist, and no index lists those who have left. So the server reads all
-//! checklists once, and then follows the history of changes.
+//! No stored index lists them, because a task depends on the apps and on their answers. So each
+//! server keeps the departures in memory, and marks those that it has found to be complete.
+//!
+//! **Invariant:** a departure is skipped only while nothing that its tasks depend on has changed.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use quorid_directory::{
-    Action, ObjectId, ObjectKind, ObjectSelector, Revision, StateView as _, Time,
+    Action, DirectoryObject, ObjectId, ObjectSelector, Revision, StateView as _, Time,
 };
 use quorid_runtime::turns::{SEARCHES, turn};
-use quorid_state::ReadView;
-use quorid_storage::Fault;
 use tokio::sync::Mutex;
 
-use super::{Deliveries, Receipt};
+use super::{
+    Answer, Deliveries, Receipt,
+    receipt::{apps, apps_open_to_everybody},
+};
 use crate::{Caller, ServiceError};
 
-/// Number of the latest departures that are searched for open tasks.
-const DEPARTURES_MAX: usize = 100;
-/// Number of checklists or changes that one step reads.
+/// Maximum number of departures that one request examines.
+const EXAMINED_MAX: usize = 2_000;
+/// Number of departures that one step examines.
+const STEP_DEPARTURES: usize = 20;
+/// Number of checklists that one step reads.
 const STEP_ROWS: usize = 1_000;
+
+/// A position in the list: the time at which a user left, and the user.
+pub type OffboardingCursor = (Time, ObjectId);
+
+/// A page of the offboardings with open tasks.
+#[derive(Debug, Default)]
+pub struct Offboardings {
+    /// The users and their status, the latest departure first.
+    pub open: Vec<(ObjectId, Receipt)>,
+    /// The position after this page; `None` if no earlier offboarding has open tasks.
+    pub next: Option<OffboardingCursor>,
+}
 
 /// The users who had left when the list was last read.
 #[derive(Default)]
-pub(crate) struct KnownDepartures(Mutex<Option<Departures>>);
+pub(crate) struct KnownDepartures(Mutex<Departures>);
 
+#[derive(Default)]
 struct Departures {
-    revision: Revision,
+    /// `None` until the checklists have been read.
+    revision: Option<Revision>,
+    /// The versions of the services and receivers against which the departures were examined.
+    setup: Vec<(ObjectId, Revision)>,
     times: BTreeMap<ObjectId, Time>,
+    /// The departures that are not known to be complete.
+    candidates: BTreeSet<OffboardingCursor>,
 }
 
 impl Departures {
-    /// Applies the changes up to the revision of a view. Returns false if they are too many, or no longer stored.
-    fn advance(&mut self, view: &ReadView) -> Result<bool, Fault> {
-        let revision = view.revision()?;
-        if view.changes_floor()? > self.revision || revision < self.revision {
-            return Ok(false);
+    /// Has a user examined again. `left` is `None` for one who has not left.
+    fn update(&mut self, user: ObjectId, left: Option<Time>) {
+        if let Some(time) = self.times.remove(&user) {
+            self.candidates.remove(&(time, user));
         }
-        let (mut users, mut changes) = (Vec::new(), 0);
-        view.changes(self.revision, |_, record| {
-            let user = record.object().filter(|it| it.kind == ObjectKind::Person);
-            users.extend(user.map(|it| it.id));
-            changes += 1;
-            Ok(changes <= STEP_ROWS)
-        })?;
-        if changes > STEP_ROWS {
-            return Ok(false);
+        if let Some(time) = left {
+            self.times.insert(user, time);
+            self.candidates.insert((time, user));
         }
-        for id in users {
-            match view.checklist(&id)?.and_then(|list| list.departure) {
-                Some(departure) => self.times.insert(id, departure.time),
-                None => self.times.remove(&id),
-            };
+    }
+
+    /// Has all users examined again if the apps have changed.
+    fn set_setup(&mut self, setup: Vec<(ObjectId, Revision)>) {
+        if self.setup != setup {
+            self.setup = setup;
+            self.candidates = self.times.iter().map(|(id, time)| (*time, *id)).collect();
         }
-        self.revision = revision;
-        Ok(true)
+    }
+
+    fn before(&self, cursor: Option<OffboardingCursor>) -> Option<OffboardingCursor> {
+        match cursor {
+            Some(cursor) => self.candidates.range(..cursor).next_back().copied(),
+            None => self.candidates.last().copied(),
+        }
     }
 }
 
 impl Deliveries<'_> {
-    /// Returns up to `limit` receipts with open tasks among the last users who have left, the latest first. It asks no app.
+    /// Returns up to `limit` offboardings with open tasks that follow a position. It asks no app.
+    /// A page can have fewer although more follow.
     pub async fn open_offboardings(
         self,
         caller: &Caller,
+        mut cursor: Option<OffboardingCursor>,
         limit: usize,
-    ) -> Result<Vec<(ObjectId, Receipt)>, ServiceError> {
+    ) -> Result<Offboardings, ServiceError> {
         let permissions = self.service.permissions();
         permissions
             .authorize(
@@ -73,55 +98,111 @@ impl Deliveries<'_> {
                 "reading the deprovisioning status",
             )
             .await?;
-        let mut open = Vec::new();
-        for (_, id) in self.latest_departures(caller).await? {
-            if open.len() == limit {
+        let mut known = self.service.departures.0.lock().await;
+        self.catch_up(caller, &mut known).await?;
+        // The setup is read first, so that the next request notices a change in between.
+        known.set_setup(self.setup()?);
+        let open_apps = apps_open_to_everybody(&self.service.node.read()?)?;
+        let mut page = Offboardings::default();
+        let mut examined = 0;
+        while let Some(departure) = known.before(cursor) {
+            if page.open.len() == limit || examined == EXAMINED_MAX {
+                page.next = cursor;
                 break;
             }
-            let named = ObjectSelector::AccountId(id);
-            let (account, receipt, checklist) = match self.read_receipt(&named) {
-                // The user was purged.
-                Err(ServiceError::Rejected { .. }) => continue,
-                read => read?,
-            };
-            let mut receipt = receipt.value;
-            receipt.by_hand = self.by_hand(caller, &account, checklist).await?;
-            if receipt.open_tasks() > 0 {
-                open.push((id, receipt));
+            let (_, user) = departure;
+            match self.receipt_with_tasks(user, &open_apps)? {
+                Some(receipt) => page.open.push((user, receipt)),
+                None => {
+                    known.candidates.remove(&departure);
+                }
+            }
+            cursor = Some(departure);
+            examined += 1;
+            if examined % STEP_DEPARTURES == 0 {
+                turn(&SEARCHES, caller.source()).await;
             }
         }
-        Ok(open)
+        Ok(page)
     }
 
-    async fn latest_departures(
+    /// The status of a user; `None` if it has no open task.
+    fn receipt_with_tasks(
+        self,
+        user: ObjectId,
+        open_apps: &[DirectoryObject],
+    ) -> Result<Option<Receipt>, ServiceError> {
+        let (_, receipt, checklist) = match self.read_receipt(&ObjectSelector::AccountId(user)) {
+            // The user was purged.
+            Err(ServiceError::Rejected { .. }) => return Ok(None),
+            read => read?,
+        };
+        let mut receipt = receipt.value;
+        // Otherwise a new SCIM target would reopen the offboarding of everyone who ever left.
+        let unrelated = Answer::Unasked { is_unrelated: true };
+        receipt
+            .confirmations
+            .retain(|line| line.answer != unrelated);
+        receipt.by_hand = self.by_hand(open_apps, checklist)?;
+        Ok((receipt.open_tasks() > 0).then_some(receipt))
+    }
+
+    /// The versions of everything whose change can give tasks to many users at once.
+    fn setup(self) -> Result<Vec<(ObjectId, Revision)>, ServiceError> {
+        let view = self.service.node.read()?;
+        let mut setup: Vec<_> = apps(&view)?
+            .iter()
+            .map(|app| (app.id, app.version))
+            .collect();
+        for receiver in self.views(&view)? {
+            setup.push((receiver.app.id, receiver.app.version));
+            setup.push((receiver.app.id, receiver.receiver.version));
+        }
+        Ok(setup)
+    }
+
+    /// Applies the changes since the last request, or else reads all checklists.
+    async fn catch_up(self, caller: &Caller, known: &mut Departures) -> Result<(), ServiceError> {
+        // The next request applies the changes that are made meanwhile.
+        let view = self.service.node.read()?;
+        let revision = view.revision()?;
+        let touched = known.revision.and_then(|last| view.touched_after(last));
+        drop(view);
+        match touched {
+            Some(users) => self.read_departures_of(caller, users, known).await?,
+            None => *known = self.read_departures(caller).await?,
+        }
+        known.revision = Some(revision);
+        Ok(())
+    }
+
+    async fn read_departures_of(
         self,
         caller: &Caller,
-    ) -> Result<Vec<(Time, ObjectId)>, ServiceError> {
-        let mut known = self.service.departures.0.lock().await;
-        let is_current = match &mut *known {
-            Some(known) => known.advance(&self.service.node.read()?)?,
-            None => false,
-        };
-        if !is_current {
-            *known = Some(self.read_departures(caller).await?);
+        users: BTreeSet<ObjectId>,
+        known: &mut Departures,
+    ) -> Result<(), ServiceError> {
+        for (count, user) in (1..).zip(users) {
+            let checklist = self.service.node.read()?.checklist(&user)?;
+            known.update(user, checklist.and_then(|list| Some(list.departure?.time)));
+            if count % STEP_ROWS == 0 {
+                turn(&SEARCHES, caller.source()).await;
+            }
         }
-        let all = known.iter().flat_map(|known| &known.times);
-        let mut latest: Vec<_> = all.map(|(id, time)| (*time, *id)).collect();
-        latest.sort_unstable_by(|one, other| other.cmp(one));
-        latest.truncate(DEPARTURES_MAX);
-        Ok(latest)
+        Ok(())
     }
 
     async fn read_departures(self, caller: &Caller) -> Result<Departures, ServiceError> {
-        // Changes during the scan are applied again by the next call.
-        let revision = self.service.node.read()?.revision()?;
-        let (mut times, mut after) = (BTreeMap::new(), None);
+        let mut departures = Departures::default();
+        let mut after = None;
         loop {
             let (left, next) = self.service.node.read()?.departures(after, STEP_ROWS)?;
-            times.extend(left.into_iter().map(|(time, id)| (id, time)));
+            for (time, user) in left {
+                departures.update(user, Some(time));
+            }
             after = next;
             if after.is_none() {
-                return Ok(Departures { revision, times });
+                return Ok(departures);
             }
             turn(&SEARCHES, caller.source()).await;
         }

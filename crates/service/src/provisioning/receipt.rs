@@ -2,13 +2,14 @@
 //!
 //! A receipt follows from the replicated state alone, so a client that waits for one can go on at any server.
 
-use std::time::Duration;
+use std::{collections::BTreeSet, time::Duration};
 
 use quorid_directory::{
     Action, ChangeAuthor, DirectoryHistoryReader as _, DirectoryObject, FeatureLevel, LOGIN_NAME,
     LOGOUT_NOTICE_ADDRESS, ObjectId, ObjectKind, ObjectSelector, ObjectView as _, Operation,
-    RequestId, Revision, StateView as _, Time,
+    REDIRECT_URI, RequestId, Revision, StateView as _, Time,
     access::{OpenTo, open_to},
+    app::is_behind_proxy,
     is_app,
     provisioning::{
         Checklist, CopyState, Deprovisioning, Line, Pause, Protocol, Question, Step, Tick, has_left,
@@ -20,17 +21,17 @@ use quorid_storage::Fault;
 use tokio::time::{Instant, sleep};
 
 use super::{Deliveries, Error, ReceiverView, State};
-use crate::{AtRevision, Caller, ReadConsistency, ServiceError};
+use crate::{AtRevision, Caller, ServiceError};
 
 /// Longest time for which one request waits.
 const WAIT_MAX: Duration = Duration::from_secs(2);
 /// Shortest time between two readings. Each makes a busy server commit its batch.
 const PAUSE: Duration = Duration::from_millis(1);
-/// Maximum number of apps that are searched for those that are open to everybody.
-const APPS_MAX: usize = 1_000;
 const NO_ANSWER: &str = "it has not responded yet";
 const HIDDEN: &str = "it has reported an existing account for this user, but does not return that \
     account; deactivate the account in the app, and mark the app as done";
+const NOT_FOUND: &str = "the user had access, but searches find no account; some apps hide local \
+    accounts, so deactivate the account in the app, if one exists";
 
 /// The state of an account in all apps that it concerns.
 #[derive(Debug)]
@@ -67,12 +68,20 @@ pub struct Confirmation {
 pub enum Answer {
     /// It has confirmed. The text is a remark, or empty.
     Confirmed(String),
-    /// It was never known to have an account, and searches find none. The text is a remark.
-    NoAccountFound(String),
+    /// It was never known to have an account, and searches find none. That is no confirmation.
+    NoAccountFound {
+        /// A remark, or empty.
+        remark: String,
+        /// Whether the user has left and had access to the app, so that somebody must look there.
+        is_task: bool,
+    },
     /// It has not confirmed, but may still do so without anybody's help.
     Pending(String),
     /// It has not been asked since the account changed. [`Deliveries::receipt`] asks it.
-    Unasked,
+    Unasked {
+        /// Whether the user neither had access to the app, nor was ever sent to it.
+        is_unrelated: bool,
+    },
     /// It does not confirm until somebody acts.
     Open(String),
 }
@@ -91,9 +100,10 @@ impl Answer {
     #[must_use]
     pub fn obstacle(&self) -> Option<&str> {
         match self {
-            Self::Confirmed(_) | Self::NoAccountFound(_) => None,
+            Self::Confirmed(_) => None,
+            Self::NoAccountFound { is_task, .. } => is_task.then_some(NOT_FOUND),
             Self::Pending(why) | Self::Open(why) => Some(why),
-            Self::Unasked => Some(NO_ANSWER),
+            Self::Unasked { .. } => Some(NO_ANSWER),
         }
     }
 }
@@ -112,7 +122,13 @@ impl Confirmation {
     /// Whether waiting may close the line.
     #[must_use]
     pub fn is_pending(&self) -> bool {
-        self.tick.is_none() && matches!(self.answer, Answer::Pending(_) | Answer::Unasked)
+        self.tick.is_none() && matches!(self.answer, Answer::Pending(_) | Answer::Unasked { .. })
+    }
+
+    /// Whether no answer of the app can close the line.
+    #[must_use]
+    pub fn is_manual(&self) -> bool {
+        self.protocol.is_none() || matches!(self.answer, Answer::NoAccountFound { .. })
     }
 }
 
@@ -136,12 +152,12 @@ impl Deliveries<'_> {
             )
             .await?;
         let until = Instant::now() + wait.min(WAIT_MAX);
-        let (account, mut receipt, checklist) = loop {
+        let (mut receipt, checklist) = loop {
             let (account, receipt, checklist) = self.read_receipt(account)?;
             let lines = receipt.value.confirmations.iter();
             let unasked = lines.filter(|line| {
                 line.protocol == Some(Protocol::Scim)
-                    && (asks_anew || line.answer == Answer::Unasked)
+                    && (asks_anew || matches!(line.answer, Answer::Unasked { .. }))
             });
             let apps = Vec::from_iter(unasked.map(|line| line.app_id));
             let asked = self.ask(account.id, apps).await;
@@ -158,13 +174,14 @@ impl Deliveries<'_> {
                     .iter()
                     .any(Confirmation::is_pending)
             {
-                break (account, receipt, checklist);
+                break (receipt, checklist);
             }
             sleep(PAUSE).await;
             self.wait_beyond(receipt.revision, left).await?;
         };
         if receipt.value.has_left {
-            receipt.value.by_hand = self.by_hand(caller, &account, checklist).await?;
+            let open_apps = apps_open_to_everybody(&self.service.node.read()?)?;
+            receipt.value.by_hand = self.by_hand(&open_apps, checklist)?;
         }
         Ok(receipt)
     }
@@ -246,12 +263,19 @@ impl Deliveries<'_> {
             .fold(deleted.unwrap_or(account.version), Revision::max);
         let has_left = account.kind == ObjectKind::Person
             && (deleted.is_some() || has_left(&account, self.service.clock.now()));
-        let checklist = view.checklist(&account.id)?.unwrap_or_default();
+        let mut checklist = view.checklist(&account.id)?.unwrap_or_default();
+        // The user may have left before there were checklists.
+        if has_left && checklist.departure.is_none() {
+            checklist.add_present(&view, &account.id, self.service.clock.now())?;
+        }
         let mut confirmations = Vec::new();
         for receiver in self.views(&view)? {
             let protocol = receiver.receiver.id.protocol;
             let answer = match protocol {
-                Protocol::Scim => receiver.scim_answer(&account, &checklist)?,
+                Protocol::Scim => {
+                    let had_access = has_left && had_access(&view, &checklist, &receiver.app)?;
+                    receiver.scim_answer(&account, &checklist, had_access)?
+                }
                 Protocol::Webhook => receiver.webhook_answer(revision)?,
             };
             if let Some(answer) = answer {
@@ -276,31 +300,16 @@ impl Deliveries<'_> {
         Ok((account, AtRevision::read_from(&view, receipt)?, checklist))
     }
 
-    /// The apps that no receiver speaks for: those on the person's list, and those that were open to everybody when she left.
-    pub(super) async fn by_hand(
+    /// The lines for apps without a SCIM target: those on the user's checklist, and those among
+    /// `open_apps` that existed when the user left.
+    pub(super) fn by_hand(
         self,
-        caller: &Caller,
-        person: &DirectoryObject,
+        open_apps: &[DirectoryObject],
         mut checklist: Checklist,
     ) -> Result<Vec<Confirmation>, ServiceError> {
-        let reading = self
-            .service
-            .objects()
-            .reading(caller, ReadConsistency::Stale)
-            .await?;
-        let apps = reading.apps(APPS_MAX).await?;
-        let view = &reading.view;
-        let now = self.service.clock.now();
-        // She may have left before there were checklists.
-        if checklist.departure.is_none() {
-            checklist.add_present(view, &person.id, now)?;
-        }
-        let left = checklist.departure.map_or(now, |departure| departure.time);
-        for listed in apps {
-            if let Some(app) = view.object(&listed.app.id)?
-                && app.created.time <= left
-                && open_to(view, &app)? == OpenTo::Everybody
-            {
+        let view = &self.service.node.read()?;
+        for app in open_apps {
+            if existed_at_departure(&checklist, app) {
                 checklist.add(app.id);
             }
         }
@@ -312,17 +321,8 @@ impl Deliveries<'_> {
             if !app.text(Protocol::Scim.address()).is_empty() || !is_app(&app) {
                 continue;
             }
-            let advice = match (line.has_login, app.text(LOGOUT_NOTICE_ADDRESS).is_empty()) {
-                (true, true) => {
-                    "the user has logged in there; deactivate the account in the app, and revoke its sessions and \
-                     tokens"
-                }
-                (true, false) => {
-                    "the user has logged in there, and the app receives a back-channel logout; deactivate the account in the app"
-                }
-                (false, _) => {
-                    "the user had access, but no login is recorded; deactivate the account in the app, if one exists"
-                }
+            let Some(advice) = manual_step(&app, line) else {
+                continue;
             };
             lines.push(confirmation(
                 view,
@@ -335,6 +335,60 @@ impl Deliveries<'_> {
         lines.sort_by(|a, b| a.app.cmp(&b.app));
         Ok(lines)
     }
+}
+
+pub(super) fn apps(view: &ReadView) -> Result<Vec<DirectoryObject>, Fault> {
+    let holders = view.holders_with_prefix(REDIRECT_URI, "", usize::MAX)?;
+    let ids: BTreeSet<_> = holders.into_iter().collect();
+    ids.iter()
+        .filter_map(|id| view.object(id).transpose())
+        .collect()
+}
+
+pub(super) fn apps_open_to_everybody(view: &ReadView) -> Result<Vec<DirectoryObject>, Fault> {
+    let mut open = Vec::new();
+    for app in apps(view)? {
+        if open_to(view, &app)? == OpenTo::Everybody {
+            open.push(app);
+        }
+    }
+    Ok(open)
+}
+
+/// Whether a user who has left had access to an app, or has logged in there.
+fn had_access(
+    view: &ReadView,
+    checklist: &Checklist,
+    app: &DirectoryObject,
+) -> Result<bool, Fault> {
+    Ok(checklist.line(&app.id).is_some()
+        || existed_at_departure(checklist, app) && open_to(view, app)? == OpenTo::Everybody)
+}
+
+fn existed_at_departure(checklist: &Checklist, app: &DirectoryObject) -> bool {
+    let departure = checklist.departure;
+    departure.is_none_or(|departure| app.created.time <= departure.time)
+}
+
+/// What an admin must do in an app without a SCIM target; `None` if there is nothing to do.
+fn manual_step(app: &DirectoryObject, line: &Line) -> Option<&'static str> {
+    if is_behind_proxy(app) {
+        // Nobody reaches such an app without a recorded login.
+        return line.has_login.then_some(
+            "the user has logged in there, and the proxy now denies access; if the app has \
+             accounts that work without the proxy, such as over SSH, deactivate the account",
+        );
+    }
+    Some(if !line.has_login {
+        "the user had access, but no login is recorded; deactivate the account in the app, if one \
+         exists"
+    } else if app.text(LOGOUT_NOTICE_ADDRESS).is_empty() {
+        "the user has logged in there; deactivate the account in the app, and revoke its sessions \
+         and tokens"
+    } else {
+        "the user has logged in there, and the app receives a back-channel logout; deactivate the \
+         account in the app"
+    })
 }
 
 /// An account, and the revision of its deletion if it is deleted.
@@ -401,6 +455,7 @@ impl ReceiverView {
         &self,
         account: &DirectoryObject,
         checklist: &Checklist,
+        had_access: bool,
     ) -> Result<Option<Answer>, Fault> {
         let (plan, progress) = (self.scope()?.plan(&account.id)?, &self.receiver.progress);
         // Below the level of evidence, nobody can ask about her.
@@ -427,7 +482,8 @@ impl ReceiverView {
                 .departure
                 .is_some_and(|departure| departure.revision > progress.cursor);
             if is_idle && !(is_ahead && self.status(0)?.state == State::Current) {
-                return Ok(Some(Answer::Unasked));
+                let is_unrelated = plan.is_for_receipt && !had_access;
+                return Ok(Some(Answer::Unasked { is_unrelated }));
             }
         }
         if plan.lacks_evidence() || !own.is_confirmed() {
@@ -454,7 +510,10 @@ impl ReceiverView {
         }
         Ok(Some(match status {
             None | Some(Deprovisioning::Confirmed) => Answer::Confirmed(remark),
-            Some(Deprovisioning::NoAccountFound) => Answer::NoAccountFound(remark),
+            Some(Deprovisioning::NoAccountFound) => Answer::NoAccountFound {
+                remark,
+                is_task: had_access,
+            },
             Some(Deprovisioning::Hidden) => Answer::Open(HIDDEN.to_owned()),
             Some(Deprovisioning::Pending) => self.delay(None)?,
         }))

@@ -158,7 +158,7 @@ fn check_grant(purpose: TokenPurpose, grant: Option<&OauthAppGrant>) -> Result<(
 stored_struct! {
     AccountToken as Token {
         id, account, purpose, scope, label, digest, created, expires as expires_ms, used as used_ms, idle_max_ms,
-        grant, api, login, credential, epoch,
+        grant, api, login, credential, epoch, is_trusted, provider,
     }
 }
 

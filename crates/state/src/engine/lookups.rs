@@ -55,12 +55,25 @@ macro_rules! implement_readers {
                 index::all(self.rows(), key)
             }
 
+            fn checklist_line(
+                &self,
+                account: &ObjectId,
+                app: &ObjectId,
+            ) -> Result<Option<quorid_directory::provisioning::Line>, Fault> {
+                let checklist = $crate::provisioning::checklist::find(self.rows(), account)?;
+                Ok(checklist.and_then(|checklist| checklist.line(app).cloned()))
+            }
+
             fn stored_setting(&self, setting: DirectorySetting) -> Result<Option<u64>, Fault> {
                 single_values::setting(self.rows(), setting)
             }
 
             fn level(&self) -> Result<FeatureLevel, Fault> {
                 Self::level(self)
+            }
+
+            fn has_sso(&self) -> Result<bool, Fault> {
+                Ok(crate::apps::sso::version(self.rows())?.is_some())
             }
 
             fn login_epoch(&self) -> Result<Revision, Fault> {

@@ -34,6 +34,7 @@ use crate::{
         search_source::SearchCandidateSource,
         unique,
     },
+    provisioning::touched::Touched,
 };
 
 /// A read transaction on the directory's state. Shows the accounts, groups and other records as
@@ -45,6 +46,7 @@ pub struct ReadView {
     pub(crate) rule_cache: RuleCache,
     pub(crate) group_cache: Arc<GroupCache>,
     pub(crate) search_index: Arc<SearchIndex>,
+    pub(crate) touched: Arc<Touched>,
 }
 
 /// Position in the list of all API tokens: the account and the id of a token.
@@ -80,6 +82,7 @@ impl ReadView {
         rule_cache: RuleCache,
         group_cache: Arc<GroupCache>,
         search_index: Arc<SearchIndex>,
+        touched: Arc<Touched>,
     ) -> Self {
         Self {
             rows,
@@ -87,6 +90,7 @@ impl ReadView {
             rule_cache,
             group_cache,
             search_index,
+            touched,
         }
     }
 

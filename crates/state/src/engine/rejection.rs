@@ -72,6 +72,8 @@ stored_oneof! {
         ProviderRenamed => ProviderRenamed(proto::Nothing {}),
         ProviderAndClient => ProviderAndClient(proto::Nothing {}),
         NoFlowLeft => NoFlowLeft(proto::Nothing {}),
+        PlainHttp => PlainHttp(proto::Nothing {}),
+        ConflictingOption { reason } => ConflictingOption(reason),
         OwnerCycle => OwnerCycle(proto::Nothing {}),
         InvalidRule => InvalidRule(proto::Nothing {}),
         RuleAndOtherSource => RuleAndOtherSource(proto::Nothing {}),
@@ -79,6 +81,7 @@ stored_oneof! {
         RulePromotes => RulePromotes(proto::Nothing {}),
         LastAdmin => LastAdmin(proto::Nothing {}),
         PasswordAtSource => PasswordAtSource(proto::Nothing {}),
+        LinkWhileDisabled => LinkWhileDisabled(proto::Nothing {}),
     }
 }
 

@@ -36,7 +36,10 @@ use crate::{
     groups::{delegation, member, rule_cache::RuleCache, staged},
     history::{change, expirations, redaction, tombstone},
     model::{counts, object, schema, search_index::SearchIndex, unique},
-    provisioning,
+    provisioning::{
+        self,
+        touched::{self, Touched},
+    },
 };
 
 /// A write transaction for several log entries. Keeps the stored values that commands need in
@@ -74,6 +77,8 @@ pub struct StateWriteBatch<'b, 't> {
     /// The objects that this write batch has stored or removed, and its last revision.
     changed: Vec<ObjectId>,
     revision: Option<Revision>,
+    /// The objects whose deprovisioning status this write batch may have changed.
+    touched: Vec<ObjectId>,
 }
 
 /// The size and the start of the change history, as a write batch has changed them.
@@ -132,6 +137,7 @@ impl<'b, 't> StateWriteBatch<'b, 't> {
             rule_cache,
             changed: Vec::new(),
             revision: None,
+            touched: Vec::new(),
             outcome_count: batch.count(&outcome::TABLE)?,
             recorded: HistoryExtent {
                 bytes: batch.number(CHANGES_BYTES)?,
@@ -263,6 +269,7 @@ impl<'b, 't> StateWriteBatch<'b, 't> {
     /// of a command.
     pub fn record(&mut self, event: &StateChangeEvent) -> Result<(), Fault> {
         self.rules.follow(event);
+        self.touched.extend(touched::subject(event));
         match event {
             StateChangeEvent::ObjectStored(object) => {
                 self.changed.push(object.id);
@@ -523,12 +530,17 @@ impl<'b, 't> StateWriteBatch<'b, 't> {
 
     /// Writes the clock and the changed counters to the transaction, and returns new values for the
     /// caches of the directory's state.
-    pub(crate) fn finish(mut self, search_index: &SearchIndex) -> Result<StateCacheUpdates, Fault> {
+    pub(crate) fn finish(
+        mut self,
+        search_index: &SearchIndex,
+        touched: &Touched,
+    ) -> Result<StateCacheUpdates, Fault> {
         self.changed.sort_unstable();
         self.changed.dedup();
         // Without a revision, no reader can tell whether it sees these changes.
         let revision = self.revision.unwrap_or(Revision(u64::MAX));
         search_index.update(revision, &self.changed);
+        touched.add(revision, &self.touched);
         self.batch.set_value(CLOCK, &self.clock.0.to_be_bytes())?;
         if self.next_number_changed {
             let next = self.next_number.to_be_bytes();

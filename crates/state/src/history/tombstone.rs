@@ -154,4 +154,4 @@ fn decode(bytes: &[u8]) -> Result<Tombstone, Fault> {
     load(proto::Tombstone::decode(bytes).or_fault("reading a stored tombstone")?)
 }
 
-stored_struct! { Tombstone as Tombstone { object, verifier, deleted, revision, until as until_ms } }
+stored_struct! { Tombstone as Tombstone { object, verifier, factors, deleted, revision, until as until_ms } }

@@ -72,5 +72,5 @@ fn decode(bytes: &[u8]) -> Result<Checklist, Fault> {
 
 stored_struct! { Checklist as Checklist { departure, lines } }
 stored_struct! { Departure as Departure { revision, time as time_ms } }
-stored_struct! { Line as ChecklistLine { app, has_login, last_opened as last_opened_ms, tick } }
+stored_struct! { Line as ChecklistLine { app, has_login, checks_name, last_opened as last_opened_ms, tick } }
 stored_struct! { Tick as Tick { account, app, is_done } }

@@ -355,11 +355,12 @@ pub(super) async fn page(
             [secrets(visit, named, &app).await?],
         );
     }
+    let level = reading.level()?;
     let claims = [preview::section(visit, &reading, &app).await?].into_iter();
     page.add_tab(
         "claims",
         "Claims",
-        claims.chain(is_oauth.then(|| access::flows(&app))),
+        claims.chain(is_oauth.then(|| access::flows(&app, level))),
     );
     let details = details::section(visit, &reading, &app, &allowed.attributes, given.as_ref())?;
     page.add_tab("options", "Options", [details]);

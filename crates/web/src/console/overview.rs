@@ -69,7 +69,12 @@ async fn figures(visit: &Visit, language: Language) -> Result<PageSection, Servi
         figure("frame-groups", &groups, Url::Groups.into()),
     ];
     if visit.has(Role::Auditor) {
-        let apps = reading.clients(APPS_MAX).await?.len();
+        let count = reading.clients(APPS_MAX + 1).await?.len();
+        let apps = if count > APPS_MAX {
+            format!("{APPS_MAX}+")
+        } else {
+            count.to_string()
+        };
         figures.push(figure("frame-applications", &apps, Url::AllApps.into()));
     }
     let percent = reading.count_users(Some(SECOND_FACTORS)).await? * 100 / users.max(1);

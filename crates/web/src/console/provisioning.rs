@@ -322,11 +322,10 @@ fn with_receiver(page: Page, visit: &Visit, status: &Status) -> Page {
             .map(HtmlTableCell::text)
             .into()
     });
-    page.section(PageSection::new("Failed objects").table(HtmlTable::new(
-        &["Name", "In group", "Error", "Next attempt"],
-        "",
-        rows,
-    )))
+    let mut table = HtmlTable::new(&["Name", "In group", "Error", "Next attempt"], "", rows);
+    let shown = status.failed_items.len() as u64;
+    table.range = (shown < status.failed).then(|| format!("1\u{2013}{shown} of {}", status.failed));
+    page.section(PageSection::new("Failed objects").table(table))
 }
 
 /// Creates a row for each action that fits the receiver's state.

@@ -102,11 +102,11 @@ routes! {
 
     Console for Admitted { GET: home(visit).await? }
     ConsoleLogin for Admitted { GET | POST: Reply::To(login::safe_next_path(visit.query.get("next")).to_owned()) }
-    ConsoleLogout for All { POST: own::log_out(visit).await? }
+    ConsoleLogout for All { POST: own::log_out(&visit.web, &visit.caller, headers, false).await? }
     Profile for Admitted { GET: profile::page(visit).await?, POST: objects::change(visit, named).await? }
     EditProfile for Admitted { GET: profile::form_page(visit, None).await? }
     OwnPassword for Admitted { GET: own::password_page(visit)?, POST: own::change_password(visit, headers).await? }
-    Sessions for Admitted { GET: own::sessions(visit, headers).await?, POST: own::end_sessions(visit).await? }
+    Sessions for Admitted { GET: own::sessions(visit, headers).await?, POST: own::end_sessions(visit, headers).await? }
     OwnApps for Admitted { GET: own_apps::show(visit).await?, POST: own_apps::end_access(visit).await? }
     OwnLinks for Admitted { GET | POST: own_links::answer(visit, headers).await? }
     Access for Admitted { GET | POST: joining::route(visit).await? }

@@ -119,7 +119,7 @@ pub(crate) fn throttled(language: Language, wait: Duration) -> String {
     language.format("problem-throttled", &[("duration", &wait)])
 }
 
-pub(crate) fn weak_password(language: Language, why: WeakPasswordReason) -> String {
+fn weak_password(language: Language, why: WeakPasswordReason) -> String {
     let id = match why {
         WeakPasswordReason::Short { chars_min } => {
             return language.plural("password-short", chars_min as u64, &[]);
@@ -127,6 +127,8 @@ pub(crate) fn weak_password(language: Language, why: WeakPasswordReason) -> Stri
         WeakPasswordReason::Common => "password-common",
         WeakPasswordReason::LoginName => "password-login-name",
         WeakPasswordReason::RealName => "password-real-name",
+        WeakPasswordReason::Email => "password-email",
+        WeakPasswordReason::SiteName => "password-site-name",
         WeakPasswordReason::Predictable => "password-predictable",
     };
     language.text(id).to_owned()

@@ -1,8 +1,8 @@
 //! Cookies of a browser's login: its session, remembered devices, and those of a password link.
 
 use http::HeaderMap;
-use quorid_directory::PresentedToken;
-use quorid_service::NewBrowserSession;
+use quorid_directory::{AccountToken, PresentedToken};
+use quorid_service::{DirectoryService, NewBrowserSession, ServiceError};
 
 use crate::html::cookies;
 
@@ -16,6 +16,10 @@ const DEVICE_COOKIE: &str = "__Host-quorid-device-";
 const RECEIPT_COOKIE: &str = "__Host-quorid-receipt";
 /// Name of the cookie with the URL path at which the browser continues after a mailed password link.
 const RETURN_COOKIE: &str = "__Host-quorid-return";
+/// Name of the cookie with the remaining steps of a SAML logout. A `RelayState` has room for only
+/// 80 bytes.
+const LOGOUT_COOKIE: &str = "__Host-quorid-logout";
+const LOGOUT_COOKIE_MS: u64 = 5 * 60 * 1_000;
 /// Lifetime of a mailed password link and of a receipt, in ms.
 const LINK_COOKIE_MS: u64 = 60 * 60 * 1_000;
 /// Longest URL path in a cookie. nginx takes 4 KiB for all headers of a response.
@@ -25,6 +29,29 @@ const RETURN_BYTES_MAX: usize = 3_000;
 pub(crate) fn token(headers: &HeaderMap) -> Option<(PresentedToken, &str)> {
     let text = cookies::get(headers, COOKIE)?;
     Some((PresentedToken::parse(text)?, text))
+}
+
+/// Finds the session that a logout in this browser ends, also if it has timed out.
+pub(crate) fn stored(
+    service: &DirectoryService,
+    headers: &HeaderMap,
+) -> Result<Option<AccountToken>, ServiceError> {
+    token(headers).map_or(Ok(None), |(cookie, _)| {
+        service.sessions().cookie_session(&cookie)
+    })
+}
+
+/// Returns the encrypted steps of the SAML logout that the browser is taking.
+pub(crate) fn logout(headers: &HeaderMap) -> Option<&str> {
+    cookies::get(headers, LOGOUT_COOKIE)
+}
+
+pub(crate) fn logout_cookie(sealed: &str) -> String {
+    cookies::set_for(LOGOUT_COOKIE, sealed, LOGOUT_COOKIE_MS)
+}
+
+pub(crate) fn no_logout_cookie() -> String {
+    cookies::delete(LOGOUT_COOKIE)
 }
 
 /// Returns the tokens of remembered devices in the cookies of a request.

@@ -95,7 +95,7 @@ pub(super) async fn authenticate(
 }
 
 /// Like [`authenticate`], with the key that the request to this endpoint proves.
-async fn authenticate_with_proof(
+pub(super) async fn authenticate_with_proof(
     request: &SsoHttpRequest,
     keys: &CurrentIssuer,
     client: &OauthClientCredentials,

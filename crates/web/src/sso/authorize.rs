@@ -586,7 +586,7 @@ fn refused(request: &SsoHttpRequest, fault: &NonRedirectableError) -> BrowserRep
     {
         section = section.setting(
             "An admin can register this client with",
-            "quorid app create NAME --document URL --calls API",
+            "quorid app create NAME --document URL --calls API --group GROUP",
         );
     }
     BrowserReply::Page(refusal(language, fault).section(section))

@@ -2,7 +2,7 @@
 
 use axum::response::{IntoResponse as _, Response};
 use http::{HeaderMap, HeaderValue, StatusCode, header};
-use quorid_oidc::origin_of;
+use quorid_oidc::{TokenSubmission, origin_of};
 use quorid_service::{GrantError, ServiceError, SsoApp};
 use serde_json::{Value as Json, json};
 
@@ -133,25 +133,34 @@ pub(super) async fn account(request: &SsoHttpRequest) -> Response {
     for_app(apps::user_info(request).await.map(profile))
 }
 
-/// Keycloak's logout without a browser: a client posts its refresh token, which is revoked.
-pub(super) async fn revoke(mut request: SsoHttpRequest) -> Response {
-    let pairs = request.parameters().map(|(name, value)| {
-        let name = if name == "refresh_token" {
-            "token".into()
-        } else {
-            name
-        };
-        (name, value)
-    });
-    let form = form_urlencoded::Serializer::new(String::new())
-        .extend_pairs(pairs)
-        .finish();
-    request.parameters = form.into_bytes();
-    let revoked: Result<Json, GrantError> = apps::revoke(&request).await;
-    match revoked {
-        Ok(_) => StatusCode::NO_CONTENT.into_response(),
-        refused => for_app(refused),
+/// Keycloak's logout without a browser: a client posts its refresh token, and the session ends.
+pub(super) async fn log_out(request: &SsoHttpRequest) -> Response {
+    match log_out_by_refresh_token(request).await {
+        Ok(()) => StatusCode::NO_CONTENT.into_response(),
+        Err(error) => for_app(Err(error)),
     }
+}
+
+async fn log_out_by_refresh_token(request: &SsoHttpRequest) -> Result<(), GrantError> {
+    const ACTION: &str = "logout_request";
+    let form = request.parameters().map(|(name, value)| {
+        if name == "refresh_token" {
+            ("token".into(), value)
+        } else {
+            (name, value)
+        }
+    });
+    let asked = TokenSubmission::parse(request.authorization(), form)
+        .map_err(|error| apps::malformed(request, ACTION, error))?;
+    let ended = async {
+        let keys = request.keys().await?;
+        let client = apps::authenticate(request, keys, &asked.client).await?;
+        let sso = request.service().sso();
+        sso.log_out_by_refresh_token(&request.caller, keys, &client.app, asked.token.expose())
+            .await
+    };
+    let ended = ended.await;
+    ended.inspect_err(|error| apps::audit(request, ACTION, &asked.client.client_id, error))
 }
 
 /// Lets a script read the answer to a request with credentials, if it runs at an origin of the

@@ -84,9 +84,8 @@ pub(super) async fn answer(request: &SsoHttpRequest) -> Result<BrowserReply, Ser
     let language = request.language(user.as_ref().map(|user| &user.account));
     let mut logout = SamlLogout::default();
     logout.next = next.as_ref().ok().cloned().flatten();
-    if let Some((cookie, text)) = cookie
-        && let Some(session) = service.sessions().cookie_session(&cookie)?
-    {
+    let own = session::stored(service, &request.headers)?;
+    if let Some(((_, text), session)) = cookie.zip(own.as_ref()) {
         let form_token = forms::form_token(text);
         if hinted != Some(session.id) && !login::has_sent_form(request, &form_token) {
             let lead = match (&app, &user) {
@@ -106,17 +105,13 @@ pub(super) async fn answer(request: &SsoHttpRequest) -> Result<BrowserReply, Ser
                 form_token,
             )));
         }
-        service
-            .sso()
-            .end_session(caller, &session, true, &mut logout)
-            .await?;
     }
-    if let Some(id) = hinted
-        && let Some(session) = service.sessions().stored_session(&id)?
-    {
-        service.sso().end_login(caller, &session).await?;
-    }
-    service.await_settled().await;
+    let named = hinted.map(|id| service.sessions().stored_session(&id));
+    let named = named.transpose()?.flatten();
+    service
+        .sso()
+        .log_out(caller, own.as_ref(), named.as_slice(), &mut logout)
+        .await?;
     audit();
     if logout.has_apps() {
         return saml_logout::proceed(request, logout).await;

@@ -12,10 +12,10 @@ use quorid_oidc::{
     AuthorizationRequest, NonRedirectableError, OidcPromptParameter, PendingAuthorization,
     STATE_BYTES_MAX, SamlLogin, closest_redirect_uri,
 };
-use quorid_saml::{AuthnRequest, Certificate, LogoutRequest, Status, Unmet, identity_provider};
+use quorid_saml::{AuthnRequest, Certificate, Status, Unmet, identity_provider};
 use quorid_service::{GrantError, SamlError, ServiceError, SessionUser, SsoApp};
 
-use super::{SsoHttpRequest, apps, authorize, pages::BrowserReply, saml_logout};
+use super::{SsoHttpRequest, apps, authorize, pages::BrowserReply};
 use crate::html::{
     page::{Page, PageForm, PageSection, non_empty},
     problem,
@@ -92,10 +92,6 @@ fn document(kind: &'static str, text: Option<String>) -> Response {
 pub(super) async fn begin(request: &SsoHttpRequest) -> Result<BrowserReply, ServiceError> {
     let asked = match AuthnRequest::decode(&request.parameter("SAMLRequest")) {
         Ok(asked) => asked,
-        // Some apps have one setting for both endpoints.
-        Err(_) if LogoutRequest::decode(&request.parameter("SAMLRequest")).is_ok() => {
-            return Box::pin(saml_logout::answer(request)).await;
-        }
         Err(why) => {
             return Ok(refused(
                 request,
@@ -114,7 +110,7 @@ pub(super) async fn begin(request: &SsoHttpRequest) -> Result<BrowserReply, Serv
         let entity: String = asked.issuer.chars().take(SHOWN_MAX).collect();
         let why = format!(
             "no enabled app has the entity ID `{entity}`; an admin can add one with `quorid app create NAME --metadata \
-             FILE`"
+             FILE --group GROUP`"
         );
         return Ok(refused(request, &why));
     };

@@ -7,16 +7,19 @@ use quorid_service::{SamlLogout, ServiceError};
 
 use super::{SsoHttpRequest, login, logout::question, pages::BrowserReply, saml::refused};
 use crate::{
-    html::{cookies, forms, page::Page},
+    html::{forms, page::Page},
     login::session,
     url::Url,
 };
 
-/// The cookie with the remaining steps. A `RelayState` has room for only 80 bytes.
-const COOKIE: &str = "__Host-quorid-logout";
-const COOKIE_LIFETIME_MS: u64 = 5 * 60 * 1_000;
 /// The parameters that are passed on when a request continues. It is then no longer verified.
 const KEPT: [&str; 2] = ["SAMLRequest", "RelayState"];
+
+/// Whether a request to the login endpoint belongs to a logout. Some apps have one URL for both.
+pub(super) fn is_logout(request: &SsoHttpRequest) -> bool {
+    !request.parameter("SAMLResponse").is_empty()
+        || LogoutRequest::decode(&request.parameter("SAMLRequest")).is_ok()
+}
 
 /// Handles an app's `LogoutRequest` or `LogoutResponse`.
 pub(super) async fn answer(request: &SsoHttpRequest) -> Result<BrowserReply, ServiceError> {
@@ -28,10 +31,12 @@ pub(super) async fn answer(request: &SsoHttpRequest) -> Result<BrowserReply, Ser
         return Ok(continue_by_get(request, &["SAMLResponse"]));
     }
     let keys = request.keys().await?;
-    let sealed = cookies::get(&request.headers, COOKIE).filter(|_| !response.is_empty());
-    match sealed.and_then(|sealed| request.service().sso().open_logout(keys, sealed)) {
+    let logout = session::logout(&request.headers)
+        .and_then(|sealed| request.service().sso().open_logout(keys, sealed));
+    match logout.filter(|logout| logout.is_from_console || !response.is_empty()) {
         // Whatever an app has answered, the next one is notified.
         Some(mut logout) => {
+            logout.is_from_console = false;
             logout.is_partial |= !reports_logout(&response);
             proceed(request, logout).await
         }
@@ -80,32 +85,25 @@ async fn begin(request: &SsoHttpRequest) -> Result<BrowserReply, ServiceError> {
     if relay_state.len() > STATE_BYTES_MAX {
         return reject(&app.login_name, &"its RelayState is too long");
     }
-    let mut sessions =
-        match service
-            .sso()
-            .sessions_to_end(keys, &app, &asked, signature.as_ref())?
-        {
-            Ok(sessions) => sessions,
-            Err(why) => return reject(&app.login_name, &why),
-        };
+    let (sso, caller) = (service.sso(), &request.caller);
+    let url = keys.issuer.url(request.uri.path());
+    let verified = match sso.sessions_to_end(&url, &app, &asked, signature.as_ref())? {
+        Ok(sessions) => sessions,
+        Err(why) => return reject(&app.login_name, &why),
+    };
     let cookie = session::token(&request.headers);
     if request.is_post && cookie.is_none() {
         return Ok(continue_by_get(request, &KEPT));
     }
-    let own = cookie
-        .as_ref()
-        .map(|(cookie, _)| service.sessions().cookie_session(cookie));
-    let own = own.transpose()?.flatten();
-    let own_id = own.as_ref().map(|own| own.id);
-    if let Some(((cookie, text), own)) = cookie.zip(own)
-        && sessions.iter().all(|session| session.id != own.id)
+    let mut logout = SamlLogout::answering(&app, &asked, relay_state);
+    let own = session::stored(service, &request.headers)?;
+    if let Some(((cookie, text), own)) = cookie.zip(own.as_ref())
+        && verified.iter().all(|session| session.id != own.id)
     {
         let form_token = forms::form_token(text);
         if !login::has_sent_form(request, &form_token) {
             // The confirmation is not signed, so the verified sessions end now.
-            for session in &sessions {
-                service.sso().end_login(&request.caller, session).await?;
-            }
+            sso.log_out(caller, None, &verified, &mut logout).await?;
             let user = service.sessions().visitor_by_own_state(&cookie)?;
             let language = request.language(user.as_ref().map(|user| &user.account));
             let lead = language.format("logout-by-app", &[("app", &app.registration.name)]);
@@ -114,21 +112,18 @@ async fn begin(request: &SsoHttpRequest) -> Result<BrowserReply, ServiceError> {
                 request, form, language, lead, form_token,
             )));
         }
-        sessions.push(own);
     }
-    let mut logout = SamlLogout::answering(&app, &asked, relay_state);
-    for session in &sessions {
-        service
-            .sso()
-            .end_session(
-                &request.caller,
-                session,
-                Some(session.id) == own_id,
-                &mut logout,
-            )
-            .await?;
+    sso.log_out(caller, own.as_ref(), &verified, &mut logout)
+        .await?;
+    // Without a `SessionIndex`, only the cookie says which session is meant.
+    let is_unidentified = asked.sessions.is_empty() && cookie.is_none();
+    logout.is_denied = is_unidentified || sso.names_active_session(&asked)?;
+    if logout.is_denied {
+        let why = "it is not signed or names no session of this app, and the browser does not \
+            have the session";
+        let audit = service.audit();
+        audit.client_refused(caller, "logout_request", &app.login_name, &why);
     }
-    service.await_settled().await;
     proceed(request, logout).await
 }
 
@@ -143,20 +138,22 @@ pub(super) async fn proceed(
         .next_logout_request(&request.caller, keys, &mut logout)
         .await?
     {
-        Some(message) => {
-            let sealed = sso.seal_logout(keys, &logout);
-            (
-                Some(message),
-                cookies::set_for(COOKIE, &sealed, COOKIE_LIFETIME_MS),
-            )
-        }
+        Some(message) => (
+            Some(message),
+            session::logout_cookie(&sso.seal_logout(keys, &logout)),
+        ),
         None => (
             sso.logout_response(&request.caller, keys, &mut logout)
                 .await?,
-            cookies::delete(COOKIE),
+            session::no_logout_cookie(),
         ),
     };
     let language = request.language(None);
+    let title = if logout.is_denied {
+        "logout-no-session"
+    } else {
+        "logout-done"
+    };
     let reply = match message {
         // A page between the apps keeps the browser's limit on redirects from being reached.
         Some(Signed::Url(url)) => BrowserReply::Next(url),
@@ -164,16 +161,14 @@ pub(super) async fn proceed(
         None => match logout.next {
             Some(next) => BrowserReply::Next(next),
             None => BrowserReply::Page(
-                Page::translated(language, "logout-done")
+                Page::translated(language, title)
                     .link(language.text("logout-log-in-again"), Url::Login),
             ),
         },
     };
     // The user may have logged in again since the logout began.
-    let cookie_of_session = session::token(&request.headers);
-    let session =
-        cookie_of_session.map(|(cookie, _)| request.service().sessions().cookie_session(&cookie));
-    let has_ended = matches!(session.transpose()?, Some(None));
+    let has_ended = session::token(&request.headers).is_some()
+        && session::stored(request.service(), &request.headers)?.is_none();
     Ok(reply.with_cookies(
         [cookie]
             .into_iter()

@@ -3,7 +3,8 @@
 use quorid_api::Reason;
 use quorid_directory::{
     Command, CommandOutcome, DirectoryObject, HashChange, LoginName, ObjectId, ObjectKind,
-    ObjectSelector, Operation as Asks, Principal, Schema, TokenId, TokenPurpose, UniqueValueKey,
+    ObjectSelector, ObjectView as _, Operation as Asks, Principal, Schema, TokenId, TokenPurpose,
+    UniqueValueKey,
 };
 
 use super::{
@@ -164,7 +165,15 @@ impl DirectoryModelFromCommittedLog {
             && (floor + 1..=until).any(|at| self.sets_password(&by, at));
         let lacked_right =
             || (floor..=until).any(|at| self.has_no_right(&by, &operation.request, at));
-        of_rights && (in_log || login_ended || lacked_right())
+        // Once single sign-on is set up, a role needs more than the password.
+        let has_role = |at| {
+            self.id_of(&by, at)
+                .is_some_and(|id| self.has_role(id, ANY, at))
+        };
+        let needed_mfa = *told == Reason::SecondFactorNeeded
+            && self.model.has_sso() == Ok(true)
+            && (floor..=until).any(has_role);
+        needed_mfa || of_rights && (in_log || login_ended || lacked_right())
     }
 
     /// Whether a logged-in client had a role at the revision of its change, and none at some moment before the answer.

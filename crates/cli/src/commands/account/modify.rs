@@ -3,7 +3,7 @@
 use clap::Args;
 use quorid_api::{Error, Password, PasswordChange, Reason, UpdateAccount};
 use quorid_plans::{
-    app::warnings::{Baseline, after_renaming},
+    app::{edits::check_access, warnings::after_renaming},
     requirement::{Scope, Warnings},
 };
 
@@ -82,9 +82,9 @@ pub(crate) async fn run(args: ModifyAccountArgs, context: &Context) -> CommandRe
     change.edits = edits;
     change.password = password;
     change.etag = args.etag;
+    check_access(Some(&change.account), &change.edits, &context.client).await?;
     let scope = Scope::App(change.account.clone());
     let warnings = Warnings::of_edits(&context.client, &change.edits, scope).await;
-    let baseline = Baseline::read(&change, &context.client).await;
     let client = context.client(args.dry_run);
     let send = async |password| {
         let mut change = change.clone();
@@ -93,11 +93,7 @@ pub(crate) async fn run(args: ModifyAccountArgs, context: &Context) -> CommandRe
     };
     let account =
         with_current_password(current_password, &args.old_login_name, context, send).await?;
-    context.out.warn_all(&account.warnings);
     context.out.warn_all(warnings.0);
-    if let Some(baseline) = baseline {
-        context.out.warn_all(baseline.warnings(&account));
-    }
     let warnings = after_renaming(&args.old_login_name, &account, &context.client).await;
     context.out.warn_all(warnings);
     AccountCliOutput::from(account).show(context)

@@ -1,12 +1,11 @@
 //! `quorid app create` and `modify`: register or change one app, and print its settings.
 
 use clap::Args;
-use quorid_api::Read;
+use quorid_api::{AccountName, Read};
 use quorid_plans::app::{
     groups::AppGroups,
     plan::{Mode, Plan},
     spec::AppSpec,
-    stored::find,
 };
 
 use super::flags::FlagArgs;
@@ -49,7 +48,8 @@ pub(super) async fn run(
     let client = &context.client;
     let spec = spec.check(&LocalFiles)?;
     if expected == Expectation::Existing {
-        let found = find(&spec.name, Read::Linearizable, &context.client).await;
+        let name = AccountName::meant_by(&spec.name);
+        let found = client.get_account(&name, Read::Linearizable).await;
         found.map_err(|error| {
             let mut failure = CommandFailure::from(error);
             if failure.concerns_one_object() {
@@ -61,6 +61,14 @@ pub(super) async fn run(
     let plan = Plan::single(spec, Mode::Add, client, &LocalFiles).await?;
     if expected == Expectation::New && plan.changes_existing_app() {
         return Err(expectation::exists("app", &plan.spec.name));
+    }
+    if expected == Expectation::New && plan.adopts_service(client).await? {
+        let name = &plan.spec.name;
+        let mut failure = expectation::exists("service account", name);
+        failure.hints = vec![format!(
+            "another name; or quorid app modify {name}, to turn it into an app that keeps its tokens and groups"
+        )];
+        return Err(failure);
     }
     if dry_run {
         plan.validate(client).await?;

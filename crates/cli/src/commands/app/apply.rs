@@ -30,7 +30,9 @@ pub(crate) struct ApplyAppsArgs {
 }
 
 pub(super) async fn run(args: ApplyAppsArgs, context: &Context) -> CommandResult {
-    let apps = document::read(&args.file)?.into_apps()?;
+    let mut file = document::read(&args.file)?;
+    file.allow_plain_http(&context.client).await?;
+    let apps = file.into_apps()?;
     let issuer = Issuer::read(context).await?;
     let client = &context.client;
     let batch = Batch::new(

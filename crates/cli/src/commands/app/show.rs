@@ -19,7 +19,7 @@ use serde::Serialize;
 
 use crate::shared::{
     app::{
-        record::SsoAppCliOutput,
+        record::{SsoAppCliOutput, feature_level},
         saml,
         secrets::{self, SecretRecord},
         snippet::{self, Issuer},
@@ -86,7 +86,8 @@ pub(super) async fn run(args: ShowAppArgs, context: &Context) -> CommandResult {
             .ok()
             .and_then(|sso| saml::Settings::of(&app, &sso));
     }
-    let record = SsoAppCliOutput::new(app, &access, &apis);
+    let level = feature_level(&context.client).await;
+    let record = SsoAppCliOutput::new(app, &access, &apis, level);
     let mut rows = record.rows(&secrets);
     rows.push("fits --preset", &presets.join(", "));
     let mut text = rows.to_text();

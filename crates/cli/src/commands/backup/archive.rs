@@ -15,7 +15,10 @@ use quorid_server::{
         archive::{Archive, Lineage},
         names::Point,
     },
-    restore::rebuild::{Progress, Rebuild, Rebuilt, Until},
+    restore::{
+        LaterRevocations,
+        rebuild::{Progress, Rebuild, Rebuilt, Until},
+    },
 };
 
 use crate::{
@@ -173,6 +176,9 @@ impl Chosen {
             Progress::Skipped(made, why) => {
                 spinner.suspend(|| out.warn(&format!("skipping {}: {why}", made.name)))
             }
+            Progress::ReadingRest => {
+                show("searching the rest of the archive for revocations".to_owned())
+            }
             Progress::Loaded(rows) => show(format!("loaded {} rows", HumanCount(rows))),
             Progress::Replayed(point) => show(format!(
                 "replayed up to {point}; the archive ends at revision {}",
@@ -211,6 +217,7 @@ impl Chosen {
                 point.time
             )
         });
+        report_later(&rebuilt.later, out);
         if !self.lineage.has_log() {
             out.warn(
                 "this location has no archived log for the cluster, so only the backup was restored",
@@ -242,4 +249,29 @@ fn until(text: &str) -> Result<Until, &'static str> {
     let time = access::end(text).map_err(|_| EXPECTED)?;
     let ms = time.seconds.saturating_mul(1000) + i64::from(time.nanos / 1_000_000);
     Ok(Until::Time(Time(u64::try_from(ms).map_err(|_| EXPECTED)?)))
+}
+
+/// Says which later revocations stay in effect, and which the admin must decide about.
+fn report_later(later: &LaterRevocations, out: CliOutputWriter) {
+    for (id, account) in &later.tokens {
+        out.note(&format!(
+            "token {id} of {account} was revoked later, and stays revoked"
+        ));
+    }
+    for revocation in &later.certificates {
+        let holder = &revocation.holder;
+        out.note(&format!(
+            "certificates of {holder} were revoked later, and stay revoked"
+        ));
+    }
+    if !later.accounts.is_empty() {
+        out.warn(&format!(
+            "these accounts were disabled or deleted later, and can log in again: {}; to keep one \
+             out: quorid disable NAME",
+            later.accounts.join(", ")
+        ));
+    }
+    if let Some(gap) = &later.gap {
+        out.warn(&format!("later revocations may be missing: {gap}"));
+    }
 }

@@ -2,12 +2,16 @@
 
 use clap::Args;
 use quorid_api::Client;
+use quorid_directory::DirectorySetting;
 use serde_json::json;
 
-use crate::shared::{confirmation::ConfirmationOption, context::Context, errors::CommandResult};
+use crate::shared::{
+    confirmation::ConfirmationOption, context::Context, errors::CommandResult, terminal::escape,
+};
 
 pub(crate) const EXAMPLES: &str = "\
 Examples:
+  quorid cluster raise-level --dry-run       lists the users, tokens and apps that are affected
   quorid cluster raise-level                 to the highest level that every server supports
   quorid cluster raise-level 2
 
@@ -19,18 +23,60 @@ pub(crate) struct RaiseFeatureLevelArgs {
     /// New feature level of the directory [default: the highest one that every server supports]
     #[arg(value_parser = clap::value_parser!(u32).range(1..))]
     level: Option<u32>,
+    /// Change nothing, and list the users, tokens and apps that the highest level affects
+    #[arg(long, conflicts_with = "level")]
+    dry_run: bool,
     #[command(flatten)]
     confirmation: ConfirmationOption,
 }
 
 pub(super) async fn run(args: RaiseFeatureLevelArgs, context: &Context) -> CommandResult {
-    if !args.confirmation.yes && would_rise(args.level, context).await? {
+    if args.dry_run {
+        let effects = effects(context).await?;
+        let mut lines: Vec<_> = effects
+            .iter()
+            .map(|effect| escape(effect).to_string())
+            .collect();
+        if lines.is_empty() {
+            lines.push("no users, tokens or apps are affected".to_owned());
+        }
+        let json = json!({ "dry_run": true, "affected": effects });
+        return context.out.result(&json, lines.join("\n"));
+    }
+    if would_rise(args.level, context).await? {
+        for effect in effects(context).await? {
+            context.out.note(&effect);
+        }
         let consequence = "servers of older versions can no longer be members";
         args.confirmation.require(consequence, context).await?;
     }
     let level = context.client.raise_level(args.level).await?;
+    note_visible_attributes(context).await;
     let line = format!("the directory is at feature level {level}");
     context.out.result(&json!({ "level": level }), line)
+}
+
+/// The effects of the highest level, as `quorid doctor` lists them.
+async fn effects(context: &Context) -> CommandResult<Vec<String>> {
+    let checks = context.client.run_checks().await?.into_iter();
+    let level = checks.filter(|check| check.id == "feature_level");
+    Ok(level.flat_map(|check| check.details).collect())
+}
+
+/// Points out that users see all attributes, as in a cluster from before that setting. Only an
+/// admin knows whether apps depend on that.
+async fn note_visible_attributes(context: &Context) {
+    let visible = DirectorySetting::VisibleAttributes;
+    let settings = context.client.settings().await.unwrap_or_default();
+    let shows_all = settings
+        .iter()
+        .any(|setting| setting.name == visible.as_str() && setting.value == visible.max_value());
+    if shows_all {
+        context.out.note(&format!(
+            "every user can see the attributes of all other users; to show only names, read \
+             docs/reference/rights.md#what-users-can-see, and run: quorid cluster settings --reset {visible}"
+        ));
+    }
 }
 
 /// Whether the level of the directory is below the wanted one, and the leader supports that. True if that is unknown.

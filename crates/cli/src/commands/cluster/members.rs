@@ -11,12 +11,13 @@ use quorid_lab::table::TextTable;
 use serde_json::{Value, json};
 use tokio::time::timeout;
 
-use super::catch_up;
+use super::{catch_up, revoke::outwait_second};
 use crate::shared::{
     confirmation::ConfirmationOption,
     context::Context,
     errors::{CommandResult, hints},
     password::can_ask,
+    record::now_ms,
     terminal::{ask_interruptibly, require_confirmation},
 };
 
@@ -35,13 +36,14 @@ Examples:
   quorid cluster remove s3                   asks for confirmation, and warns if fault tolerance drops
   quorid cluster remove s3 --yes
 
-The server's ID is never reused. Requires an admin certificate.";
+Revokes the server's certificates. Its ID is never reused. Requires an admin certificate.";
 pub(crate) const REPLACE_EXAMPLES: &str = "\
 Examples:
   quorid cluster replace s3                  the same host with an empty data directory
   quorid cluster replace s3 --name s4 --client-address 10.0.0.4:7400 --peer-address 10.0.0.4:7401
 
-Asks for confirmation if the old server is still running. Requires an admin certificate.";
+Revokes the old server's certificates, except one that the new server uses too. Asks for confirmation if the old
+server is still running. Requires an admin certificate.";
 pub(crate) const MOVE_EXAMPLES: &str = "\
 Examples:
   quorid cluster move s3 --client-address 10.0.1.3:7400 --peer-address 10.0.1.3:7401
@@ -141,12 +143,14 @@ pub(super) async fn remove(args: RemoveServerArgs, context: &Context) -> Command
         require_confirmation(ask_interruptibly(question).await?, "nothing was changed")?;
     } else if view.servers.iter().any(|it| it.name == args.name) {
         let consequence = format!(
-            "{} will stop, and its data directory cannot be used again",
+            "{} will stop, and its data directory and certificates cannot be used again",
             args.name
         );
         args.confirmation.require(&consequence, context).await?;
     }
-    show(&context.client.remove_server(&args.name).await?, context)
+    let view = context.client.remove_server(&args.name).await?;
+    outwait_second(now_ms()).await;
+    show(&view, context)
 }
 
 pub(super) async fn replace(args: ReplaceServerArgs, context: &Context) -> CommandResult {

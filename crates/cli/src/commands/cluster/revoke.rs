@@ -87,17 +87,21 @@ pub(super) async fn run(args: RevokeCertificatesArgs, context: &Context) -> Comm
                 issued_until_ms,
             };
             let revoked = context.client.revoke_certificates(revocation, None).await?;
-            // Certificates state their time of issue in whole seconds. Wait for the next second, so that a certificate
-            // that is issued after this command is not revoked too.
-            while now_ms() / 1_000 == issued_until_ms / 1_000 {
-                let left = 1_000 - now_ms() % 1_000;
-                tokio::time::sleep(Duration::from_millis(left)).await;
-            }
+            outwait_second(issued_until_ms).await;
             revoked
         }
         (_, _) => context.client.revocations().await?,
     };
     show(&revoked, context)
+}
+
+/// Waits until the second of a revocation is over. Certificates state their time of issue in whole
+/// seconds, so one that is issued right after the command would otherwise be revoked too.
+pub(super) async fn outwait_second(revoked_ms: u64) {
+    while now_ms() / 1_000 == revoked_ms / 1_000 {
+        let left = 1_000 - now_ms() % 1_000;
+        tokio::time::sleep(Duration::from_millis(left)).await;
+    }
 }
 
 /// Time in ms just before the certificate in a file was issued. Fails if the certificate belongs to another server or

@@ -28,7 +28,7 @@ pub(crate) struct ReceiptArgs {
     /// --timeout
     #[arg(long)]
     wait: bool,
-    /// Also fail if an app without a SCIM target or webhook is not yet marked as done
+    /// Also fail if a manual step is not yet marked as done
     #[arg(long)]
     strict: bool,
 }
@@ -49,50 +49,94 @@ pub(crate) struct TickArgs {
 /// The lines of the receivers, and those of the other apps.
 #[derive(Serialize)]
 pub(crate) struct Receipt {
-    pub(crate) receipt: Vec<Confirmation>,
-    pub(crate) by_hand: Vec<Confirmation>,
+    pub(crate) receipt: Vec<Line>,
+    pub(crate) by_hand: Vec<Line>,
     #[serde(skip)]
     login_name: String,
 }
 
-fn is_open(line: &Confirmation) -> bool {
-    !line.confirmed && line.ticked_by.is_empty()
+/// The state of the account in one app.
+#[derive(Serialize)]
+pub(crate) struct Line {
+    app: String,
+    protocol: String,
+    status: Status,
+    reason: String,
+    remark: String,
+    ticked_by: String,
+    tick_time: String,
 }
 
-fn describe(line: &Confirmation) -> String {
-    let answer = if line.no_account_found {
-        with_remark("no account found", &line.remark)
-    } else if line.confirmed {
-        with_remark("has confirmed", &line.remark)
-    } else if !is_open(line) {
-        let tick = format!(
-            "marked as done by {} at {}",
-            line.ticked_by,
-            time(line.tick_time)
-        );
-        // A receiver may say otherwise by now.
-        if line.protocol.is_empty() {
-            tick
+#[derive(Clone, Copy, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "snake_case")]
+enum Status {
+    Confirmed,
+    /// Searches found nothing, and the user had no access. That is no proof.
+    NoAccountFound,
+    MarkedDone,
+    ManualStep,
+    /// The app may still confirm without anybody's help.
+    Pending,
+    NotConfirmed,
+}
+
+impl From<Confirmation> for Line {
+    fn from(line: Confirmation) -> Self {
+        let status = if line.no_account_found && line.reason.is_empty() {
+            Status::NoAccountFound
+        } else if line.confirmed {
+            Status::Confirmed
+        } else if !line.ticked_by.is_empty() {
+            Status::MarkedDone
+        } else if line.no_account_found || line.protocol.is_empty() {
+            Status::ManualStep
+        } else if line.pending {
+            Status::Pending
         } else {
-            format!("{tick}, though not confirmed: {}", line.reason)
+            Status::NotConfirmed
+        };
+        Self {
+            app: line.app,
+            protocol: line.protocol,
+            status,
+            reason: line.reason,
+            remark: line.remark,
+            ticked_by: line.ticked_by,
+            tick_time: time(line.tick_time),
         }
-    } else if line.protocol.is_empty() {
-        format!("manual step: {}", line.reason)
-    } else {
-        format!("has NOT confirmed: {}", line.reason)
-    };
-    escape(&format!(
-        "  {}: {answer}",
-        with_remark(&line.app, &line.protocol)
-    ))
-    .into_owned()
+    }
+}
+
+impl Line {
+    fn describe(&self) -> String {
+        let answer = match self.status {
+            Status::Confirmed => with_remark("has confirmed", &self.remark),
+            Status::NoAccountFound => with_remark("no account found", &self.remark),
+            Status::MarkedDone => {
+                let tick = format!("marked as done by {} at {}", self.ticked_by, self.tick_time);
+                // A receiver may say otherwise by now.
+                if self.protocol.is_empty() {
+                    tick
+                } else {
+                    format!("{tick}, though not confirmed: {}", self.reason)
+                }
+            }
+            Status::ManualStep => format!("manual step: {}", self.reason),
+            Status::Pending | Status::NotConfirmed => format!("has NOT confirmed: {}", self.reason),
+        };
+        escape(&format!(
+            "  {}: {answer}",
+            with_remark(&self.app, &self.protocol)
+        ))
+        .into_owned()
+    }
 }
 
 impl Receipt {
     fn new(receipt: proto::Receipt, login_name: &str) -> Self {
         Self {
-            receipt: receipt.confirmations,
-            by_hand: receipt.by_hand,
+            receipt: receipt.confirmations.into_iter().map(Line::from).collect(),
+            by_hand: receipt.by_hand.into_iter().map(Line::from).collect(),
             login_name: login_name.to_owned(),
         }
     }
@@ -114,12 +158,12 @@ impl Receipt {
     }
 
     pub(crate) fn to_text(&self) -> String {
-        let mut lines = Vec::from_iter(self.receipt.iter().map(describe));
+        let mut lines = Vec::from_iter(self.receipt.iter().map(Line::describe));
         if lines.is_empty() {
             lines.push("this account is not provisioned to any app".to_owned());
         }
-        lines.extend(self.by_hand.iter().map(describe));
-        if self.by_hand.iter().any(is_open) {
+        lines.extend(self.by_hand.iter().map(Line::describe));
+        if !self.apps_with(&[Status::ManualStep]).is_empty() {
             lines.push(format!(
                 "after you complete an app's manual step, run: quorid provisioning mark-done {} \
                  APP",
@@ -129,9 +173,9 @@ impl Receipt {
         lines.join("\n")
     }
 
-    /// Fails unless every receiver has confirmed, or is ticked off.
+    /// Fails if a receiver has not confirmed, unless that is a manual step or is marked as done.
     pub(crate) fn check(&self) -> CommandResult {
-        let missing = open_apps(&self.receipt);
+        let missing = self.apps_with(&[Status::Pending, Status::NotConfirmed]);
         let Some(first) = missing.first() else {
             return Ok(());
         };
@@ -139,17 +183,16 @@ impl Receipt {
         Err(CommandFailure::partly_done(Cause::NotDelivered, message)
             .hint(format!("quorid provisioning show {first}")))
     }
-}
 
-fn open_apps(lines: &[Confirmation]) -> Vec<&str> {
-    let mut apps = Vec::from_iter(
-        lines
-            .iter()
-            .filter(|line| is_open(line))
-            .map(|line| line.app.as_str()),
-    );
-    apps.dedup();
-    apps
+    fn apps_with(&self, statuses: &[Status]) -> Vec<&str> {
+        let lines = self.receipt.iter().chain(&self.by_hand);
+        let mut apps: Vec<_> = lines
+            .filter(|line| statuses.contains(&line.status))
+            .map(|line| line.app.as_str())
+            .collect();
+        apps.dedup();
+        apps
+    }
 }
 
 pub(super) async fn show(args: ReceiptArgs, context: &Context) -> CommandResult {
@@ -164,7 +207,7 @@ pub(super) async fn show(args: ReceiptArgs, context: &Context) -> CommandResult 
     };
     context.show(&receipt, receipt.to_text())?;
     receipt.check()?;
-    let left = open_apps(&receipt.by_hand);
+    let left = receipt.apps_with(&[Status::ManualStep]);
     if args.strict && !left.is_empty() {
         return Err(CommandFailure::partly_done(
             Cause::NotDelivered,

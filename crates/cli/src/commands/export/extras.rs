@@ -24,8 +24,7 @@ pub(super) enum Extra {
     Factors,
     /// The date of the account's last login
     LastLogin,
-    /// The account's temporary group memberships and their expiry dates; with --for-spreadsheet,
-    /// `groups` includes this column
+    /// The account's temporary group memberships and their expiry dates
     ExpiringGroups,
 }
 

@@ -15,7 +15,6 @@ use quorid_directory::{
     AccountBar, DEPARTMENT, DISABLED, EXPIRES, HOLDS, Hold, MAIL, ROLE, SECOND_FACTORS, Schema,
     TITLE,
 };
-use quorid_formats::with_text_mark;
 use quorid_plans::{
     access::{Question, Table},
     names::{is_set, values},
@@ -170,7 +169,7 @@ pub(super) async fn write(out: Option<&Path>, read: Read, context: &Context) -> 
             time(user.create_time),
             user.id.clone(),
         ];
-        to.add(&csv_line(&cells.map(|cell| with_text_mark(&cell))))?;
+        to.add(&csv_line(&cells))?;
     }
     to.finish().map(drop)
 }

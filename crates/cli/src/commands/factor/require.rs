@@ -1,7 +1,6 @@
 //! `quorid mfa require` and `quorid mfa waive`: set and end requirements for the logins of persons.
 
 use clap::{ArgGroup, Args};
-use futures_util::stream;
 use quorid_api::{
     AccountName, AttributeEdit, Client, Error, GroupName, MemberChanges, Read, SettingChange,
     UpdateAccount, UpdateGroup,
@@ -15,15 +14,12 @@ use quorid_plans::{
 };
 use serde_json::{Value, json};
 
-use crate::{
-    commands::token::{self, AccessTokenCliOutput},
-    shared::{
-        context::Context,
-        errors::{CommandFailure, CommandResult},
-        password::can_ask,
-        record::yes_or_no,
-        terminal::{ask_interruptibly, escape, require_confirmation},
-    },
+use crate::shared::{
+    context::Context,
+    errors::{CommandFailure, CommandResult},
+    password::can_ask,
+    record::yes_or_no,
+    terminal::{ask_interruptibly, escape, require_confirmation},
 };
 
 /// Options that select a requirement for logins, and the group, the app or the roles that it is for.
@@ -69,15 +65,8 @@ pub(super) async fn require(args: RequireLoginArgs, context: &Context) -> Comman
     }
     let stored = StoredLoginRequirement::read(&args.requirement, client).await?;
     let affected = Impact::read(client, stored.requirement, &stored.scope()).await?;
-    let tokens = affected.tokens.iter().cloned();
-    let tokens: Vec<_> = tokens.map(AccessTokenCliOutput::from).collect();
     if !context.out.is_json() && !affected.persons.is_empty() {
         context.out.line(persons_table(&affected))?;
-    }
-    if !context.out.is_json() && !affected.tokens.is_empty() {
-        context.out.line("\nolder tokens:")?;
-        let rows = stream::iter(tokens.iter().cloned().map(Ok::<_, Error>));
-        context.out.table(rows, token::COLUMNS).await?;
     }
     context.out.warn_all(affected.warnings());
     if !stored.is_set {
@@ -91,7 +80,6 @@ pub(super) async fn require(args: RequireLoginArgs, context: &Context) -> Comman
     }
     let mut json = stored.json(true, dry_run, client);
     json["persons"] = json!(affected.persons);
-    json["tokens"] = json!(tokens);
     json["tokens_needed"] = affected.need_tokens().into();
     let done = match (stored.is_set, dry_run) {
         (true, _) => "already required:",
@@ -234,7 +222,7 @@ impl StoredLoginRequirement {
                 }
                 let change = SettingChange {
                     name: setting.as_str().to_owned(),
-                    value: is_required.then_some(1),
+                    value: Some(is_required.into()),
                 };
                 client.change_settings(vec![change], None).await.map(drop)
             }

@@ -72,7 +72,7 @@ pub(super) async fn export(
         to.add(&match format {
             AccountFileFormat::Csv => {
                 let texts: Vec<_> = fields.iter().map(|field| field.text(&line)).collect();
-                args.csv_record(&texts)
+                csv_line(&texts)
             }
             AccountFileFormat::Jsonl | AccountFileFormat::Ldif => json_line(&line)?,
         })?;

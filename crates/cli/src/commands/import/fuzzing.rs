@@ -151,6 +151,10 @@ fn written_again(line: &ParsedAccount, format: AccountFileFormat) {
             if values.iter().all(|value| value.trim_ascii().is_empty()) {
                 return;
             }
+            // No export has passwords, so an import removes no mark from them.
+            if quorid_formats::with_text_mark(password) != password {
+                return;
+            }
             let text = csv_line(&values);
             (0, b"password,real_name,login_name\n".to_vec(), text)
         }

@@ -14,8 +14,8 @@ use std::{
 use clap::Args;
 use quorid_api::{Attribute, AttributeDefinition, NewAccount, NewAttribute, Reason};
 use quorid_directory::{
-    DirectorySetting, FeatureLevel, INTROSPECTS_OWN_AUDIENCE, KEYCLOAK_SOURCE, Schema,
-    TOKEN_FORMAT, client::KEYCLOAK,
+    ALLOWS_PLAIN_HTTP, DirectorySetting, FeatureLevel, INTROSPECTS_OWN_AUDIENCE, KEYCLOAK_SOURCE,
+    Schema, TOKEN_FORMAT, client::KEYCLOAK,
 };
 use quorid_formats::{
     entries::IgnoredLdifItemCounts,
@@ -102,6 +102,10 @@ pub(crate) struct KeycloakArgs {
     /// in the realm
     #[arg(long)]
     delete: bool,
+    /// Allow up to this many users to be disabled as missing, or to regain a role. Required if more
+    /// than two users and more than 10% of users are missing, or if anyone would regain a role
+    #[arg(long, value_name = "NUMBER")]
+    approve: Option<usize>,
     #[command(flatten)]
     how: AccountImportOptions,
 }
@@ -201,8 +205,14 @@ async fn migrate(
     let mut migration = Migration::new(&site, &owner, options, client).await?;
     let mut memberships = Memberships::default();
     let needs_mfa_group = add_users(&export, &rules, &mut planner, &mut memberships, report)?;
-    let mut plan = planner.finish(import, args.delete).await?;
-    plan.restrict(import, report).await?;
+    let mut plan = planner
+        .finish(import, args.delete, args.approve.unwrap_or(0))
+        .await?;
+    let outcome = plan.restrict(import, report).await?;
+    if plan.needs_approval() {
+        report.end_sync(outcome);
+        return Ok(());
+    }
     migration
         .restore(
             client,
@@ -240,7 +250,9 @@ async fn migrate(
     let mfa_group = targets.groups[site.factor_group()].clone();
     write_users(export, rules, &mut plan, mfa_group, import, report).await?;
     report.begin_groups();
-    memberships.join(&migration, &plan, client, report).await
+    memberships.join(&migration, &plan, client, report).await?;
+    report.end_sync(outcome);
+    Ok(())
 }
 
 /// Passes the users to the planner, and notes their groups. Returns whether any must set up MFA.
@@ -334,8 +346,10 @@ impl Progress for Results<'_> {
 
 /// The cluster's feature level, as far as it matters here. Only a dry run tells every admin.
 async fn feature_level(schema: &Schema, context: &Context) -> CommandResult<FeatureLevel> {
-    let mut level = FeatureLevel::STEP_UP;
+    let mut level = FeatureLevel::SAFE_DEFAULTS;
     for (attribute, value, lost) in [
+        // Lower levels accept http:// URLs without the flag, so nothing is lost.
+        (ALLOWS_PLAIN_HTTP, "true", ""),
         (
             INTROSPECTS_OWN_AUDIENCE,
             "true",
@@ -363,11 +377,13 @@ async fn feature_level(schema: &Schema, context: &Context) -> CommandResult<Feat
             Ok(_) | Err(quorid_api::Error::Rejected(_)) => break,
             Err(error) => return Err(error.into()),
         }
-        context.out.warn(&format!(
-            "below feature level {}, {lost}; run `quorid cluster raise-level`, then repeat the \
+        if !lost.is_empty() {
+            context.out.warn(&format!(
+                "below feature level {}, {lost}; run `quorid cluster raise-level`, then repeat the \
              migration",
-            level.0
-        ));
+                level.0
+            ));
+        }
         level = FeatureLevel(level.0 - 1);
     }
     Ok(level)

@@ -608,7 +608,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn rejected_file_is_csv_with_the_exact_names() {
+    async fn rejected_file_is_csv_without_formulas() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("rejected.csv");
         let file = CliOutputDestination::open(Some(&path), true).await.unwrap();
@@ -628,7 +628,7 @@ mod tests {
         assert!(failure.message.contains("1 line was rejected"));
         let text = std::fs::read_to_string(path).unwrap();
         assert!(
-            text.starts_with("line,login_name,reason,message\n2,\"=a\"\"b\","),
+            text.starts_with("line,login_name,reason,message\n2,\"'=a\"\"b\","),
             "{text}"
         );
     }

@@ -28,9 +28,9 @@ pub(crate) struct SyncOptions {
     /// missing from this one; SOURCE is a name such as hr
     #[arg(long, value_name = "SOURCE", value_parser = source_name)]
     pub(super) sync: Option<String>,
-    /// With --sync, allow up to this many users to be disabled or removed from a group. Required if
-    /// the sync affects more than two users and more than 10% of users, or if anyone would lose a
-    /// role
+    /// With --sync, allow up to this many users to be disabled, be removed from a group or regain a
+    /// role. Required if the sync affects more than two users and more than 10% of users, or if
+    /// anyone would lose or regain a role
     #[arg(long, value_name = "NUMBER", requires = "sync")]
     approve: Option<usize>,
     /// With --sync, allow rows to take over existing accounts that have credentials. Also allows an
@@ -42,6 +42,8 @@ pub(crate) struct SyncOptions {
     skip_inactive: bool,
     #[arg(skip)]
     migration: Option<Source>,
+    #[arg(skip)]
+    has_referrals: bool,
 }
 
 pub(crate) fn source_name(text: &str) -> Result<String, String> {
@@ -51,8 +53,14 @@ pub(crate) fn source_name(text: &str) -> Result<String, String> {
 
 impl SyncOptions {
     /// The options with which `quorid migrate` runs the planner.
-    pub(crate) fn for_migration(source: Source) -> Self {
+    pub(crate) fn for_migration(
+        source: Source,
+        approve: Option<usize>,
+        has_referrals: bool,
+    ) -> Self {
         Self {
+            approve,
+            has_referrals,
             migration: Some(source),
             ..Self::default()
         }
@@ -70,24 +78,20 @@ impl SyncOptions {
             skips_inactive: self.skip_inactive,
         })
     }
-
-    pub(super) fn approved(&self) -> usize {
-        self.approve.unwrap_or(0)
-    }
 }
 
 /// Makes the directory follow a file, or the entries of a migration. The servers store the result
 /// for a file, so that they notice when its syncs stop succeeding.
 pub(super) async fn run(
     source: Source,
-    approved: usize,
+    options: &SyncOptions,
     lines: Reader,
     import: &Import,
     report: &mut Recorder<ImportProgressReporter>,
     out: CliOutputWriter,
 ) -> CommandResult {
     let name = source.id.strip_prefix("import:").map(str::to_owned);
-    let result = follow(source, approved, lines, import, report, out).await;
+    let result = follow(source, options, lines, import, report, out).await;
     if let Some(name) = name.filter(|_| !import.client.is_dry_run()) {
         let run = report.source_run(result.as_ref().err());
         // Servers below feature level 15 reject this. Any other failure makes the source overdue.
@@ -98,7 +102,7 @@ pub(super) async fn run(
 
 async fn follow(
     source: Source,
-    approved: usize,
+    options: &SyncOptions,
     mut lines: Reader,
     import: &Import,
     report: &mut Recorder<ImportProgressReporter>,
@@ -106,6 +110,11 @@ async fn follow(
 ) -> CommandResult {
     let mode = source.mode;
     let mut planner = Planner::new(import, source).await?;
+    planner.has_referrals = options.has_referrals;
+    planner.deletes_missing = lines
+        .others
+        .as_ref()
+        .is_some_and(|others| others.deletes_others);
     // A thread of its own, so that an interrupted program does not wait for standard input.
     let (running, ended) = oneshot::channel::<()>();
     let reader = std::thread::spawn(move || {
@@ -124,7 +133,7 @@ async fn follow(
     });
     let _ = ended.await;
     let (planner, others) = reader.join().unwrap_or_else(|panic| resume_unwind(panic))?;
-    let plan = planner.finish(import, approved).await?;
+    let plan = planner.finish(import, options.approve.unwrap_or(0)).await?;
     report.begin_sync();
     let outcome = plan.run(import, others, report).await?;
     report.end_sync(outcome);

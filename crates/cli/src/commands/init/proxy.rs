@@ -5,7 +5,7 @@ use serde::Serialize;
 
 use crate::shared::terminal::STRONG;
 
-/// Lines with which each proxy serves the public name. They keep the server's metrics from the public.
+/// Lines with which each proxy serves the public name.
 #[derive(Debug, Serialize)]
 pub(super) struct ProxyLines {
     caddy: String,
@@ -19,7 +19,6 @@ impl ProxyLines {
         let caddy = format!(
             "\
 {site} {{
-    respond /metrics 404
     reverse_proxy {upstream} {{
         header_up -Forwarded
     }}
@@ -34,7 +33,6 @@ server {{
     ssl_certificate_key /etc/letsencrypt/live/{host}/privkey.pem;
     large_client_header_buffers 4 32k;
     client_max_body_size 2m;
-    location = /metrics {{ return 404; }}
     location / {{
         proxy_pass http://{upstream};
         proxy_set_header Host $http_host;

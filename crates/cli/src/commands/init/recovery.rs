@@ -27,7 +27,7 @@ use crate::{
             ask_key,
         },
         cert::ca_key,
-        restore::{DRILL, REVIVED},
+        restore::{DRILL, advise},
     },
     shared::{
         errors::{CommandFailure, CommandResult},
@@ -50,13 +50,6 @@ pub(super) struct RecoveryOptions {
     keys: BackupDecryptionOptions,
     #[command(flatten)]
     archive: ArchiveOptions,
-    /// Revoke all sessions, app logins, remembered devices and password reset links in the backup
-    #[arg(
-        long = "revoke-sessions",
-        alias = "end-sessions",
-        requires = "from_backup"
-    )]
-    end_sessions: bool,
     /// Restore a test copy, which opens no outgoing connections and shows a drill banner on every
     /// page
     #[arg(long, requires = "from_backup", conflicts_with_all = ["acme", "floating_ip"])]
@@ -88,7 +81,6 @@ pub(super) struct Source<'a> {
     summary: VerifiedBackupSummary,
     /// The state, if the source is a bucket or a directory.
     rebuilt: Option<Rebuilt>,
-    ends_sessions: bool,
     pub(super) is_drill: bool,
     wants_new_ca: bool,
 }
@@ -130,7 +122,6 @@ impl RecoveryOptions {
             keys,
             summary,
             rebuilt,
-            ends_sessions: self.end_sessions,
             is_drill: self.drill,
             wants_new_ca: self.new_ca,
         };
@@ -255,7 +246,6 @@ impl Source<'_> {
         keys: &BackupKeys,
     ) -> CommandResult<BackupRestoreSummary> {
         let revocations = Revocations {
-            sessions: self.ends_sessions.then(|| SystemClock.now()),
             servers: old_servers.filter(|_| self.supports_certificates()),
             drops_ca: old_servers.is_none(),
             recipients: self.wants_new_ca.then(|| keys.recipients.clone()),
@@ -284,14 +274,7 @@ impl Source<'_> {
         if self.is_drill {
             return out.note(DRILL);
         }
-        let sessions = if self.ends_sessions {
-            ""
-        } else {
-            "sessions and app tokens (unless you use --revoke-sessions), "
-        };
-        out.note(&format!(
-            "anything revoked or used up since the backup is valid again: {sessions}{REVIVED}"
-        ));
+        advise(out);
         out.note("this is a new cluster: permanently stop the old cluster's servers, and add new ones with `quorid \
             cluster invite`");
         out.note(if keeps_authority && self.supports_certificates() {

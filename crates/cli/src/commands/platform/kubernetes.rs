@@ -4,13 +4,14 @@
 //! no state, and the servers do not depend on it.
 
 pub(super) mod api;
+pub(super) mod apply;
 mod members;
 mod secrets;
 
 use std::{path::Path, time::Duration};
 
 use clap::Args;
-use quorid_api::{Client, ClientConfig, ClientTlsFiles, tls};
+use quorid_api::{Client, ClientConfig, ClientTlsFiles, Revocation, tls};
 use quorid_lab::interrupted;
 use quorid_net::{certs::CertPaths, named_server::NamedServer};
 use tokio::time::Instant;
@@ -98,6 +99,7 @@ pub(super) async fn run(args: &OperatorArgs, out: CliOutputWriter) -> CommandRes
         api: Api::in_pod()?,
         admin: args.admin.begin_or_replace(true)?,
         session: None,
+        revoked: Vec::new(),
         out,
     };
     let mut poll = Poll::new(out);
@@ -120,6 +122,8 @@ struct Operator<'a> {
     api: Api,
     admin: OperatorCredentialsFolder,
     session: Option<Session>,
+    /// The cluster's revocations as of the last round.
+    revoked: Vec<Revocation>,
     out: CliOutputWriter,
 }
 
@@ -142,7 +146,7 @@ impl Operator<'_> {
             dir: &self.admin.dir,
             out,
         };
-        let files = secrets.ensure().await?;
+        let files = secrets.ensure(&self.revoked).await?;
         let servers = args.servers();
         let session = match &mut self.session {
             Some(session) if session.files == files => session,
@@ -169,6 +173,9 @@ impl Operator<'_> {
         };
         // A failure of one of the two steps must not block the other.
         let status = members.reconcile(&args.name, &servers, &view).await;
+        if let Ok(revoked) = session.client.revocations().await {
+            self.revoked = revoked;
+        }
         let notes = match &mut session.setup {
             Some((checked, notes)) if checked.elapsed() < SETUP_INTERVAL => notes,
             outdated => {

@@ -1,10 +1,11 @@
 //! Text and JSON output for single sign-on apps.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, time::Duration};
 
-use quorid_api::Account;
+use futures_util::{StreamExt as _, stream::FuturesUnordered};
+use quorid_api::{Account, Client};
 use quorid_directory::{
-    DISABLED, NEEDS_PKCE, REDIRECT_PATTERN, Section, TOKEN_FORMAT,
+    DISABLED, FeatureLevel, NEEDS_PKCE, REDIRECT_PATTERN, Section, TOKEN_FORMAT,
     access::OpenTo,
     app_options::flags,
     client::{self, AddressKind, Flow, TriedAddress},
@@ -95,9 +96,32 @@ pub(crate) struct SsoAppCliOutput {
     tried_logout_uris: Vec<String>,
 }
 
+/// The feature level, which decides an app's default flows. A server's status needs neither a role
+/// nor a majority. If no server answers, returns the level that allows more, so that no flow is
+/// hidden.
+pub(crate) async fn feature_level(client: &Client) -> FeatureLevel {
+    let client = client.with_deadline(Duration::from_secs(5));
+    let addresses = client.known_servers();
+    let mut answers: FuturesUnordered<_> = addresses
+        .iter()
+        .map(|address| client.server_status(address, false, 0))
+        .collect();
+    while let Some(answer) = answers.next().await {
+        if let Ok(status) = answer {
+            return FeatureLevel(status.level);
+        }
+    }
+    FeatureLevel::BASE
+}
+
 impl SsoAppCliOutput {
     /// `apis` has the APIs that the app calls.
-    pub(crate) fn new(account: Account, access: &AppGroups, apis: &[Account]) -> Self {
+    pub(crate) fn new(
+        account: Account,
+        access: &AppGroups,
+        apis: &[Account],
+        level: FeatureLevel,
+    ) -> Self {
         let grants = Grants::read(&account, access);
         let calls = call_names(&account, apis);
         let [claims, staff_claims] = [CLAIM, STAFF_CLAIM].map(|attribute| {
@@ -151,7 +175,7 @@ impl SsoAppCliOutput {
             everybody: open_to == OpenTo::Everybody
                 && (is_app(&service) || is_api(&service) || client::awaits_address(&service)),
             kinds: client::kinds(&service).collect(),
-            flows: client::flows(&service).map(Flow::as_str).collect(),
+            flows: client::flows(&service, level).map(Flow::as_str).collect(),
             grants,
             calls,
             claims,

@@ -6,7 +6,6 @@ use clap::ValueEnum as _;
 use quorid_api::proto::{SharedMailSettings, SharedSettings};
 use quorid_net::named_server::NamedServer;
 use quorid_node::RaftTimingPreset;
-use quorid_passwords::{NIST_LENGTH_MIN, PasswordSettings};
 use quorid_server::config::{FallbackConfigSection, Timing};
 
 use super::{
@@ -50,7 +49,7 @@ impl LocalServerInstallation {
             ldap_base,
             ldap_ports,
             password_length_min: _,
-            password_nist: _,
+            has_password_length_min: _,
             client_listen,
             peer_listen,
             ldap_listen,
@@ -70,7 +69,7 @@ impl LocalServerInstallation {
             backup_directory: has_backups.then(|| self.backup_dir()),
             backup_recipients: has_backups.then_some(fallback.backup_recipients),
             audit_log: fallback.has_audit_log.then(|| self.audit_log()),
-            defaults: None,
+            defaults: fallback.without_defaults.then_some(false),
         };
         let ldap = match ldap_base.as_str() {
             "" => String::new(),
@@ -242,21 +241,11 @@ fn quoted(text: &str) -> String {
     toml::Value::from(text).to_string()
 }
 
-/// Table of the server's configuration file with the cluster's rules for new passwords. Defaults are left out, because
-/// an explicit length would contradict `nist` if an operator sets that later.
+/// Table of the server's configuration file with the cluster's minimum password length, if it has set one.
 fn password_table(shared: &SharedSettings) -> String {
-    let (mut lines, length_default) = if shared.password_nist {
-        ("nist = true\n".to_owned(), NIST_LENGTH_MIN)
-    } else {
-        (String::new(), PasswordSettings::for_cores(1).length_min)
-    };
-    if ![0, length_default as u64].contains(&shared.password_length_min) {
-        lines += &format!("length_min = {}\n", shared.password_length_min);
-    }
-    if lines.is_empty() {
-        lines
-    } else {
-        format!("\n[password]\n{lines}")
+    match shared.password_length_min {
+        0 | 8 if !shared.has_password_length_min => String::new(),
+        length_min => format!("\n[password]\nlength_min = {length_min}\n"),
     }
 }
 
@@ -288,19 +277,19 @@ mod tests {
     #[test]
     fn a_joining_server_gets_the_rules_for_new_passwords() {
         let timing = RaftTimingPreset::Lan.timing();
-        for (password_nist, password_length_min, expected_length) in [
-            (false, 0, 8),
-            (false, 12, 12),
-            (true, 15, 15),
-            (true, 20, 20),
+        for (password_length_min, has_password_length_min, expected) in [
+            (0, false, None),
+            (8, true, Some(8)),
+            (8, false, None),
+            (12, false, Some(12)),
         ] {
             let shared = SharedSettings {
                 access: "closed".to_owned(),
                 heartbeat_ms: timing.heartbeat_ms,
                 election_min_ms: timing.election_min_ms,
                 election_max_ms: timing.election_max_ms,
-                password_nist,
                 password_length_min,
+                has_password_length_min,
                 ..SharedSettings::default()
             };
             let installed = LocalServerInstallation::for_fuzzing("s4");
@@ -309,8 +298,7 @@ mod tests {
             let settings = config::parse(Path::new("quorid.toml"), &text);
             let config = settings.and_then(ValidatedServerConfig::from_settings);
             let password = config.expect("a valid configuration").password;
-            let rules = (password.nist, password.length_min);
-            assert_eq!(rules, (password_nist, expected_length), "{text}");
+            assert_eq!(password.length_min, expected, "{text}");
         }
     }
 

@@ -71,7 +71,7 @@ fn the_table_of_the_configuration_is_current() {
 
 #[test]
 fn the_table_of_settings_is_current() {
-    let rows = DirectorySetting::ALL.map(|setting| {
+    let rows = DirectorySetting::offered().map(|setting| {
         let show = |value: u64| match setting.unit() {
             SettingValueUnit::Milliseconds => span(value),
             SettingValueUnit::Bytes | SettingValueUnit::Count => value.to_string(),

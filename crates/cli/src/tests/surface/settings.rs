@@ -24,9 +24,7 @@ pub(super) fn facts(cli: &clap::Command) -> PublicApiSnapshotLines {
     let mut facts = PublicApiSnapshotLines::new();
     keys::<ServerSettings>("quorid.toml", &[], &mut facts);
     keys::<ClientConfigFile>("client.toml", &[], &mut facts);
-    let directory = DirectorySetting::ALL
-        .iter()
-        .map(|it| format!("directory {it}"));
+    let directory = DirectorySetting::offered().map(|it| format!("directory {it}"));
     facts.extend(directory);
     let variables = variables_of(cli).into_iter().chain(variables_of_clients());
     // The filter for log lines has no other setting than the environment variable `QUORID_LOG`.

@@ -25,7 +25,7 @@ impl CliTestCluster {
 async fn an_app_is_open_to_everybody_only_when_an_operator_says_so() {
     let directory = CliTestCluster::with_groups().await;
     for (command, admitted) in [
-        (WIKI, [true, true]),
+        (&*format!("{WIKI} --everybody"), [true, true]),
         ("app add wiki --group staff", [true, false]),
         ("group modify staff --clear opens_app", [false, false]),
         (WIKI, [false, false]),
@@ -43,7 +43,7 @@ async fn an_app_is_open_to_everybody_only_when_an_operator_says_so() {
         );
     }
     for (keys, everybody) in [
-        ("groups = []", true),
+        ("everybody = true", true),
         ("groups = []\neverybody = false", false),
     ] {
         for outcome in ["changed", "unchanged"] {
@@ -69,14 +69,9 @@ async fn flows_are_shown_and_replaced() {
         json!([app["kinds"], app["flows"], app["pkce"]])
     };
     directory.printed(BILLING);
-    directory.printed(&format!("{WIKI} --calls billing"));
-    let all = [
-        "authorization_code",
-        "refresh_token",
-        "device_code",
-        "client_credentials",
-    ];
-    assert_eq!(stated(), json!([["app", "machine"], all, false]));
+    directory.printed(&format!("{WIKI} --everybody --calls billing"));
+    let usual = ["authorization_code", "refresh_token"];
+    assert_eq!(stated(), json!([["app"], usual, false]));
     directory.printed("app add wiki --flow device_code --pkce");
     directory.printed("app add wiki --flow authorization_code");
     for flows in ["[]", "['password']"] {
@@ -106,7 +101,7 @@ async fn a_provider_does_not_become_an_app() {
 async fn settings_that_are_rarely_meant_get_a_warning() {
     let directory = CliTestCluster::with_groups().await;
     directory.printed(BILLING);
-    let registration = "--registration --redirect-uri http://127.0.0.1/back";
+    let registration = "--everybody --registration --redirect-uri http://127.0.0.1/back";
     assert!(
         !directory
             .warnings(&format!("app add first {registration}"))
@@ -118,7 +113,7 @@ async fn settings_that_are_rarely_meant_get_a_warning() {
             "`first` also allows registration",
         ),
         (
-            &format!("{WIKI} --client-id https://wiki.example.org"),
+            &format!("{WIKI} --everybody --client-id https://wiki.example.org"),
             "makes `wiki` an agent",
         ),
         (
@@ -128,5 +123,106 @@ async fn settings_that_are_rarely_meant_get_a_warning() {
     ] {
         let warnings = directory.warnings(command);
         assert!(warnings.contains(warning), "{command}: {warnings}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_empty_list_opens_nothing() {
+    let directory = CliTestCluster::with_groups().await;
+    let wiki = "[[app]]\nname = 'wiki'\nredirect_uris = ['https://wiki.example.org/callback']";
+    let applies = |keys: &str| apply(&directory, &format!("{wiki}\n{keys}"), &[]).0 == Some(0);
+    for command in [WIKI, "app create orders --api urn:orders"] {
+        let (_, errors) = directory.errors(command);
+        assert!(errors.contains("--everybody"), "{command}: {errors}");
+    }
+    assert!(!applies(""));
+    directory.printed("service create shop");
+    let callback = "--set redirect_uri=https://shop.example.org/callback";
+    for command in ["service create other", "modify shop"] {
+        let (_, errors) = directory.errors(&format!("{command} {callback}"));
+        assert!(errors.contains("open_to"), "{command}: {errors}");
+        directory.printed(&format!("{command} {callback} --set open_to=groups"));
+    }
+    for edit in ["--clear open_to", "--remove open_to=groups"] {
+        let (_, errors) = directory.errors(&format!("modify shop {edit}"));
+        assert!(errors.contains("who has access"), "{edit}: {errors}");
+        assert_eq!(directory.object("app show shop")["everybody"], false);
+    }
+    for (keys, is_accepted, admitted) in [
+        ("groups = []", true, [false, false]),
+        ("groups = ['staff']", true, [true, false]),
+        ("groups = []", true, [false, false]),
+        ("everybody = true", true, [true, true]),
+        ("groups = []", false, [true, true]),
+    ] {
+        assert_eq!(applies(keys), is_accepted, "{keys}");
+        assert_eq!(directory.admitted(), admitted, "{keys}");
+    }
+
+    directory.printed(BILLING);
+    let without_scopes = "[[app]]\nname = 'billing'\nscopes = {}";
+    assert_ne!(apply(&directory, without_scopes, &[]).0, Some(0));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_export_of_version_0_3_keeps_its_open_apps_and_their_urls() {
+    let directory = CliTestCluster::with_groups().await;
+    let export = "# Configuration for `quorid apply`. It has no persons, secrets or images.\n\
+        [[app]]\nname = 'wiki'\nredirect_uris = ['http://wiki.example.org/callback']\ngroups = []";
+    let file = directory.write_file("export.toml", export);
+    directory.succeed(&["apply", &file]);
+    directory.succeed(&["apply", &file, "--check"]);
+    assert_eq!(directory.admitted(), [true, true]);
+
+    // A URL that is stored without the flag, as after an upgrade, does not get it.
+    assert_eq!(directory.object("app show wiki")["plain_http"], true);
+    directory.printed("app modify wiki --plain-http=false");
+    directory.succeed(&["apply", &file, "--check"]);
+    directory.succeed(&["apply", &file]);
+    assert_eq!(directory.object("app show wiki")["plain_http"], false);
+
+    directory.printed("app modify wiki --group staff");
+    directory.succeed(&["app", "apply", &file]);
+    assert_eq!(directory.admitted(), [false, false]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_new_app_inherits_neither_roles_nor_tokens() {
+    let directory = CliTestCluster::with_groups().await;
+    let create = "app create wiki --everybody --redirect-uri https://wiki.example.org/callback";
+    directory.printed(&format!("{create} --role admin=staff"));
+    assert!(directory.printed("group show staff").contains("wiki:admin"));
+    directory.printed("app delete wiki");
+    directory.printed("purge wiki --yes");
+    directory.printed(create);
+    assert!(!directory.printed("group show staff").contains("wiki:admin"));
+
+    directory.printed("service create payroll");
+    directory.printed("token create payroll");
+    let options = "payroll --everybody --redirect-uri https://payroll.example.org/callback";
+    let (_, errors) = directory.errors(&format!("app create {options}"));
+    assert!(errors.contains("quorid app modify payroll"), "{errors}");
+    assert!(!directory.printed("app list").contains("payroll"));
+    directory.printed(&format!("app modify {options}"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_new_saml_app_is_strict_unless_its_entry_says_otherwise() {
+    let directory = CliTestCluster::with_groups().await;
+    for (name, keys, is_strict) in [("bank", "", true), ("crm", "saml_strict = false", false)] {
+        let entry = format!(
+            "[[app]]\nname = '{name}'\neverybody = true\nsaml_entity = 'urn:{name}'\n\
+             redirect_uris = ['https://{name}.example.org/acs']\n{keys}"
+        );
+        directory.succeed(&["apply", &directory.write_file("app.toml", &entry)]);
+        assert_eq!(
+            directory.object(&format!("app show {name}"))["saml_strict"],
+            is_strict
+        );
+        let export = directory.printed("export --format toml");
+        assert!(
+            export.contains(&format!("saml_strict = {is_strict}")),
+            "{export}"
+        );
     }
 }

@@ -69,7 +69,11 @@ async fn a_document_is_copied_once_from_its_own_trusted_url() {
     let (origin, authority) = serve(&directory).await;
     let url = format!("{origin}/client.json");
     let add = |url: &str, trusted: &PathBuf, options: &[&str]| {
-        let words = [&["app", "add", "assistant", "--document", url], options].concat();
+        let words = [
+            &["app", "add", "assistant", "--document", url, "--everybody"],
+            options,
+        ]
+        .concat();
         let output = directory
             .operator(&words)
             .env("SSL_CERT_FILE", trusted)

@@ -17,6 +17,7 @@ keys = ["reports.pem"]
 
 [[app]]
 name = "portal"
+everybody = true
 redirect_uris = ["https://portal.example.org/callback"]
 calls = ["billing", "orders"]
 roles = { admin = ["staff"], viewer = ["staff", "accounting"] }
@@ -29,6 +30,7 @@ registration = true
 
 [[app]]
 name = "orders"
+everybody = true
 api = "https://orders.example.org"
 calls = ["billing"]
 

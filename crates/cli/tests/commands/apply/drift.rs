@@ -24,7 +24,7 @@ impl CliTestCluster {
         let (directory, file) = Self::for_file().await;
         directory.apply(&file, &[]);
         let more = "managed_by = 'git'\n[[group]]\nname = 'operators'\nattributes = { role = 'operator' }\n\
-                    [[app]]\nname = 'sp'\nsaml_entity = 'https://sp.example.org'\nredirect_uris = ['https://sp.example.org/acs']\n\
+                    [[app]]\nname = 'sp'\neverybody = true\nsaml_entity = 'https://sp.example.org'\nredirect_uris = ['https://sp.example.org/acs']\n\
                     [[receiver]]\napp = 'backup'\nscim = 'https://127.0.0.1:1/scim'\nsecret_file = 'wiki.secret'";
         directory.apply(&directory.write_file("more.toml", more), &[]);
         let export = directory.succeed(&["export", "--format", "toml"]);
@@ -76,6 +76,9 @@ fn modify(kind: ObjectKind, attribute: &str) -> Vec<&'static str> {
         Some("saml") => vec!["modify", "sp"],
         Some("scim" | "login") => vec!["modify", "backup"],
         Some("api") => vec!["modify", "orders"],
+        _ if attribute == "allows_registration" => {
+            vec!["modify", "wiki", "--set=public_client=true"]
+        }
         Some(_) | None => vec!["modify", "wiki"],
     }
 }
@@ -135,7 +138,7 @@ async fn a_check_sees_each_setting() {
     let (directory, before) = CliTestCluster::exported().await;
     let operator = directory.cluster.operator().expect("a client");
     let stored = operator.settings().await.expect("the settings");
-    for known in DirectorySetting::ALL {
+    for known in DirectorySetting::offered() {
         let setting = stored
             .iter()
             .find(|setting| setting.name == known.as_str())

@@ -20,7 +20,7 @@ impl CliTestCluster {
         let (directory, file) = Self::for_file().await;
         directory.apply(&file, &[]);
         let more = "[[app]]\nname = 'reports'\ncalls = ['orders']\n\
-                    [[app]]\nname = 'crm'\nsaml_entity = 'urn:crm'\n\
+                    [[app]]\nname = 'crm'\neverybody = true\nsaml_entity = 'urn:crm'\n\
                     redirect_uris = ['https://crm.example.org/acs']";
         directory.apply(&directory.write_file("more.toml", more), &[]);
         directory
@@ -81,7 +81,7 @@ async fn modify_at_random(seed: u64, rounds: usize) {
     let mut random = StdRng::seed_from_u64(seed);
     let mut log = format!("seed {seed}");
     let mut accepted = 0;
-    let mut warned = 0;
+    let mut conflicts = 0;
     for _ in 0..rounds {
         for service in SERVICES {
             let edits: Vec<_> = (0..3).map(|_| random_edit(&mut random, &rows)).collect();
@@ -93,14 +93,14 @@ async fn modify_at_random(seed: u64, rounds: usize) {
                 accepted += 1;
                 log += &format!("\n{}", command.join(" "));
             }
-            if String::from_utf8_lossy(&ended.stderr).contains("inconsistent app options") {
-                warned += 1;
+            if String::from_utf8_lossy(&ended.stderr).contains(&format!("`{service}` ")) {
+                conflicts += 1;
             }
         }
         directory.assert_export_changes_nothing(&log);
     }
     assert!(
-        accepted > rounds * SERVICES.len() / 2 && warned > 0,
+        accepted > rounds * SERVICES.len() / 5 && conflicts > 0,
         "{log}"
     );
 }
@@ -119,7 +119,7 @@ async fn an_export_changes_nothing_after_many_random_edits() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn modify_warns_of_a_new_violation_and_plans_reject_only_new_ones() {
+async fn modify_and_plans_reject_only_a_new_violation() {
     let directory = CliTestCluster::with_services().await;
     let run = |line: &str| {
         let ended = directory.run(&words(line));
@@ -133,11 +133,11 @@ async fn modify_warns_of_a_new_violation_and_plans_reject_only_new_ones() {
     let violation = "cannot be public and have a client key";
     for (line, exit, part) in [
         ("app modify wiki --public", 2, violation),
-        ("modify wiki --set public_client=true", 0, violation),
+        ("modify wiki --set public_client=true", 1, violation),
         ("app modify wiki --scope read", 2, "only APIs"),
         (
             "modify wiki --set saml_entity=urn:wiki",
-            0,
+            1,
             "both SAML and OAuth",
         ),
     ] {
@@ -147,9 +147,22 @@ async fn modify_warns_of_a_new_violation_and_plans_reject_only_new_ones() {
             "{line}: {errors}"
         );
     }
+    assert_eq!(
+        directory.lookup("wiki")["attributes"].get("public_client"),
+        None
+    );
+    directory.succeed(&[
+        "service",
+        "create",
+        "old",
+        "--set=redirect_uri=https://old.example.org/callback",
+        "--set=open_to=groups",
+        "--set=public_client=true",
+        &format!("--set=client_key={CLIENT_KEY}"),
+    ]);
     for line in [
-        "app modify wiki --display-name Wiki",
-        "modify wiki --set allows_registration=true --set open_to=everybody",
+        "app modify old --display-name Old",
+        "modify old --set allows_registration=true --set open_to=everybody",
     ] {
         let (code, errors) = run(line);
         assert!(

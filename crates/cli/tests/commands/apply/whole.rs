@@ -143,6 +143,7 @@ async fn a_whole_file_that_takes_everything_or_the_last_operator_needs_force() {
         ))
     };
     directory.apply_text(&with("'ana', 'ben'"), &[]);
+    directory.waive_mfa_for_roles();
     let before = directory.all_changes();
     for (text, part) in [
         (whole("managed_by = 'git'"), "objects would be deleted"),
@@ -206,7 +207,7 @@ async fn site(commands: &[&str]) -> CliTestCluster {
     let site = CliTestCluster::start().await;
     let common = [
         "sso init https://id.example.org",
-        "app add wiki --redirect-uri https://wiki.example.org/callback",
+        "app add wiki --redirect-uri https://wiki.example.org/callback --everybody",
     ];
     for command in common.iter().chain(commands) {
         site.succeed(&words(command));

@@ -9,9 +9,15 @@ use quorid_test_support::{
 use crate::directory::CliTestCluster;
 
 impl CliTestCluster {
-    /// Sets up single sign-on, which second factors need.
+    /// Sets up single sign-on, which second factors need. Roles stay usable with a password.
     pub(crate) fn set_up_sso(&self) {
         self.succeed(&["sso", "init", ISSUER]);
+        self.waive_mfa_for_roles();
+    }
+
+    /// Lets users with a role log in with the password alone.
+    pub(crate) fn waive_mfa_for_roles(&self) {
+        self.succeed(&["mfa", "waive", "--roles"]);
     }
 
     /// Creates a person with a password, who then adds an authenticator app in the web console.

@@ -63,11 +63,7 @@ async fn a_flipped_bit_in_the_secret_costs_no_authenticator_app() {
 
     let ((recipient, key), backup) = (age_key(&directory), path(&directory, "backup"));
     directory.succeed(&["backup", &backup, "--recipient", &recipient]);
-    restore(
-        &mut directory,
-        &[&backup, "--identity", &key, "--end-sessions"],
-    )
-    .await;
+    restore(&mut directory, &[&backup, "--identity", &key]).await;
     let login = directory.log_in_with_code("ana", &app.next_code()).await;
     login.expect("logged in");
 }
@@ -141,7 +137,8 @@ async fn encrypted_backups_fail_without_the_secret_and_each_advice_helps() {
     fs::copy(source, &copy).expect("copied");
     assert_eq!(json_of(&directory, &backup)["has_cluster_secret"], true);
 
-    let saml_app = "app add crm --saml-entity crm --redirect-uri https://crm.example.org/acs";
+    let saml_app =
+        "app add crm --everybody --saml-entity crm --redirect-uri https://crm.example.org/acs";
     directory.succeed(&words(saml_app));
     fs::remove_file(copy).expect("removed");
     let second = damage(&mut directory, 0x0f).await;

@@ -15,7 +15,7 @@ async fn with_staff() -> CliTestCluster {
     for command in [
         "create ben Ben",
         "create eve Eve",
-        "create wiki --service --set redirect_uri=https://wiki.example.org/in",
+        "create wiki --service --set redirect_uri=https://wiki.example.org/in --set open_to=everybody",
         "group create interns --member ben --set role=reader",
         "group create staff --member ana --member wiki --member group:interns",
     ] {
@@ -60,7 +60,8 @@ async fn a_dry_run_lists_the_affected_persons_and_changes_nothing() {
     assert_eq!(
         warnings(&directory, "factor require --group staff --dry-run"),
         "warning: 1 user must set up MFA at the next browser login: ben\n\
-         warning: 2 users must use a token for LDAP, SCIM and the API, where a password alone is rejected: ana, ben\n"
+         warning: 2 users must use a token for LDAP, SCIM and the API, which reject a password alone, and \
+         tokens that were created with one: ana, ben\n"
     );
     assert_eq!(directory.succeed(&["changes"]), before);
 
@@ -183,22 +184,6 @@ async fn without_single_sign_on_a_requirement_is_refused_or_warned_about() {
     assert!(warned.contains("quorid sso init"), "{warned}");
     let waived = directory.succeed(&words("factor waive --group staff"));
     assert_eq!(waived, "waived MFA for the group staff\n");
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn a_requirement_lists_the_older_tokens_of_the_affected_persons() {
-    let directory = with_staff().await;
-    for name in ["ben", "eve", "wiki"] {
-        directory.succeed(&words(&format!("token create {name} --label of-{name}")));
-    }
-    let command = "factor require --group staff --dry-run";
-    let tokens = &json_of(&directory, &words(command))["tokens"];
-    assert_eq!(
-        [&tokens[0]["label"], &tokens[1]],
-        [&json!("of-ben"), &Value::Null]
-    );
-    assert!(directory.succeed(&words(command)).contains("of-ben"));
-    assert!(warnings(&directory, command).contains("quorid token revoke"));
 }
 
 #[tokio::test(flavor = "multi_thread")]

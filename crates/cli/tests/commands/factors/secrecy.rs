@@ -113,7 +113,7 @@ async fn no_seed_or_recovery_code_is_in_the_log_the_state_a_snapshot_or_a_backup
     let digest = unused.digest(id.expect("an id").expect("a UUID").as_bytes());
 
     let log = content(&directory.file("s1/log"));
-    let backup = directory.run(&["backup", "-"]).stdout;
+    let backup = directory.run(&["backup", "-", "--unencrypted"]).stdout;
     start_from_snapshot(&mut directory.cluster, 2).await;
     directory.cluster.stop_all().await.expect("stopped");
 
@@ -167,7 +167,7 @@ async fn an_authenticator_app_survives_only_an_encrypted_backup_and_recovery_cod
         "--recipient",
         &identity.to_public().to_string(),
     ]);
-    directory.succeed(&["backup", &plain]);
+    directory.succeed(&["backup", &plain, "--unencrypted"]);
 
     restore(&mut directory, &[&encrypted, "--identity", &key]).await;
     for code in [&app.next_code(), &app.recovery_codes[0]] {

@@ -134,6 +134,9 @@ fn lines_that_a_script_adds_win_over_the_choices_of_init() {
     let declined = configure("declined", "--no-backups --no-audit-log", "", "");
     assert!(declined.backup.is_none() && declined.audit_log.is_none());
 
+    let quiet = configure("quiet", "--no-audit-log", "", "");
+    assert!(quiet.backup.is_some() && quiet.audit_log.is_none());
+
     let edited = configure(
         "edited",
         "",
@@ -145,6 +148,6 @@ fn lines_that_a_script_adds_win_over_the_choices_of_init() {
     assert!(
         edited.audit_log_bytes.is_none()
             && backup.directory.ends_with("own")
-            && backup.fallback_recipients.is_empty()
+            && backup.fallback_recipients.len() == 1
     );
 }

@@ -11,7 +11,7 @@ use super::{
     apps::{app, client},
     export::{realm, user},
 };
-use crate::directory::CliTestCluster;
+use crate::directory::{CliTestCluster, words};
 
 const ORIGIN: &str = "https://app.example.org";
 const OPENID: &str = "/realms/office/protocol/openid-connect";
@@ -94,17 +94,41 @@ async fn only_the_clients_origins_can_read_a_token_response_with_credentials() {
     let forged = format!("{}A", text(&tokens, "refresh_token"));
     let refused = spa().refresh(at, &json!({"refresh_token": forged})).await;
     assert_eq!(refused["error"], "invalid_grant");
-    let form = [
-        ("client_id", "spa"),
-        ("refresh_token", text(&tokens, "refresh_token")),
-    ];
-    assert_eq!(
-        at.send(&format!("{OPENID}/logout"), &[], &form)
-            .await
-            .status(),
-        204
-    );
-    assert_eq!(spa().refresh(at, &tokens).await["error"], "invalid_grant");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_posted_refresh_token_ends_its_session_or_is_rejected() {
+    let (directory, _) = with_spa().await;
+    directory.succeed(&words(&format!(
+        "app create other --public --everybody --redirect-uri {CALLBACK}"
+    )));
+    let at = Server(&directory.cluster, 0);
+    let post = async |endpoint: &str, client: &str, field: &str, token: &str| {
+        let form = [("client_id", client), (field, token)];
+        let response = at.send(&format!("{OPENID}/{endpoint}"), &[], &form).await;
+        response.status().as_u16()
+    };
+    for is_revoked in [false, true] {
+        let mut browser = Browser::default();
+        let tokens = log_in(at, &mut browser).await;
+        let token = text(&tokens, "refresh_token");
+        let mut has_session = async || {
+            let page = browser.open(at, "/console").await;
+            page.body().contains("/console/logout")
+        };
+        if is_revoked {
+            assert_eq!(post("revoke", "spa", "token", token).await, 200);
+        }
+        for (client, sent) in [("spa", &*format!("{token}A")), ("other", token)] {
+            assert_eq!(post("logout", client, "refresh_token", sent).await, 400);
+            assert!(has_session().await, "{client}");
+        }
+
+        assert_eq!(post("logout", "spa", "refresh_token", token).await, 204);
+
+        assert!(!has_session().await);
+        assert_eq!(spa().refresh(at, &tokens).await["error"], "invalid_grant");
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]

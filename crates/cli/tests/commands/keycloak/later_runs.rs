@@ -79,6 +79,57 @@ async fn a_run_lifts_only_its_own_hold_and_lists_whom_it_enables() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn mass_absence_and_the_return_of_an_admin_need_approval() {
+    let directory = CliTestCluster::with_sso().await;
+    let users = [
+        user("ana", 1),
+        user("ben", 2),
+        user("cleo", 3),
+        user("dora", 4),
+    ];
+    let migrate = |users, options| directory.migrate_realm(&realm(), users, options).exit;
+    let are_disabled =
+        || ["ben", "cleo"].map(|name| !directory.lookup(name)["attributes"]["disabled"].is_null());
+    assert_eq!(migrate(&users[..], &[][..]), 0);
+    directory.succeed(&[
+        "group",
+        "create",
+        "root",
+        "--set",
+        "role=operator",
+        "--member",
+        "ben",
+    ]);
+
+    assert_eq!(migrate(&users[..1], &[]), 2);
+    assert_eq!(are_disabled(), [false, false]);
+    for leaving in [&["--approve", "3"][..], &["--delete"]] {
+        assert_eq!(migrate(&users[..1], leaving), 0);
+        assert!(!directory.password_suffices("cleo").await);
+        assert_eq!(migrate(&users, &[]), 2);
+        assert_eq!(are_disabled(), [true, false]);
+        assert_eq!(migrate(&users, &["--approve", "1"]), 0);
+        assert_eq!(are_disabled(), [false, false]);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_weak_new_password_leaves_the_old_one_in_place() {
+    let directory = CliTestCluster::with_sso().await;
+    let mut users = [user("ben", 2)];
+    directory.migrate_realm(&realm(), &users, &[]);
+    users[0]["credentials"] = json!([{"type": "password", "value": "short"}]);
+    let ended = directory.migrate_realm(&realm(), &users, &[]);
+    assert_eq!(ended.exit, PARTLY, "{}", ended.text);
+    assert!(
+        ended.text.contains("the old one still works"),
+        "{}",
+        ended.text
+    );
+    assert!(directory.password_suffices("ben").await);
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn an_admins_hold_outlasts_deletion_and_restore_by_the_migration() {
     let directory = CliTestCluster::with_sso().await;
     let users = [user("ana", 1), user("ben", 2), user("cleo", 3)];

@@ -81,7 +81,15 @@ async fn nobody_gets_more_than_keycloak_gives_after_any_sequence_of_exports() {
 
 fn migrate(directory: &CliTestCluster, realm: &Realm, deletes: bool) -> Ended {
     let (realm, users) = realm.export();
-    let ended = directory.migrate_realm(&realm, &users, if deletes { &["--delete"] } else { &[] });
+    let ended = directory.migrate_realm(
+        &realm,
+        &users,
+        if deletes {
+            &["--delete"]
+        } else {
+            &["--approve", "100"]
+        },
+    );
     println!("{}", ended.text);
     assert!([0, PARTLY].contains(&ended.exit));
     ended
@@ -131,11 +139,7 @@ async fn compare(directory: &CliTestCluster, realm: &Realm, ended: &Ended, vault
             let former = directory.lookup(name)["attributes"]["former_subject"][0].clone();
             let holder = realm.users.iter().find(|(id, _)| former == subject(**id));
             assert!(holder.is_none_or(|(_, user)| !user.is_disabled), "{name}");
-            // Without --delete, a person whom the export lacks stays, and the report says so.
-            assert!(
-                holder.is_some() || ended.text.contains("no longer has this user"),
-                "{name}"
-            );
+            assert!(holder.is_some(), "{name}");
             holder
         } else {
             realm.users.iter().find(|(_, user)| user.name == name)

@@ -240,7 +240,7 @@ async fn pending_invitations_are_resent_once_with_the_new_domain() {
         directory.json_of("sso reinvite --dry-run")["login_name"],
         "ana"
     );
-    assert_eq!(directory.json_of("sso reinvite")["error"], "");
+    assert_eq!(directory.json_of("sso reinvite --yes")["error"], "");
     let (_, note) = directory.errors_of("sso reinvite");
     assert!(
         note.contains("no invitations link to a previous domain"),

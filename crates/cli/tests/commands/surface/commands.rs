@@ -29,7 +29,8 @@ const WITHOUT_JSON: [&str; 4] = ["completions", "health", "man-pages", "serve"];
 const LIKE_ACME_SHOW: [&str; 2] = ["acme renew", "acme set"];
 
 /// Commands that need a bucket or Kubernetes. `make platform-test` checks their JSON, if they print any.
-const IN_PLATFORM_TEST: [&str; 4] = [
+const IN_PLATFORM_TEST: [&str; 5] = [
+    "platform apply",
     "platform certificates",
     "platform configure",
     "platform kubernetes",
@@ -309,9 +310,9 @@ impl Recorder {
             "provider show github",
             "provider test parent",
             "provider remove github",
-            &format!("app add crm --saml-entity urn:crm --redirect-uri {CALLBACK}"),
+            &format!("app add crm --everybody --saml-entity urn:crm --redirect-uri {CALLBACK}"),
             "app show crm",
-            &format!("app create shop --redirect-uri {CALLBACK}"),
+            &format!("app create shop --everybody --redirect-uri {CALLBACK}"),
             "app modify shop --pkce",
             "app delete shop",
             &format!("provider create partner --issuer {} --client-id id --secret-file secret", provider.url),
@@ -461,9 +462,9 @@ impl Recorder {
             "cluster leader",
             "cluster verify",
             "cluster settings",
-            "cluster revoke operator gone",
+            "cluster revoke operator gone --yes",
             "cluster raise-level",
-            "backup monday.backup",
+            "backup monday.backup --unencrypted",
             "backup verify monday.backup",
             "backups verify monday.backup",
             "create lost Lost",

@@ -104,7 +104,7 @@ async fn webhooks_stay() {
         "group delete staff",
         "purge group:staff --yes",
         "cluster settings --set lockout=10m",
-        "cluster revoke operator gone",
+        "cluster revoke operator gone --yes",
         "sso set --name Example",
         "schema add badge",
     ] {
@@ -290,7 +290,7 @@ async fn saml_responses_and_logout_notices_stay() {
     for (name, options) in apps {
         run(
             &directory,
-            &format!("app add {name} {options} --role admin=staff"),
+            &format!("app add {name} --everybody {options} --role admin=staff"),
         );
         let page = browser.open(at, &format!("/saml/start?app={name}")).await;
         let field = between(page.body(), "name=\"SAMLResponse\" value=\"", "\"");
@@ -305,7 +305,7 @@ async fn saml_responses_and_logout_notices_stay() {
 
     let mut receiver = Receiver::listen(|_| String::new()).await;
     let add = format!(
-        "app add notes --redirect-uri {CALLBACK} --logout-notice {}",
+        "app add notes --everybody --redirect-uri {CALLBACK} --logout-notice {}",
         receiver.url
     );
     let app = App(run(&directory, &add).remove(0));

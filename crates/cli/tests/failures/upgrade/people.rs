@@ -56,11 +56,21 @@ impl People {
         operator.succeed(&["sso", "init", ISSUER]).await;
         operator.succeed(proxy::ADD).await;
         let add = async |options: &[&str]| {
-            let command = [&["app", "add", "--redirect-uri", CALLBACK], options].concat();
+            let command = [
+                &["app", "add", "--everybody", "--redirect-uri", CALLBACK],
+                options,
+            ]
+            .concat();
             App(operator.succeed(&command).await)
         };
         let notes = add(&["notes", "--logout-notice", &notices.url]).await;
-        let cli = add(&["cli", "--public"]).await;
+        let cli = add(&[
+            "cli",
+            "--public",
+            "--flow=device_code",
+            "--flow=refresh_token",
+        ])
+        .await;
         operator
             .succeed(&["factor", "require", "--app", "notes", "--yes"])
             .await;
@@ -180,7 +190,7 @@ impl People {
     async fn enrol(&mut self, route: [Server<'_>; 2]) -> (String, EnrolledTotpApp) {
         let name = format!("person{}", self.names.len());
         let password = format!("--password={PASSWORD}");
-        // Version 0.2.0 normalises this real name differently, and must still store the same bytes.
+        // Both versions must store the same bytes for this name, however they normalize it.
         self.operator
             .succeed(&["create", &name, "Mª Lima", &password])
             .await;

@@ -7,7 +7,16 @@ use crate::{
 
 const URL: &str = "https://wiki.example.org";
 /// Command that registers the app.
-pub const ADD: &[&str] = &["app", "add", "wiki", "--preset", "nginx", "--url", URL];
+pub const ADD: &[&str] = &[
+    "app",
+    "add",
+    "wiki",
+    "--preset",
+    "nginx",
+    "--url",
+    URL,
+    "--everybody",
+];
 
 /// The cookies of one browser for the app.
 #[derive(Clone, Default)]

@@ -341,6 +341,8 @@ fn link_token(link: &InvitationLink, request: &ChangeMetadata, time: Time) -> Ac
         login: LoginMethod::Password,
         credential: None,
         epoch: Revision(0),
+        is_trusted: None,
+        provider: None,
     }
 }
 

@@ -1,6 +1,8 @@
-//! Rules that keep clients apart from each other and from providers.
+//! Rules that keep clients apart from each other and from providers, and their URLs on TLS.
 //!
 //! They refuse only what a change adds. So a service that broke them below feature level 14 can still be changed.
+
+use core::net::IpAddr;
 
 use crate::{
     apps::app::is_oauth_client,
@@ -14,13 +16,16 @@ use crate::{
     model::{
         edit::{AttributeEdit, EditAction},
         object::{DirectoryObject, ObjectKind, SchemaViolation, UniqueValueKey},
-        schema::{AttributeNumber, CLIENT_ALIAS, CLIENT_FLOW, LOGIN_NAME, PROVIDER_ISSUER},
+        schema::{
+            ALLOWS_PLAIN_HTTP, AttributeNumber, CLIENT_ALIAS, CLIENT_FLOW, LOGIN_NAME,
+            PROVIDER_ISSUER, REDIRECT_URI, SCIM_ADDRESS, SCIM_TOKEN_ADDRESS, WEBHOOK_ADDRESS,
+        },
         value::AttributeValue,
     },
     providers::is_provider,
 };
 
-/// Checks the kind and the client ids of a service. `before` is `None` if it is restored.
+/// Checks the kind, the URLs and the client ids of a service. `before` is `None` if it is restored.
 pub(crate) fn check_change<O: ObjectView>(
     view: &O,
     before: Option<&DirectoryObject>,
@@ -35,6 +40,9 @@ pub(crate) fn check_change<O: ObjectView>(
             attribute: view.schema().name(PROVIDER_ISSUER),
             violation: SchemaViolation::ProviderAndClient,
         });
+    }
+    if let Some(before) = before {
+        check_transport(view, before, after)?;
     }
     let former: Vec<_> = before.into_iter().flat_map(client_ids).collect();
     for (attribute, id) in client_ids(after).filter(|id| !former.contains(id)) {
@@ -66,6 +74,56 @@ pub(crate) fn check_change<O: ObjectView>(
     Ok(())
 }
 
+/// Rejects a new URL that would receive codes, tokens or user data in the clear (RFC 9700, section
+/// 2.6).
+fn check_transport<O: ObjectView>(
+    view: &O,
+    before: &DirectoryObject,
+    after: &DirectoryObject,
+) -> Result<(), ExecutionError<O::Error>> {
+    if view.level()? < FeatureLevel::SAFE_DEFAULTS || after.is_set(ALLOWS_PLAIN_HTTP) {
+        return Ok(());
+    }
+    for attribute in [
+        REDIRECT_URI,
+        SCIM_ADDRESS,
+        SCIM_TOKEN_ADDRESS,
+        WEBHOOK_ADDRESS,
+    ] {
+        let is_new = |url: &str| before.texts(attribute).all(|old| old != url);
+        if after
+            .texts(attribute)
+            .any(|url| is_plain_http(url) && is_new(url))
+        {
+            return reject(Rejection::SchemaViolation {
+                attribute: view.schema().name(attribute),
+                violation: SchemaViolation::PlainHttp,
+            });
+        }
+    }
+    Ok(())
+}
+
+/// Whether requests to a URL would leave the host without TLS.
+pub fn is_plain_http(url: &str) -> bool {
+    let url = url.to_ascii_lowercase();
+    let Some(rest) = url.strip_prefix("http://") else {
+        return false;
+    };
+    let authority = rest.split(['/', '?']).next().unwrap_or_default();
+    let host = match authority.strip_prefix('[') {
+        Some(bracketed) => bracketed.split(']').next(),
+        None => authority.split(':').next(),
+    };
+    let is_loopback = |host: &str| {
+        host == "localhost"
+            || host
+                .parse()
+                .is_ok_and(|address: IpAddr| address.is_loopback())
+    };
+    authority.contains('@') || !host.is_some_and(is_loopback)
+}
+
 /// The aliases of a service, and the login name of a client.
 fn client_ids(service: &DirectoryObject) -> impl Iterator<Item = (AttributeNumber, &str)> {
     let name = is_oauth_client(service).then(|| (LOGIN_NAME, service.login_name()));
@@ -75,7 +133,7 @@ fn client_ids(service: &DirectoryObject) -> impl Iterator<Item = (AttributeNumbe
         .chain(name)
 }
 
-/// Refuses the removal of a flow that leaves no list, and so would allow every flow.
+/// Refuses the removal of a flow that leaves no list, and so would bring back the default flows.
 pub(crate) fn check_removed_flows(
     after: &DirectoryObject,
     edits: &[AttributeEdit],

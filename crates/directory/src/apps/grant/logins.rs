@@ -30,7 +30,7 @@ use crate::{
 impl<V: StateView> OperationExecution<'_, V> {
     /// Ends the sessions and grants of an account that became invalid without a command for that account.
     pub(crate) fn end_stale_logins(self, account: &ObjectId) -> RuleResult<V> {
-        let events = Logins::of(self.view, self.stamp.time, account)?.end_stale()?;
+        let events = stale_login_events(self.view, self.stamp.time, account)?;
         Ok(self.directory_result(None, events))
     }
 }
@@ -41,7 +41,29 @@ pub fn has_stale_logins<V: StateView>(
     now: Time,
     account: &ObjectId,
 ) -> Result<bool, V::Error> {
-    Ok(!Logins::of(view, now, account)?.end_stale()?.is_empty())
+    Ok(!stale_login_events(view, now, account)?.is_empty())
+}
+
+fn stale_login_events<V: StateView>(
+    view: &V,
+    now: Time,
+    account: &ObjectId,
+) -> Result<Vec<StateChangeEvent>, V::Error> {
+    let tokens = view.tokens_of(account)?;
+    let mut events = Vec::new();
+    let mut orphans = BTreeSet::new();
+    for token in &tokens {
+        if !token.has_lost_provider(view, now)? {
+            continue;
+        }
+        if token.purpose.is_login() {
+            orphans.insert(token.id);
+        } else {
+            events.push(StateChangeEvent::TokenRemoved { id: token.id });
+        }
+    }
+    events.extend(Logins::new(view, now, *account, tokens).end_stale(&orphans)?);
+    Ok(events)
 }
 
 /// The sessions and grants of one account, while a command changes them.
@@ -196,8 +218,9 @@ impl<'a, V: StateView> Logins<'a, V> {
         }
     }
 
-    /// Ends what time, new keys or a change of the directory have made invalid.
-    fn end_stale(mut self) -> Result<Vec<StateChangeEvent>, V::Error> {
+    /// Ends what time, new keys or a change of the directory have made invalid. `orphans` have
+    /// lost their identity provider.
+    fn end_stale(mut self, orphans: &BTreeSet<TokenId>) -> Result<Vec<StateChangeEvent>, V::Error> {
         if self.tokens.is_empty() {
             return Ok(Vec::new());
         }
@@ -209,7 +232,9 @@ impl<'a, V: StateView> Logins<'a, V> {
             }
             None => self.tokens.keys().copied().collect(),
         };
-        let is_revoked = |token: &AccountToken| token.epoch != epoch || lost.contains(&token.id);
+        let is_revoked = |token: &AccountToken| {
+            token.epoch != epoch || lost.contains(&token.id) || orphans.contains(&token.id)
+        };
         for id in self.ids(is_revoked) {
             self.revoke(&id)?;
         }

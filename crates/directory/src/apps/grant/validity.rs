@@ -44,6 +44,9 @@ pub enum InvalidGrant {
     /// The grant is of an earlier login epoch.
     #[error("the keys have been replaced since the login")]
     Rekeyed,
+    /// The identity provider of the login is disabled or deleted.
+    #[error("the identity provider of the login was disabled")]
+    ProviderDisabled,
     /// The app does not exist.
     #[error("its app was deleted")]
     AppDeleted,
@@ -60,7 +63,11 @@ impl InvalidGrant {
     pub const fn is_loss(self) -> bool {
         match self {
             Self::Ended | Self::TimedOut => false,
-            Self::Rekeyed | Self::AppDeleted | Self::OtherSubject | Self::Refused(_) => true,
+            Self::Rekeyed
+            | Self::ProviderDisabled
+            | Self::AppDeleted
+            | Self::OtherSubject
+            | Self::Refused(_) => true,
         }
     }
 }
@@ -78,6 +85,9 @@ pub fn check_grant<O: ObjectView>(
     };
     if token.epoch != view.login_epoch()? {
         return Ok(Err(InvalidGrant::Rekeyed));
+    }
+    if token.has_lost_provider(view, now)? {
+        return Ok(Err(InvalidGrant::ProviderDisabled));
     }
     let Some(app) = view.object(&grant.app)? else {
         return Ok(Err(InvalidGrant::AppDeleted));

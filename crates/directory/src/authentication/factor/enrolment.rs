@@ -4,8 +4,9 @@ use std::collections::BTreeSet;
 
 use super::{FactorCredential, LoginMethod, NewSecondFactor, SecondFactorKind, has_second_factor};
 use crate::{
-    authentication::token::{
-        AccountToken, TokenEffect, TokenId, TokenPurpose, TokenScope, end_tokens,
+    authentication::{
+        remedies::Remedy,
+        token::{AccountToken, TokenEffect, TokenId, TokenPurpose, TokenScope},
     },
     engine::{
         command::{ObjectSelector, Principal},
@@ -88,8 +89,10 @@ impl<V: StateView> OperationExecution<'_, V> {
         let replaces_app = tokens
             .iter()
             .any(|token| replaced(token) && token.second_factor().is_some_and(is_lasting));
-        let mut events = if is_first || replaces_app {
-            end_other_logins(view, self.stamp.time, &account.id, Some(*session))?
+        let mut events = if is_first {
+            Remedy::MfaAdded.apply(view, self.stamp.time, &account.id, Some(*session))?
+        } else if replaces_app {
+            Remedy::MfaRemoved.apply(view, self.stamp.time, &account.id, Some(*session))?
         } else {
             Vec::new()
         };
@@ -171,7 +174,7 @@ impl<V: StateView> OperationExecution<'_, V> {
             Principal::Token { id, .. } => only.and(Some(*id)),
             Principal::Unauthenticated | Principal::Operator(_) | Principal::Account { .. } => None,
         };
-        let events = end_other_logins(view, self.stamp.time, &account.id, kept_session)?;
+        let events = Remedy::MfaRemoved.apply(view, self.stamp.time, &account.id, kept_session)?;
         let change = SecondFactorChanges {
             added: Vec::new(),
             removed,
@@ -203,22 +206,9 @@ pub(super) fn factor_token(
         login: LoginMethod::Password,
         credential: Some(new.credential.clone()),
         epoch: Revision(0),
+        is_trusted: None,
+        provider: None,
     }
-}
-
-/// Ends the remembered devices of an account, and its sessions and logins to apps except those of the session `kept`.
-/// They began with the password alone, or perhaps with a factor that was stolen.
-pub(crate) fn end_other_logins<V: StateView>(
-    view: &V,
-    now: Time,
-    account: &ObjectId,
-    kept: Option<TokenId>,
-) -> Result<Vec<StateChangeEvent>, V::Error> {
-    end_tokens(view, now, account, |token| match &token.grant {
-        Some(grant) => Some(grant.session) != kept,
-        None if token.purpose == TokenPurpose::Session => Some(token.id) != kept,
-        None => token.purpose == TokenPurpose::RememberedDevice,
-    })
 }
 
 /// Checks that a person changes their own second factors or links in a browser, shortly after a login. Returns the session.

@@ -6,7 +6,7 @@ use super::{
 };
 use crate::{
     accounts::invitation::has_invited_names,
-    authentication::token::{AccountToken, TokenEffect, TokenPurpose, new_token_events},
+    authentication::token::{AccountToken, TokenEffect, TokenPurpose},
     engine::{
         command::{HashChange, ObjectSelector, Principal},
         event::StateChangeEvent,
@@ -93,7 +93,7 @@ impl<V: StateView> OperationExecution<'_, V> {
         }
         check_way_in(view, &account, None)?;
         let method = LoginMethod::Passkey;
-        let mut added = new_token_events(view, &self.stamp, &account, &first.session, method)?;
+        let mut added = self.new_token_events(&account, &first.session, method)?;
         let passkey = factor_token(&first.passkey, account.id, &self.stamp);
         let effect = TokenEffect::of(&passkey, true);
         added.push(StateChangeEvent::TokenStored(Box::new(passkey)));

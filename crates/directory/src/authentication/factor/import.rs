@@ -3,10 +3,11 @@
 //! A new person gets them in the command that creates the account, so the password never works without them.
 
 use super::{
-    NewSecondFactor, SecondFactorKind, end_other_logins,
+    NewSecondFactor, SecondFactorKind,
     enrolment::{factor_token, history, lasting_kinds},
 };
 use crate::{
+    authentication::remedies::Remedy,
     authentication::token::AccountToken,
     engine::{
         command::ObjectSelector,
@@ -151,7 +152,15 @@ impl<V: StateView> OperationExecution<'_, V> {
             return Ok(Execution::unchanged(before));
         }
         check_limits(&after, &kept)?;
-        let mut events = end_other_logins(view, self.stamp.time, &id, None)?;
+        let loses_link = links(&before).any(|old| links(&after).all(|new| new.key() != old.key()));
+        let remedy = if !removed.is_empty() {
+            Remedy::MfaRemoved
+        } else if loses_link {
+            Remedy::ProviderUnlinked
+        } else {
+            Remedy::MfaAdded
+        };
+        let mut events = remedy.apply(view, self.stamp.time, &id, None)?;
         set_version(&mut after, self.revision, self.stamp);
         events.push(StateChangeEvent::ObjectStored(after.clone()));
         events.extend(unique_value_events(view, Some(&before), &after)?);

@@ -2,7 +2,7 @@
 
 use super::{FactorCredential, LoginMethod, SecondFactorKind, SecondFactorLogin};
 use crate::{
-    authentication::token::{AccountToken, TokenId, TokenPurpose, new_token_events},
+    authentication::token::{AccountToken, TokenId, TokenPurpose},
     engine::{
         command::{ObjectSelector, Principal},
         event::StateChangeEvent,
@@ -76,7 +76,7 @@ impl<V: StateView> OperationExecution<'_, V> {
         let device = device.map(|device| (device, LoginMethod::Password));
         for (new, method) in [(&login.session, method)].into_iter().chain(device) {
             // The events for the session and for the device both remove the account's expired tokens.
-            for event in new_token_events(view, &self.stamp, &account, new, method)? {
+            for event in self.new_token_events(&account, new, method)? {
                 if !events.contains(&event) {
                     events.push(event);
                 }

@@ -8,7 +8,7 @@ use crate::{
         schema::{AttributeNumber, NEEDS_FRESH_LOGIN, NEEDS_SECOND_FACTOR, SECOND_FACTORS},
         value::AttributeValue,
     },
-    permissions::{is_member_of_any, roles_of},
+    permissions::{has_role, is_member_of_any},
     site::settings::DirectorySetting,
 };
 
@@ -45,10 +45,22 @@ impl LoginRequirement {
         };
         let is_required = is_for_everybody
             || !groups.is_empty() && is_member_of_any(objects, account, groups)?
-            || objects.setting(self.setting_for_roles())? != 0
-                && !roles_of(objects, account)?.is_empty();
+            || self.applies_by_role(objects, account)?;
         let is_person = |object: DirectoryObject| object.kind == ObjectKind::Person;
         Ok(is_required && objects.object(account)?.is_some_and(is_person))
+    }
+
+    fn applies_by_role<O: ObjectView>(
+        self,
+        objects: &O,
+        account: &ObjectId,
+    ) -> Result<bool, O::Error> {
+        let setting = self.setting_for_roles();
+        if objects.setting(setting)? == 0 || !has_role(objects, account)? {
+            return Ok(false);
+        }
+        // Without single sign-on, nobody could meet the default.
+        Ok(objects.has_sso()? || objects.stored_setting(setting)?.is_some())
     }
 
     /// Whether the requirement holds when this person opens this app.

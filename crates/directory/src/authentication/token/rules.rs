@@ -7,7 +7,9 @@ use crate::{
     apps::{claim::changeable_subject, grant::Logins, sso::logout_notices},
     authentication::{
         factor::{LoginMethod, has_second_factor},
-        token::{AccountToken, NewTokenSpec, TokenEffect, TokenId, TokenPurpose},
+        token::{
+            AccountToken, NewTokenSpec, TokenEffect, TokenId, TokenPurpose, origin::record_origin,
+        },
     },
     engine::{
         command::{Principal, TokenSelector},
@@ -22,7 +24,8 @@ use crate::{
     model::{
         ChangeAuthor, ChangeMetadata, Revision, Time,
         id::ObjectId,
-        object::{DirectoryObject, ObjectKind},
+        object::{AccountBar, DirectoryObject, ObjectKind, SchemaViolation},
+        schema::DISABLED,
     },
     provisioning::note_login,
     site::settings::DirectorySetting,
@@ -47,13 +50,22 @@ impl<V: StateView> OperationExecution<'_, V> {
         }
         if new.purpose == TokenPurpose::PasswordLink {
             crate::sources::check_local_password(self.view, &account)?;
+            let bar = account.bar(self.stamp.time);
+            if matches!(bar, Some(AccountBar::Disabled | AccountBar::Expired))
+                && self.view.level()? >= FeatureLevel::SAFE_DEFAULTS
+            {
+                return reject(Rejection::SchemaViolation {
+                    attribute: self.view.schema().name(DISABLED),
+                    violation: SchemaViolation::LinkWhileDisabled,
+                });
+            }
         }
         let session = match &new.grant {
             Some(grant) => self.view.token(&grant.session)?,
             None => None,
         };
         let login = session.map(|session| session.login).unwrap_or_default();
-        let events = new_token_events(self.view, &self.stamp, &account, new, login)?;
+        let events = self.new_token_events(&account, new, login)?;
         let created = events.iter().filter_map(|event| {
             let StateChangeEvent::TokenStored(token) = event else {
                 return None;
@@ -149,80 +161,88 @@ pub(crate) fn continues_session<V: StateView>(
         && view.level()? >= FeatureLevel::CONTINUED_SESSIONS)
 }
 
-/// Events that store a new token, and remove the account's expired tokens and those that the new one replaces.
-pub(crate) fn new_token_events<V: StateView>(
-    view: &V,
-    stamp: &ChangeMetadata,
-    account: &DirectoryObject,
-    new: &NewTokenSpec,
-    login: LoginMethod,
-) -> Result<Vec<StateChangeEvent>, ExecutionError<V::Error>> {
-    let now = stamp.time;
-    let has_own_idle_time =
-        new.purpose == TokenPurpose::Session && view.level()? >= FeatureLevel::SSO;
-    let idle_max_ms = if has_own_idle_time {
-        Some(view.setting(DirectorySetting::SessionIdle)?)
-    } else {
-        None
-    };
-    let mut grant = new.grant.clone();
-    if let Some(grant) = &mut grant {
-        grant.subject = view
-            .object(&grant.app)?
-            .and_then(|app| changeable_subject(&app, account));
-    }
-    let token = AccountToken {
-        id: new.id,
-        account: account.id,
-        purpose: new.purpose,
-        scope: new.scope,
-        label: new.label.clone(),
-        digest: new.digest,
-        created: stamp.clone(),
-        expires: new.lifetime_ms.map(|lifetime| now.after(lifetime)),
-        used: None,
-        idle_max_ms,
-        grant,
-        api: new.api.clone(),
-        login,
-        credential: None,
-        epoch: if new.purpose.is_login() {
-            view.login_epoch()?
+impl<V: StateView> OperationExecution<'_, V> {
+    /// Events that store a new token, and remove the account's expired tokens and those that the new one replaces.
+    pub(crate) fn new_token_events(
+        &self,
+        account: &DirectoryObject,
+        new: &NewTokenSpec,
+        login: LoginMethod,
+    ) -> Result<Vec<StateChangeEvent>, ExecutionError<V::Error>> {
+        let view = self.view;
+        let stamp = &self.stamp;
+        let now = stamp.time;
+        let has_own_idle_time =
+            new.purpose == TokenPurpose::Session && view.level()? >= FeatureLevel::SSO;
+        let idle_max_ms = if has_own_idle_time {
+            Some(view.setting(DirectorySetting::SessionIdle)?)
         } else {
-            Revision(0)
-        },
-    };
-    let has_states = view.level()? >= FeatureLevel::GRANT_STATES;
-    let tokens = if has_states {
-        view.tokens_at(&account.id, None)?
-    } else {
-        view.tokens_of(&account.id)?
-    };
-    let (sessions, others) = tokens
-        .into_iter()
-        .partition(|token| has_states && token.purpose.is_login());
-    let replaced = replaced_tokens::<V::Error>(stamp, others, new, has_states)?;
-    let mut events: Vec<_> = replaced.into_iter().map(removed).collect();
-    if has_states && new.purpose.is_login() {
-        let mut logins = Logins::for_new(view, now, &token, sessions)?;
-        logins.add(token);
-        events.extend(logins.into_events()?);
-    } else {
-        events.push(StateChangeEvent::TokenStored(Box::new(token)));
+            None
+        };
+        let mut grant = new.grant.clone();
+        if let Some(grant) = &mut grant {
+            grant.subject = view
+                .object(&grant.app)?
+                .and_then(|app| changeable_subject(&app, account));
+        }
+        let mut token = AccountToken {
+            id: new.id,
+            account: account.id,
+            purpose: new.purpose,
+            scope: new.scope,
+            label: new.label.clone(),
+            digest: new.digest,
+            created: stamp.clone(),
+            expires: new.lifetime_ms.map(|lifetime| now.after(lifetime)),
+            used: None,
+            idle_max_ms,
+            grant,
+            api: new.api.clone(),
+            login,
+            credential: None,
+            epoch: if new.purpose.is_login() {
+                view.login_epoch()?
+            } else {
+                Revision(0)
+            },
+            is_trusted: None,
+            provider: None,
+        };
+        if view.level()? >= FeatureLevel::SAFE_DEFAULTS {
+            record_origin(view, self.principal, account, &mut token)?;
+        }
+        let has_states = view.level()? >= FeatureLevel::GRANT_STATES;
+        let tokens = if has_states {
+            view.tokens_at(&account.id, None)?
+        } else {
+            view.tokens_of(&account.id)?
+        };
+        let (sessions, others) = tokens
+            .into_iter()
+            .partition(|token| has_states && token.purpose.is_login());
+        let replaced = replaced_tokens::<V::Error>(stamp, others, new, has_states)?;
+        let mut events: Vec<_> = replaced.into_iter().map(removed).collect();
+        if has_states && new.purpose.is_login() {
+            let mut logins = Logins::for_new(view, now, &token, sessions)?;
+            logins.add(token);
+            events.extend(logins.into_events()?);
+        } else {
+            events.push(StateChangeEvent::TokenStored(Box::new(token)));
+        }
+        events.extend(
+            new.grant
+                .as_ref()
+                .and_then(|grant| grant.device)
+                .map(removed),
+        );
+        if new.purpose == TokenPurpose::Session {
+            events.extend(login_event(view, account.id, now)?);
+        }
+        if let Some(grant) = &new.grant {
+            events.extend(note_login(view, account, grant.app, now)?);
+        }
+        Ok(events)
     }
-    events.extend(
-        new.grant
-            .as_ref()
-            .and_then(|grant| grant.device)
-            .map(removed),
-    );
-    if new.purpose == TokenPurpose::Session {
-        events.extend(login_event(view, account.id, now)?);
-    }
-    if let Some(grant) = &new.grant {
-        events.extend(note_login(view, account, grant.app, now)?);
-    }
-    Ok(events)
 }
 
 /// The expired ones among an account's tokens, and those that a new one replaces. With `has_states`, sessions and grants
@@ -370,25 +390,6 @@ pub(crate) fn revokes_itself(
         }
         _ => false,
     }
-}
-
-/// Events that end all sessions of an account and its logins to apps, and invalidate its password reset links.
-pub fn end_sessions<V: StateView>(
-    view: &V,
-    now: Time,
-    account: &ObjectId,
-) -> Result<Vec<StateChangeEvent>, V::Error> {
-    end_tokens(view, now, account, |token| match token.purpose {
-        TokenPurpose::Session
-        | TokenPurpose::PasswordLink
-        | TokenPurpose::Grant
-        | TokenPurpose::RememberedDevice => true,
-        TokenPurpose::Program
-        | TokenPurpose::ClientSecret
-        | TokenPurpose::DeviceLogin
-        | TokenPurpose::SecondFactor(_)
-        | TokenPurpose::ProviderSecret => false,
-    })
 }
 
 /// Events that remove the selected tokens of an account, and tell apps about the logins that end.

@@ -481,6 +481,19 @@ pub(super) fn rows() -> Vec<SchemaAttribute> {
         step_up_option(131, "saml_logout_post", AttributeSyntax::Flag, 1),
         step_up_option(132, "saml_app_key", Oauth(OauthSyntax::PublicKey), 4),
         step_up_option(133, "introspects_own_audience", AttributeSyntax::Flag, 1),
+        SchemaAttribute {
+            level: FeatureLevel::SAFE_DEFAULTS,
+            read_by: ReadAccess::Staff,
+            ..operators(
+                134,
+                "source_password_time",
+                AttributeSyntax::Line { bytes_max: 64 },
+            )
+        },
+        SchemaAttribute {
+            level: FeatureLevel::SAFE_DEFAULTS,
+            ..app_option(135, "allows_plain_http", AttributeSyntax::Flag, 1)
+        },
     ]
 }
 

@@ -309,7 +309,8 @@ mod tests {
                 "migrated_values",
                 "dormancy_deadline",
                 "holds",
-                "password_source"
+                "password_source",
+                "source_password_time"
             ]
         );
     }

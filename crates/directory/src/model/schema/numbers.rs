@@ -269,3 +269,7 @@ pub const SAML_LOGOUT_POST: AttributeNumber = AttributeNumber(131);
 pub const SAML_APP_KEY: AttributeNumber = AttributeNumber(132);
 /// Number of the attribute that limits a Keycloak client's introspection to tokens for its audience.
 pub const INTROSPECTS_OWN_AUDIENCE: AttributeNumber = AttributeNumber(133);
+/// Number of the attribute with the time of the last password change, as a user's source writes it.
+pub const SOURCE_PASSWORD_TIME: AttributeNumber = AttributeNumber(134);
+/// Number of the attribute that lets a service have `http://` URLs on hosts other than loopback.
+pub const ALLOWS_PLAIN_HTTP: AttributeNumber = AttributeNumber(135);

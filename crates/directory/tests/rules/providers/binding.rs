@@ -195,7 +195,7 @@ fn a_passkey_is_only_a_second_factor() {
 }
 
 #[test]
-fn a_refusal_ends_logins_and_takes_the_tokens_and_keys_of_a_bound_account() {
+fn a_refusal_ends_logins_and_tokens_and_takes_the_keys_of_a_bound_account() {
     for (allows_local_logins, kept) in [("false", 0), ("true", 1)] {
         let mut log = older_directory();
         let app = Operation::Create {
@@ -248,7 +248,7 @@ fn a_refusal_ends_logins_and_takes_the_tokens_and_keys_of_a_bound_account() {
                 .any(|event| matches!(event, StateChangeEvent::LogoutNoticeStored(_)))
         );
         let Ok(tokens) = log.directory.tokens_of(&account_id(BEN));
-        assert_eq!(tokens.len(), kept, "{tokens:?}");
+        assert_eq!(tokens, []);
         let Ok(account) = log.directory.object(&account_id(BEN));
         assert_eq!(account.expect("there").values(SSH_PUBLIC_KEY).len(), kept);
     }

@@ -1,12 +1,12 @@
 //! Login names that a stranger has chosen.
 
 use quorid_directory::{
-    DirectoryObject, Time,
-    access::{self, Applicant, Target},
+    DirectoryObject, NewTokenSpec, OauthAppGrant, Time,
+    access::{self, Applicant, NameCheck, Target},
 };
 
 use super::*;
-use crate::support::{delete, number, rename, restore, value};
+use crate::support::{create_token, delete, number, rename, restore, value};
 
 const UNCONFIRMED: Result<(), Rejection> = Err(Rejection::Provider(Refusal::UnconfirmedName));
 
@@ -141,4 +141,130 @@ fn an_app_can_be_closed_to_unconfirmed_names() {
             assert_eq!(decision.err(), refusal);
         }
     }
+}
+
+const WIKI: u8 = 8;
+const FORWARD_AUTH: &str = "https://wiki.example.org/.quorid/callback";
+
+fn create_app(log: &mut Log, id: u8, name: &str, attributes: &[(&str, &str)]) {
+    let attributes = [&[("login_name", name)], attributes].concat();
+    let create = Operation::Create {
+        id: account_id(id),
+        kind: ObjectKind::Service,
+        edits: attributes
+            .iter()
+            .map(|(name, value)| set(name, value))
+            .collect(),
+        verifier: None,
+        members: Vec::new(),
+    };
+    log.run(create).expect("created");
+}
+
+fn stored(log: &Log, id: u8) -> DirectoryObject {
+    log.directory.objects()[&account_id(id)].clone()
+}
+
+fn admits_ben(log: &Log, target: Target<'_>) -> bool {
+    let Ok(ben) = Applicant::read(&log.directory, stored(log, BEN), Time(0));
+    let Ok(decision) = access::decide(&log.directory, &ben, target, Time(0));
+    decision.err() != Some(access::Refusal::UnconfirmedName)
+}
+
+/// Opens the wiki in a session of ben.
+fn open_wiki(log: &mut Log, session: &Principal, grant: u8) -> Result<(), Rejection> {
+    let login = OauthAppGrant::new(
+        account_id(WIKI),
+        token_id(SESSION),
+        "openid".to_owned(),
+        Time(0),
+    );
+    let grant = NewTokenSpec {
+        grant: Some(login),
+        ..token(grant, TokenPurpose::Grant)
+    };
+    let name = stored(log, BEN).login_name().to_owned();
+    run(log, session.clone(), create_token(by_login(&name), grant))
+}
+
+#[test]
+fn an_unconfirmed_name_is_denied_where_it_is_the_identity() {
+    let callback = ("redirect_uri", "https://wiki.example.org/callback");
+    for (attributes, is_admitted) in [
+        (&[callback][..], true),
+        (&[("redirect_uri", FORWARD_AUTH)], false),
+        (&[callback, ("subject", "login_name")], false),
+        (
+            &[
+                callback,
+                ("saml_entity", "urn:wiki"),
+                ("saml_scope", "example.org"),
+            ],
+            false,
+        ),
+    ] {
+        let mut log = directory();
+        create_app(&mut log, WIKI, "wiki", attributes);
+        let (session, wiki) = (ben(&mut log), stored(&log, WIKI));
+        assert_eq!(
+            open_wiki(&mut log, &session, 30).is_ok(),
+            is_admitted,
+            "{attributes:?}"
+        );
+        assert!(!admits_ben(&log, Target::Adoption(&wiki)));
+        log.run(confirm("ben")).expect("confirmed");
+        assert_eq!(open_wiki(&mut log, &session, 31), Ok(()), "{attributes:?}");
+        assert!(admits_ben(&log, Target::Adoption(&wiki)));
+    }
+}
+
+#[test]
+fn a_name_from_an_address_in_the_providers_domain_opens_apps() {
+    let mut log = directory();
+    create_app(&mut log, WIKI, "wiki", &[("redirect_uri", FORWARD_AUTH)]);
+    let wiki = stored(&log, WIKI);
+    log.run(modify(
+        "acme",
+        "provider_admits",
+        "email_domain=acme.example",
+    ))
+    .expect("set");
+    for (mail, is_admitted) in [
+        ("ben@other.example", false),
+        ("benjamin@acme.example", false),
+        ("Ben@acme.example", true),
+    ] {
+        log.run(modify("ben", "mail", mail)).expect("set");
+        assert_eq!(
+            admits_ben(&log, Target::Receiver(&wiki)),
+            is_admitted,
+            "{mail}"
+        );
+    }
+}
+
+#[test]
+fn an_upgrade_keeps_an_opened_app_until_the_name_changes() {
+    let mut log = directory_at(FeatureLevel(15));
+    create_app(&mut log, WIKI, "wiki", &[("redirect_uri", FORWARD_AUTH)]);
+    create_app(&mut log, 9, "shop", &[("redirect_uri", FORWARD_AUTH)]);
+    let (wiki, shop) = (stored(&log, WIKI), stored(&log, 9));
+    let session = ben(&mut log);
+    assert_eq!(open_wiki(&mut log, &session, 30), Ok(()));
+    assert!(admits_ben(&log, Target::Receiver(&shop)));
+    for (app, preview) in [(&wiki, NameCheck::Kept), (&shop, NameCheck::Denied)] {
+        assert_eq!(
+            access::check_name(&log.directory, app, &stored(&log, BEN)),
+            Ok(preview)
+        );
+    }
+
+    raise_level(&mut log);
+    assert_eq!(open_wiki(&mut log, &session, 31), Ok(()));
+    assert!(admits_ben(&log, Target::Receiver(&wiki)));
+    assert!(!admits_ben(&log, Target::Receiver(&shop)));
+
+    log.run(rename(by_login("ben"), "j.smith"))
+        .expect("renamed");
+    assert!(!admits_ben(&log, Target::Receiver(&wiki)));
 }

@@ -21,6 +21,7 @@ fn entry(class: &str, cn: &str, rid: u32, values: &[(&str, &str)]) -> LdifEntry 
 
 fn user(name: &str, rid: u32, values: &[(&str, &str)]) -> LdifEntry {
     let values = [&[("sAMAccountName", name)], values].concat();
+    let values = [&values[..], &[("pwdLastSet", "7")]].concat();
     entry("person", name, rid, &values)
 }
 
@@ -92,12 +93,18 @@ fn system_accounts_computers_and_contacts_are_neither_users_nor_errors() {
         entry("group", "Outer", 1201, &members),
     ];
     let found = read(&entries, &[]);
-    assert_eq!(accounts(&found), ["Administrator|Administrator"]);
+    assert_eq!(
+        accounts(&found),
+        ["Administrator|Administrator|source_password_time=7"]
+    );
     assert_eq!(groups(&found), ["Inner|||", "Outer|Administrator|Inner|"]);
     assert_eq!(found.others.passed_over.entries, 6);
 
     let found = read(&entries[6..7], &["mail=login_name"]);
-    assert_eq!(accounts(&found), ["vendor@example.org|Vendor"]);
+    assert_eq!(
+        accounts(&found),
+        ["vendor@example.org|Vendor|source_password_time=unknown"]
+    );
 }
 
 #[test]
@@ -112,7 +119,10 @@ fn only_a_unix_path_becomes_the_home_directory() {
         (&[posix, unix], "ana|ana|home=/u/ana"),
     ] {
         let found = read(&[user("ana", 1100, values)], &[]);
-        assert_eq!(accounts(&found), [expected]);
+        assert_eq!(
+            accounts(&found),
+            [format!("{expected}|source_password_time=7")]
+        );
     }
 }
 
@@ -122,5 +132,5 @@ fn a_user_whose_status_is_hidden_is_rejected() {
     let why = &accounts(&read(&entries, &[]))[0];
     assert!(why.contains("userAccountControl is not readable"), "{why}");
     let found = read(&entries, &["userAccountControl"]);
-    assert_eq!(accounts(&found), ["ana|ana"]);
+    assert_eq!(accounts(&found), ["ana|ana|source_password_time=7"]);
 }

@@ -14,31 +14,21 @@ use crate::{Error, Result, app::spec::CheckedSpec, names::usual_name};
 
 const REDIRECT_HINT: &str = "--redirect-uri, with the value from the app's documentation";
 
-/// Checks the change of a service from `before` to `after`. Returns a warning for each stored
-/// option that the change makes ineffective.
+/// Checks the change of a service from `before` to `after`.
 pub(super) fn check(
     spec: &CheckedSpec,
     before: &DirectoryObject,
     after: &DirectoryObject,
-) -> Result<Vec<String>> {
+) -> Result {
     check_preset(spec, after)?;
     let old = App::parse(before);
     let new = App::parse(after);
-    let mut warnings = Vec::new();
-    for violation in new.added_violations(&old) {
-        let message = violation.describe(&spec.name);
-        if violation
-            .ineffective_option()
-            .is_none_or(|option| requests(spec, option))
-        {
-            return Err(Error::invalid(message).hints(hints(&violation, &spec.name, &old, &new)));
-        }
-        warnings.push(message);
+    if let Some(violation) = new.added_violations(&old).first() {
+        let hints = hints(violation, &spec.name, &old, &new);
+        return Err(Error::invalid(violation.describe(&spec.name)).hints(hints));
     }
-    warnings.dedup();
     check_groups(spec, after)?;
-    check_registration(spec, before, after)?;
-    Ok(warnings)
+    check_registration(spec, before, after)
 }
 
 fn requests(spec: &CheckedSpec, attribute: AttributeNumber) -> bool {

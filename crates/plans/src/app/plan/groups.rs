@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use quorid_api::{AttributeEdit, Client, Group, GroupName, Read, UpdateGroup};
 use quorid_directory::{
     access::{EVERYBODY, OpenTo},
+    app::App,
     grant_value,
 };
 
@@ -15,7 +16,7 @@ use crate::{
         attribute::{API_SCOPE, GRANTS, OPEN_TO, OPENS_APP},
         groups::AppGroups,
         spec::CheckedSpec,
-        stored::{is_client, values},
+        stored::{is_client, to_service, values},
     },
     names::Names,
 };
@@ -40,7 +41,7 @@ pub(super) struct GroupChanges {
     pub(super) open_to: Vec<String>,
     /// Old and new values of `groups` and `grants`, as far as they change.
     pub(super) changes: Vec<Change>,
-    /// Warnings of older grants that take effect now, such as those for an earlier service of the same name.
+    /// Warnings of roles that become scopes.
     pub(super) warnings: Vec<String>,
 }
 
@@ -52,6 +53,7 @@ impl GroupChanges {
     pub(super) async fn new(
         spec: &CheckedSpec,
         stored: Stored<'_>,
+        after: &App<'_>,
         access: &AppGroups,
         planned: &Planned,
         client: &Client,
@@ -87,7 +89,10 @@ impl GroupChanges {
                 "an app can be assigned to everyone or to groups, not both",
             ));
         }
-        changes.compare_grants(spec, stored, access, &named);
+        let is_new = after.is_audience()
+            && !App::parse(&to_service(stored.account)).is_audience()
+            && !planned.restored.contains(&spec.name);
+        changes.compare_grants(spec, stored, is_new, access, &named);
         Ok(changes)
     }
 
@@ -140,10 +145,13 @@ impl GroupChanges {
         }
     }
 
+    /// Grants refer to an app by name. A new app starts without those of an earlier namesake,
+    /// whether that was purged, has expired or was renamed.
     fn compare_grants(
         &mut self,
         spec: &CheckedSpec,
         stored: Stored<'_>,
+        is_new: bool,
         access: &AppGroups,
         named: &NamedGroups<'_>,
     ) {
@@ -172,11 +180,11 @@ impl GroupChanges {
             } else {
                 spec.roles.is_some()
             };
-            if is_listed && stored.mode != Mode::Add {
+            if is_new || is_listed && stored.mode != Mode::Add {
                 let revoked = self.revoked.entry(group.id.clone()).or_default();
                 revoked.insert(value.to_owned());
                 change.old.push(format!("{value}={}", group.group_name));
-            } else if !is_client(stored.account) || is_scope && !was_scope {
+            } else if is_scope && !was_scope {
                 let group = &group.group_name;
                 let app = &spec.name;
                 self.warnings.push(format!(

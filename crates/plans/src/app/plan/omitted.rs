@@ -6,7 +6,7 @@ use super::{Mode, attributes::Stored};
 use crate::app::{
     attribute::{
         API_SCOPE, APP_NAME, CLIENT_KEYS_ADDRESS, KEYED_ATTRIBUTES, OPEN_TO, PUBLIC_CLIENT,
-        REDIRECT_URI, SAML_STRICT,
+        REDIRECT_URI, SAML_ENTITY, SAML_STRICT,
     },
     groups::{AppGroups, Grants},
     spec::CheckedSpec,
@@ -26,7 +26,7 @@ impl Stored<'_> {
         let mut fresh = spec.clone();
         let account = &Account::default();
         Stored { account, ..self }.add_defaults(&mut fresh);
-        if spec.saml.metadata.is_some() {
+        if spec.requested(SAML_ENTITY).is_some() {
             fresh.set_default(SAML_STRICT, Some("true"));
         }
         let is_omitted = |attribute: &&str| {

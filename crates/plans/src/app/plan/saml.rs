@@ -1,13 +1,13 @@
 //! The parts of a SAML app that need a newer feature level: strictness, and the indexes, attributes
 //! and logout endpoint of its metadata.
 
-use quorid_api::{Attribute, Client, Error as ApiError, NewAccount, Reason};
+use quorid_api::Client;
 use quorid_directory::{AttributeSyntax, OauthSyntax, STANDARD_CLAIMS};
 use quorid_saml::{
     Binding, LogoutEndpoint, RequestedAttribute, SCOPED_ATTRIBUTES, ServiceProvider, usual_value,
 };
 
-use super::{Mode, attributes::Stored};
+use super::attributes::Stored;
 use crate::{
     Result,
     app::{
@@ -16,7 +16,7 @@ use crate::{
             SAML_LOGOUT_URL, SAML_REQUESTED_ATTRIBUTE, SAML_SCOPE, SAML_STRICT,
         },
         spec::{CheckedSpec, claim_name, distinct, valid},
-        stored::values,
+        stored::{supports, values},
     },
     names::{Names, is_set},
 };
@@ -31,10 +31,9 @@ pub(super) async fn complete(
     names: &Names,
     client: &Client,
 ) -> Result<Vec<String>> {
-    // An app that is in use may rely on what it has got so far, also one that comes from another cluster's export.
-    let may_be_exported = stored.mode != Mode::Add && spec.saml.metadata.is_none();
+    // An app that is in use may rely on what it has got so far.
     let is_new =
-        spec.requested(SAML_ENTITY).is_some() && stored.account.id.is_empty() && !may_be_exported;
+        spec.requested(SAML_ENTITY).is_some() && values(stored.account, SAML_ENTITY).is_empty();
     if is_new
         && spec.requested(SAML_STRICT).is_none()
         && supports(SAML_STRICT, &spec.name, names, client).await?
@@ -103,26 +102,6 @@ fn set_logout(spec: &mut CheckedSpec, logout: &LogoutEndpoint, keys: &[String]) 
     keys.truncate(KEYS_MAX);
     spec.set(SAML_APP_KEY, keys);
     None
-}
-
-/// Whether the directory has the feature level of a flag. Only a dry run tells every admin.
-async fn supports(flag: &str, name: &str, names: &Names, client: &Client) -> Result<bool> {
-    let sample = NewAccount {
-        login_name: name.to_owned(),
-        service: true,
-        attributes: vec![Attribute {
-            name: names.actual(flag).to_owned(),
-            values: vec!["true".to_owned()],
-        }],
-        ..NewAccount::default()
-    };
-    match client.dry_run().create_account(sample).await {
-        // The plan meets other refusals again, and explains them.
-        Err(ApiError::Rejected(why)) => {
-            Ok(![Reason::FeatureLevel, Reason::UnknownAttribute].contains(&why.reason))
-        }
-        created => Ok(created.map(|_| true)?),
-    }
 }
 
 fn missing_attributes(

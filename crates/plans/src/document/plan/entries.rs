@@ -3,14 +3,12 @@
 use std::collections::BTreeSet;
 
 use quorid_api::Client;
-use quorid_directory::{
-    KEYCLOAK_SOURCE, MANAGED_BY, PresentedToken, SAML_STRICT, Schema, SchemaAttribute,
-};
+use quorid_directory::{KEYCLOAK_SOURCE, MANAGED_BY, PresentedToken, Schema, SchemaAttribute};
 
 use super::Options;
 use crate::{
     Error, Result,
-    app::{self, attribute::KEYED_ATTRIBUTES, batch::Batch, plan::Outcome},
+    app::{self, attribute::KEYED_ATTRIBUTES, batch::Batch},
     document::{
         directory::{Directory, Kind, is_listed, key, usual_name},
         file::Document,
@@ -41,22 +39,12 @@ impl Wanted {
     }
 
     /// Leaves to the plan of an app the attributes that it decides, and drops the members who do not exist.
-    pub(super) fn complete(&mut self, apps: &Batch, absent: &BTreeSet<String>, schema: &Schema) {
+    pub(super) fn complete(&mut self, apps: &Batch, absent: &BTreeSet<String>) {
         if let Some(app) = self.app(apps) {
             let names = Schema::builtin().rows().iter().map(usual_name);
             self.object
                 .keyed
                 .extend(names.filter(|name| app.decides(name)));
-            // Only a new app is strict by default, and apps are planned again once their accounts
-            // exist. Creating the account with the flag also survives an interrupted run.
-            if app.outcome() == Outcome::Created
-                && let Some(row) = schema.by_number(SAML_STRICT)
-                && let Some(values) = app.spec.requested(usual_name(row))
-            {
-                self.object
-                    .attributes
-                    .insert(row.name.to_string(), values.to_vec());
-            }
         }
         if let Some(persons) = &mut self.object.members.persons {
             persons.retain(|name| !absent.contains(name));

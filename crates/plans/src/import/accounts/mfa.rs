@@ -23,7 +23,10 @@ pub(in crate::import) enum MfaGroup {
 
 impl AccountImporter {
     /// Writes the account of a line, and requires MFA if the user has lost a method.
-    pub(super) async fn write_with_mfa(&self, line: &ParsedAccount) -> Result<AccountImportResult> {
+    pub(super) async fn write_with_mfa(
+        &self,
+        line: &mut ParsedAccount,
+    ) -> Result<AccountImportResult> {
         match &self.mfa_group {
             _ if self.client.is_dry_run() => self.write(line).await,
             MfaGroup::Realm(group) => self.write_in_order(line, group.as_deref()).await,
@@ -43,12 +46,12 @@ impl AccountImporter {
     /// source keeps out.
     async fn write_in_order(
         &self,
-        line: &ParsedAccount,
+        line: &mut ParsedAccount,
         group: Option<&str>,
     ) -> Result<AccountImportResult> {
         // A password must not work for a moment without the MFA methods that come with it.
         if line.replaces_password && line.credentials.is_some() {
-            self.write(&without_password(line)).await?;
+            self.write(&mut without_password(line)).await?;
         }
         if line.has_lost_factor {
             let group = group.ok_or_else(|| {
@@ -64,7 +67,7 @@ impl AccountImporter {
         // The old password must stop working even if the update is rejected.
         if line.replaces_password
             && result.is_err()
-            && let Err(error) = self.write(&without_password(line)).await
+            && let Err(error) = self.write(&mut without_password(line)).await
             && !error.rejects_one_line(self.rejects_denied)
         {
             return Err(error);
@@ -76,7 +79,7 @@ impl AccountImporter {
     /// then it has no `migrated_state`, so the next run would complete it too.
     async fn create_in_group(
         &self,
-        line: &ParsedAccount,
+        line: &mut ParsedAccount,
         group: &str,
     ) -> Result<AccountImportResult> {
         let state = self.schema.name(MIGRATED_STATE).name;
@@ -89,13 +92,10 @@ impl AccountImporter {
         locked
             .attributes
             .retain(|attribute| attribute.name != state);
-        let (_, fields, Account { id, .. }) = self.write(&locked).await?;
+        let (_, fields, Account { id, .. }) = self.write(&mut locked).await?;
         self.join(group, &id).await?;
-        let whole = ParsedAccount {
-            id: id.parse().ok(),
-            ..line.clone()
-        };
-        let (_, _, account) = self.write(&whole).await?;
+        line.id = id.parse().ok();
+        let (_, _, account) = self.write(line).await?;
         Ok((Effect::Created, fields, account))
     }
 

@@ -12,6 +12,7 @@ use super::{
     members::Members,
     planner::{Action, Row},
     privileges::PrivilegedRules,
+    returning::Returning,
     snapshot::Snapshot,
     status::{self, Status},
 };
@@ -34,6 +35,9 @@ pub struct Plan {
     pub(super) exits: Vec<Exit>,
     pub(super) gains: BTreeMap<usize, Gain>,
     pub(super) warnings: BTreeMap<usize, String>,
+    pub(super) returning: Vec<Returning>,
+    /// Number of users who may lose access or regain a role.
+    pub(super) approved: usize,
     pub(super) members: Members,
     pub(super) closed_rules: PrivilegedRules,
     /// Why the plan needs approval. Only the terminations in `exits` are then applied.
@@ -59,12 +63,12 @@ pub(super) struct Exit {
     /// False if the user is already disabled, and only gets the source's hold too.
     is_loss: bool,
     /// Whether the exit waits with the rest of a plan that needs approval.
-    needs_approval: bool,
+    pub(super) needs_approval: bool,
 }
 
 impl Planner {
     /// Completes the plan after the last record. Up to `approved` users may lose access regardless
-    /// of the deletion threshold.
+    /// of the deletion threshold, or regain a role.
     pub async fn finish(self, import: &Import, approved: usize) -> Result<Plan> {
         Ok(self.conclude(import, approved).await?.0)
     }
@@ -84,7 +88,12 @@ impl Planner {
         let left = self.compare_rules(&rules);
         let mut exits = self.exits();
         let mut losses = BTreeMap::<_, Loss>::new();
-        for exit in exits.iter().filter(|exit| exit.is_loss) {
+        // A migration reports a termination as an update of the user's record.
+        let is_migration = self.writer.source.mode.is_migration();
+        for exit in exits
+            .iter()
+            .filter(|exit| exit.is_loss && (exit.needs_approval || !is_migration))
+        {
             losses.entry(exit.name.clone()).or_default().is_disabled = true;
         }
         let members = Members::compare(&self, &import.client, &left, &mut losses).await?;
@@ -97,6 +106,8 @@ impl Planner {
         self.warnings.retain(|row, _| self.rows[*row].is_accepted());
         let plan = Plan {
             listed: self.listed(),
+            returning: self.returning(),
+            approved,
             closed_rules: self.privileges.rules(&rules),
             writer: self.writer,
             rows: self.rows,
@@ -191,10 +202,9 @@ impl Planner {
     pub(super) fn is_complete(&self) -> bool {
         match self.writer.source.mode {
             Mode::Sync => self.rows.iter().all(|row| row.problem().is_none()),
-            Mode::Migration | Mode::Realm => false,
             // A large directory always has bad entries, and they must not keep leavers in. The user
             // of an unreadable one counts as missing, because its status is unknown.
-            Mode::Live => true,
+            Mode::Live | Mode::Migration | Mode::Realm => !self.rows.is_empty(),
         }
     }
 
@@ -215,11 +225,14 @@ impl Planner {
                 name,
             });
         }
-        if !self.is_complete() {
+        if !self.is_complete() || self.deletes_missing {
             return exits;
         }
         for (index, entry) in self.snapshot.entries.iter().enumerate() {
-            if !entry.is_claimed || self.row_of[index].is_some() {
+            if !entry.is_claimed
+                || self.row_of[index].is_some()
+                || self.snapshot.restorable.contains(&index)
+            {
                 continue;
             }
             let account = self.snapshot.account(index);
@@ -251,7 +264,7 @@ impl Planner {
         approved: usize,
     ) -> Result {
         let count = losses.len();
-        if self.writer.source.mode.is_migration() || count <= approved {
+        if count <= approved {
             return Ok(());
         }
         let entries = self.snapshot.entries.iter().zip(&self.row_of);
@@ -274,7 +287,8 @@ impl Planner {
             None => format!("{count} users would be disabled or leave a group"),
         };
         exits.retain(|exit| !exit.needs_approval);
-        if exits.len() > threshold.max(approved) {
+        let mode = self.writer.source.mode;
+        if exits.len() > threshold.max(approved) && !mode.is_migration() {
             exits.clear();
         }
         let what = match privileged {
@@ -283,11 +297,7 @@ impl Planner {
             }
             Some(_) | None => what,
         };
-        let input = if self.writer.source.mode == Mode::Live {
-            "source"
-        } else {
-            "file"
-        };
+        let input = if mode == Mode::Sync { "file" } else { "source" };
         Err(
             Error::input(format!("{what}: is the {input} complete?")).hint(format!(
                 "review the list from --dry-run, then add --approve {count}"

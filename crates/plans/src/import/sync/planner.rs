@@ -33,7 +33,9 @@ pub struct Planner {
     /// Whether the records decide the groups of their users.
     pub(super) has_groups: bool,
     /// Whether missing users may be at another server, so that any of them needs approval.
-    pub(crate) has_referrals: bool,
+    pub has_referrals: bool,
+    /// Whether a migration deletes the missing users instead of disabling them.
+    pub deletes_missing: bool,
     /// The first row of each account, by its index in the snapshot.
     pub(super) row_of: Vec<Option<usize>>,
     /// The first row with each username.
@@ -121,6 +123,7 @@ impl Planner {
             rows: Vec::new(),
             has_groups: false,
             has_referrals: false,
+            deletes_missing: false,
             names: HashMap::new(),
             new_keys: HashMap::new(),
             terminations: BTreeMap::new(),

@@ -145,11 +145,18 @@ impl RealmPlanner {
     }
 
     /// Completes the plan after the last user. With `deletes`, the users whom the realm no longer
-    /// has are deleted, and others can have their usernames and email addresses.
-    pub async fn finish(mut self, import: &Import, deletes: bool) -> Result<RealmPlan> {
+    /// has are deleted, and others can have their usernames and email addresses. Otherwise they are
+    /// disabled. See [`Planner::finish`] for `approved`.
+    pub async fn finish(
+        mut self,
+        import: &Import,
+        deletes: bool,
+        approved: usize,
+    ) -> Result<RealmPlan> {
+        self.planner.deletes_missing = deletes;
         let (resolutions, predecessors) = self.conflicts.resolve(&mut self.planner, deletes);
         let row_of = self.planner.row_of.clone();
-        let (mut plan, snapshot) = self.planner.conclude(import, 0).await?;
+        let (mut plan, snapshot) = self.planner.conclude(import, approved).await?;
         // The run has added the attributes for claims since it read the directory.
         plan.writer.schema = import.schema.clone();
         Ok(RealmPlan {
@@ -165,6 +172,12 @@ impl RealmPlanner {
 }
 
 impl RealmPlan {
+    /// Whether the plan exceeds the deletion threshold, so that it ends with
+    /// [`restrict`](Self::restrict).
+    pub fn needs_approval(&self) -> bool {
+        self.plan.needs_approval()
+    }
+
     /// Looks up an account that existed before the run.
     pub fn standing(&self, id: Uuid) -> Standing {
         let Some(&index) = self.snapshot.by_id.get(&id) else {

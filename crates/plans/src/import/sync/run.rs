@@ -3,7 +3,7 @@
 use std::mem::take;
 
 use futures_util::{StreamExt as _, stream};
-use quorid_api::{AccountName, Error as ApiError, Read, Reason, UpdateAccount};
+use quorid_api::{AccountName, Read, Reason, UpdateAccount};
 use quorid_directory::MANAGED_BY;
 use quorid_formats::{
     account::ParsedAccount, entries::LdifRemainder, lines::InvalidImportLine, without_hashes,
@@ -18,7 +18,7 @@ use super::{
     status::Status,
 };
 use crate::{
-    Error, ErrorKind, Result,
+    Error, Result,
     import::{
         Import, Task,
         accounts::{AccountImporter, TRIES},
@@ -27,10 +27,12 @@ use crate::{
 };
 
 /// The result of a run that nothing has interrupted.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct Outcome {
     /// Number of leavers without an account who did not get one.
     pub skipped: usize,
+    /// Number of users with a role whose return awaits approval.
+    pub held_back: usize,
     /// Why a part of a sync was not applied, and which part was.
     pub failure: Option<Error>,
 }
@@ -52,35 +54,36 @@ impl Plan {
             Some(excess) => Some(self.run_terminations(import, excess, report).await?),
             None => self.run_all(import, others, report).await?,
         };
-        Ok(Outcome { skipped, failure })
+        Ok(Outcome {
+            skipped,
+            held_back: self.writer.held_back.len(),
+            failure,
+        })
     }
 
     async fn run_all<R: Report>(
-        mut self,
+        &mut self,
         import: &Import,
         others: Option<LdifRemainder>,
         report: &mut Recorder<R>,
     ) -> Result<Option<Error>, R::Error> {
         let client = &import.client;
-        let mode = self.writer.source.mode;
-        if mode != Mode::Migration {
-            for (name, loss) in &self.losses {
-                report.loses(name, loss)?;
-            }
-        }
+        self.report_losses(report)?;
         let refusal = self.disable(import).await?;
+        let held_back = self.hold_back_privileged(client).await?;
         let deletions = if others.as_ref().is_some_and(|others| others.deletes_others) {
             Deletions::find(client, &take(&mut self.listed)).await?
         } else {
             Deletions::default()
         };
         self.members.add_early(client, self.writer.origin()).await?;
-        // The others report a bad record, and a migration also a refusal, as a rejected record.
-        let failure = match mode {
-            Mode::Sync => refusal.or_else(|| self.bad_row(client.is_dry_run())),
-            Mode::Migration | Mode::Realm => None,
-            Mode::Live => refusal,
+        // The others report a bad record as a rejected one.
+        let bad_row = if self.writer.source.mode == Mode::Sync {
+            self.bad_row(client.is_dry_run())
+        } else {
+            None
         };
+        let failure = refusal.or(bad_row).or(held_back);
         self.announce(report);
         let importer = self.importer(import);
         let tasks = take(&mut self.rows).into_iter().filter_map(task).map(Ok);
@@ -94,17 +97,15 @@ impl Plan {
     }
 
     /// Applies only the terminations of a plan that needs approval. A dry run lists the whole plan.
-    async fn run_terminations<R: Report>(
-        self,
+    pub(super) async fn run_terminations<R: Report>(
+        &self,
         import: &Import,
         excess: Error,
         report: &mut Recorder<R>,
     ) -> Result<Error, R::Error> {
         let is_dry_run = import.client.is_dry_run();
         if is_dry_run {
-            for (name, loss) in &self.losses {
-                report.loses(name, loss)?;
-            }
+            self.report_losses(report)?;
             for (row, gain) in &self.gains {
                 report.gains(&self.rows[*row].name, *gain)?;
             }
@@ -132,6 +133,15 @@ impl Plan {
             Some(refusal) => excess.after(&refusal.message),
             None => excess.after(&done),
         })
+    }
+
+    pub(super) fn report_losses<R: Report>(
+        &self,
+        report: &mut Recorder<R>,
+    ) -> Result<(), R::Error> {
+        self.losses
+            .iter()
+            .try_for_each(|(name, loss)| report.loses(name, loss))
     }
 
     /// Reports the warnings, and the gains that follow if their rows are accepted.
@@ -176,10 +186,14 @@ impl Plan {
         // With a closure that takes a reference, the compiler cannot prove that the run is `Send`.
         let results = stream::iter(0..self.exits.len())
             .map(|index| self.lock_out(import, &self.exits[index]));
-        let mut results = results.buffered(import.in_flight);
+        let mut results = results.buffered(import.in_flight).enumerate();
+        let is_migration = self.writer.source.mode.is_migration();
         let mut refusal = None;
-        while let Some(result) = results.next().await {
+        while let Some((index, result)) = results.next().await {
+            // A migration reports the user's record as rejected, if there is one.
+            let is_reported = is_migration && !self.exits[index].needs_approval;
             match result {
+                Err(error) if error.rejects_one_line(true) && is_reported => {}
                 Err(error) if error.rejects_one_line(true) => refusal = refusal.or(Some(error)),
                 result => result?,
             }
@@ -221,19 +235,15 @@ impl Plan {
                 Ok(change) => client.update_account(change).await.map_err(Error::from),
                 Err(error) => Err(error),
             };
-            if tries == TRIES || !result.as_ref().is_err_and(is_stale) {
+            if tries == TRIES
+                || !result
+                    .as_ref()
+                    .is_err_and(|error| error.is_rejection(&Reason::EtagMismatch))
+            {
                 return result.map(drop);
             }
         }
     }
-}
-
-fn is_stale(error: &Error) -> bool {
-    matches!(
-        &error.kind,
-        ErrorKind::Request(error)
-            if matches!(&**error, ApiError::Rejected(why) if why.reason == Reason::EtagMismatch)
-    )
 }
 
 /// A row as the importer takes it. That of an unchanged user has only what the report needs.

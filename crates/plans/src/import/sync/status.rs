@@ -308,6 +308,15 @@ impl fmt::Display for Memory {
     }
 }
 
+/// Explains why an account has less access than the line of a plain import states.
+pub(in crate::import) fn shortfall(
+    schema: &Schema,
+    line: &ParsedAccount,
+    account: &[Attribute],
+) -> Option<String> {
+    Status::of(line, None).shortfall(schema, account)
+}
+
 /// Whether [`Status::edits`] decides on these values of a record. Invalid values are sent as they
 /// are, so that the server rejects the record.
 pub(super) fn decides(name: &str, values: &[String]) -> bool {

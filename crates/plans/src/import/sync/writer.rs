@@ -3,9 +3,12 @@
 //! The planner calls this with the snapshot, and the run again with the current account. So a
 //! restriction that an admin sets during a run survives it.
 
+use std::collections::HashSet;
+
 use quorid_api::{Account, Attribute, AttributeEdit};
 use quorid_directory::{
-    EXTERNAL_ID, HOLDS, MANAGED_BY, MIGRATED_STATE, PASSWORD_SOURCE, SOURCE_ID, Schema,
+    EXTERNAL_ID, HOLDS, MANAGED_BY, MIGRATED_STATE, PASSWORD_SOURCE, SOURCE_ID,
+    SOURCE_PASSWORD_TIME, Schema,
 };
 use quorid_formats::{SERVICE, account::ParsedAccount, keycloak};
 
@@ -28,8 +31,12 @@ pub(in crate::import) struct Writer {
     pub(super) source: Source,
     /// Whether the feature level has `migrated_state`. Without it, a source only restricts.
     pub(super) has_memory: bool,
+    /// Whether the source checks passwords, and the feature level has `source_password_time`.
+    pub(super) follows_passwords: bool,
     /// Name of the source in holds and origins, if the feature level has them.
     pub(super) mark: Option<String>,
+    /// Ids of the accounts whose status this run leaves alone, because it awaits approval.
+    pub(super) held_back: HashSet<String>,
 }
 
 impl Writer {
@@ -44,6 +51,9 @@ impl Writer {
                 .await?
                 .then_some(mark),
             has_memory: level::supports(client, schema, MIGRATED_STATE, "absent").await?,
+            follows_passwords: source.mode == Mode::Live
+                && level::supports(client, schema, SOURCE_PASSWORD_TIME, "0").await?,
+            held_back: HashSet::new(),
             schema: schema.clone(),
             source,
         })
@@ -64,6 +74,9 @@ impl Writer {
             Vec::from_iter(taken.flat_map(|attribute| attribute.values))
         };
         take(HOLDS);
+        if !self.follows_passwords {
+            take(SOURCE_PASSWORD_TIME);
+        }
         if self.source.mode != Mode::Realm {
             take(MIGRATED_STATE);
         }
@@ -149,6 +162,9 @@ impl Writer {
 
     /// The edits that give an account a status, with the source's memory of them.
     pub(super) fn status_edits(&self, account: &Account, status: &Status) -> Vec<AttributeEdit> {
+        if self.held_back.contains(&account.id) {
+            return Vec::new();
+        }
         let Self { schema, source, .. } = self;
         let attributes = &account.attributes;
         let is_claimed = source.has_claimed(schema, attributes);

@@ -25,6 +25,7 @@ const BILLING: &[(&str, &str)] = &[
 const REPORTS: &[(&str, &str)] = &[("a-login_name", "reports"), ("a-calls_api", "billing")];
 const PORTAL: &[(&str, &str)] = &[
     ("a-login_name", "portal"),
+    ("access", "all"),
     ("a-redirect_uri", "https://portal.example.org/in"),
 ];
 const PUBLIC_KEY: &str = "-----BEGIN PUBLIC KEY-----
@@ -178,7 +179,7 @@ async fn an_api_or_a_machine_with_a_mistake_is_not_created() {
     for (form, fields, expected, text) in [
         ("api", vec![], "422", "Enter the URL"),
         ("api", vec![("a-api_address", "new")], "422", "highlighted"),
-        ("api", vec![taken], "409", "already"),
+        ("api", vec![taken, ("access", "all")], "409", "already"),
         (
             "api",
             vec![address, ("scopes", "openid")],

@@ -10,7 +10,7 @@ use super::{OWN, create_ana, header, hidden, log_in, status};
 use crate::{
     rights::{group, join},
     site_names::define,
-    support::{TestServer, basic},
+    support::{TestServer, basic, change_setting},
 };
 
 /// Fields of a valid form for a new app.
@@ -41,6 +41,7 @@ pub(super) async fn set_up(server: &TestServer) -> (String, String) {
 async fn log_in_operator(server: &TestServer) -> (String, String) {
     create_ana(server).await;
     let operator = server.connect_as_operator().await;
+    change_setting(&operator, "roles_need_second_factor", Some(0)).await;
     let mut groups = GroupsClient::new(operator);
     for (name, role) in [("operators", Some("operator")), ("writers", None)] {
         groups
@@ -120,7 +121,7 @@ async fn a_client_secret_is_replaced_without_an_interruption() {
 async fn the_page_of_an_app_changes_the_lifetime_and_algorithm_of_its_tokens() {
     let (server, cookie, seal) = start().await;
     let headers = [cookie.as_str(), OWN];
-    let form = format!("{GITEA}&seal={seal}");
+    let form = format!("{GITEA}&access=all&seal={seal}");
     let created = server.post("/console/apps/new", &headers, &form).await;
     let path = app_path(&created);
     let page = server.get_with(&path, &[&cookie]).await;
@@ -157,7 +158,7 @@ async fn an_app_with_a_mistake_is_not_created() {
             "No group “readers”",
         ),
         (
-            &GITEA.replace("sesame", "wrong"),
+            &GITEA.replace("sesame", "wrong&access=all"),
             "403",
             "password is wrong",
         ),
@@ -170,7 +171,7 @@ async fn an_app_with_a_mistake_is_not_created() {
             "{refused}"
         );
     }
-    let form = format!("{GITEA}&seal={seal}");
+    let form = format!("{GITEA}&access=all&seal={seal}");
     let created = server.post("/console/apps/new", &headers, &form).await;
     assert_eq!(status(&created), "200", "{created}");
 }
@@ -206,7 +207,8 @@ async fn the_page_about_sessions_shows_their_limits() {
 #[tokio::test(flavor = "multi_thread")]
 async fn the_fields_for_login_requirements_name_their_consequence() {
     let (server, cookie, seal) = start().await;
-    let app = "a-login_name=wiki&a-redirect_uri=https://wiki.example.org/in&password=sesame";
+    let app =
+        "access=all&a-login_name=wiki&a-redirect_uri=https://wiki.example.org/in&password=sesame";
     for (path, form) in [("apps", app), ("groups", "a-group_name=staff")] {
         let (path, form) = (
             format!("/console/{path}/new"),
@@ -246,7 +248,7 @@ async fn the_fields_for_login_requirements_name_their_consequence() {
 async fn the_pages_of_an_app_use_built_in_attributes_whose_names_the_site_has_taken() {
     let (server, cookie, seal) = start().await;
     let operator = server.connect_as_operator().await;
-    let mut form = format!("{GITEA}&a-public_client=true&seal={seal}");
+    let mut form = format!("{GITEA}&access=all&a-public_client=true&seal={seal}");
     for name in ["app_name", "redirect_uri", "public_client"] {
         define(&operator, name).await;
         form = form.replace(name, &format!("quorid_{name}"));
@@ -274,7 +276,7 @@ async fn every_preset_makes_an_app_and_shows_its_lines() {
         let name = preset.name;
         assert!(list.contains(&format!("?preset={name}\"")), "{name}");
         let form = format!(
-            "seal={seal}&password=sesame&preset={name}&a-login_name=my-{name}&a-app_address=https://{name}.example.org/"
+            "seal={seal}&password=sesame&access=all&preset={name}&a-login_name=my-{name}&a-app_address=https://{name}.example.org/"
         );
         let mut page = server
             .post("/console/apps/new", &[OWN, &cookie], &form)
@@ -340,6 +342,7 @@ async fn access_for_all_users_is_an_explicit_choice() {
         "{page}"
     );
     for (access, code, expected) in [
+        ("", "422", "Enter at least one group"),
         ("access=groups", "422", "Enter at least one group"),
         ("access=all&groups=staff", "422", "Remove the groups"),
         ("access=all", "200", "Step 3 of 3"),
@@ -361,7 +364,7 @@ async fn a_preset_takes_no_name_or_address_that_a_shell_would_interpret() {
         ("g$t", "https://git.example.org", "is not a valid app name"),
     ] {
         let form = format!(
-            "seal={seal}&password=sesame&preset=gitea&a-login_name={name}&a-app_address={address}"
+            "seal={seal}&password=sesame&access=all&preset=gitea&a-login_name={name}&a-app_address={address}"
         );
         let page = server
             .post("/console/apps/new", &[OWN, &cookie], &form)
@@ -426,8 +429,9 @@ async fn upload(
 async fn an_uploaded_icon_is_on_the_tile_and_cannot_run_scripts() {
     const ICON: &str = "<svg xmlns='http://www.w3.org/2000/svg'><script>alert(1)</script></svg>";
     let (server, cookie, seal) = start().await;
-    let form =
-        format!("seal={seal}&{GITEA}&a-app_address=https://git.example.org/&a-public_client=true");
+    let form = format!(
+        "seal={seal}&{GITEA}&access=all&a-app_address=https://git.example.org/&a-public_client=true"
+    );
     let created = server
         .post("/console/apps/new", &[OWN, &cookie], &form)
         .await;
@@ -535,7 +539,7 @@ async fn the_console_gives_no_app_the_client_id_of_another() {
     let create = async |name| {
         post(
             "/console/apps/new",
-            &GITEA.replace("=gitea", &format!("={name}")),
+            &GITEA.replace("=gitea", &format!("={name}&access=all")),
         )
         .await
     };

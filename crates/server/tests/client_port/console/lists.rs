@@ -224,7 +224,7 @@ async fn an_edit_form_has_the_fields_of_its_type_and_no_internal_ones() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_account_form_of_an_app_warns_of_inconsistent_options() {
+async fn the_account_form_of_an_app_rejects_conflicting_options() {
     let console = Console::start().await;
     let mut accounts = console.accounts().await.into_iter();
     let app = accounts
@@ -232,8 +232,8 @@ async fn the_account_form_of_an_app_warns_of_inconsistent_options() {
         .expect("an app");
     let form = format!("version={}&a-saml_relay_state=x", app.etag);
     let saved = console.post(&format!("/accounts/{}", app.id), &form).await;
-    assert!(saved.contains("Saved."), "{saved}");
-    assert!(saved.contains("Inconsistent app options"), "{saved}");
+    assert!(!saved.contains("Saved."), "{saved}");
+    assert!(saved.contains("does not use SAML"), "{saved}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -5,7 +5,8 @@ use ldap3_proto::proto::{
     LdapPasswordModifyRequest, LdapResultCode,
 };
 use quorid_api::proto::{
-    Account, CreateAccountRequest, UpdateAccountRequest, groups_client::GroupsClient,
+    Account, CreateAccountRequest, GetAccountRequest, UpdateAccountRequest,
+    groups_client::GroupsClient,
 };
 use quorid_runtime::access::AccessMode;
 use serde_json::json;
@@ -47,110 +48,108 @@ async fn ana_as_operator(server: &TestServer) -> String {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn programs_are_warned_of_a_password_with_a_name_and_refused_with_nist() {
-    for nist in [false, true] {
-        let server = TestServer::start_changed(AccessMode::Closed, |settings| {
-            settings.password.length_min = None;
-            settings.password.nist = Some(nist);
-        })
-        .await;
-        let olga = create(&server, "olga", "warm banana bread")
-            .await
-            .expect("created");
-        assert!(olga.warnings.is_empty());
-        create(&server, "ana", "").await.expect("created");
+async fn no_interface_stores_a_password_with_a_name() {
+    let server = TestServer::start(AccessMode::Closed).await;
+    let olga = create(&server, "olga", "warm banana bread")
+        .await
+        .expect("created");
+    create(&server, "ana", "").await.expect("created");
+    assert_eq!(
+        refusal(create(&server, "many", WEAK).await).1,
+        "WEAK_PASSWORD"
+    );
 
-        let mut client = accounts(&server.connect_as_operator().await);
-        let mut answers = vec![create(&server, "many", WEAK).await];
-        for (name, login_name, real_name) in [
-            ("olga", "", ""),
-            ("ana", "", WEAK),
-            ("ana", "of-olga", "Ana"),
-        ] {
-            let change = UpdateAccountRequest {
-                account: Some(Account {
-                    name: format!("accounts/login:{name}"),
-                    login_name: login_name.to_owned(),
-                    real_name: real_name.to_owned(),
-                    ..Account::default()
-                }),
-                new_password: WEAK.to_owned(),
-                ..UpdateAccountRequest::default()
-            };
-            answers.push(
-                client
-                    .update_account(change)
-                    .await
-                    .map(|it| it.into_inner()),
-            );
-        }
-        for (answer, name) in
-            answers
-                .into_iter()
-                .zip(["username", "username", "user's name", "username"])
-        {
-            if nist {
-                assert_eq!(refusal(answer).1, "WEAK_PASSWORD");
-            } else {
-                assert!(answer.expect("accepted").warnings[0].contains(name));
-            }
-        }
-
-        let mut ldap = LdapTestClient::operator(&server).await;
-        let dn = |name| format!("uid={name},ou=people,dc=example,dc=org");
-        let password = attribute(("userPassword", WEAK));
-        let extended = LdapPasswordModifyRequest {
-            user_identity: Some(dn("olga")),
-            old_password: None,
-            new_password: Some(WEAK.to_owned()),
+    let mut client = accounts(&server.connect_as_operator().await);
+    for (name, login_name, real_name) in [
+        ("olga", "", ""),
+        ("ana", "", WEAK),
+        ("ana", "of-olga", "Ana"),
+    ] {
+        let change = UpdateAccountRequest {
+            account: Some(Account {
+                name: format!("accounts/login:{name}"),
+                login_name: login_name.to_owned(),
+                real_name: real_name.to_owned(),
+                ..Account::default()
+            }),
+            new_password: WEAK.to_owned(),
+            ..UpdateAccountRequest::default()
         };
-        for request in [
-            LdapOp::AddRequest(LdapAddRequest {
-                dn: dn("words"),
-                attributes: vec![attribute(("cn", "Words")), password.clone()],
-            }),
-            LdapOp::ModifyRequest(LdapModifyRequest {
-                dn: dn("olga"),
-                changes: vec![LdapModify {
-                    operation: LdapModifyType::Replace,
-                    modification: password,
-                }],
-            }),
-            LdapOp::ExtendedRequest(extended.into()),
-        ] {
-            let result = ldap.ask(request).await;
-            let code = if nist {
-                LdapResultCode::ConstraintViolation
-            } else {
-                LdapResultCode::Success
-            };
-            assert!(
-                result.code == code && result.message.contains("username"),
-                "{result:?}"
-            );
-        }
+        assert_eq!(
+            refusal(client.update_account(change).await).1,
+            "WEAK_PASSWORD"
+        );
+    }
 
-        let mut scim = ScimTestClient::operator(std::slice::from_ref(&server));
-        let own = format!("/Users/{}", olga.id);
-        for (method, path, name, done) in
-            [("POST", "/Users", "word", 201), ("PUT", &own, "olga", 200)]
-        {
-            let answer = scim
-                .ask(method, path, json!({"userName": name, "password": WEAK}))
-                .await;
-            assert_eq!(answer.status, if nist { 400 } else { done }, "{answer:?}");
-            let text = answer.body["detail"]
-                .as_str()
-                .unwrap_or_else(|| &answer.headers["warning"]);
-            assert!(text.contains("username"), "{answer:?}");
-        }
+    let mut ldap = LdapTestClient::operator(&server).await;
+    let dn = |name| format!("uid={name},ou=people,dc=example,dc=org");
+    let password = attribute(("userPassword", WEAK));
+    let extended = LdapPasswordModifyRequest {
+        user_identity: Some(dn("olga")),
+        old_password: None,
+        new_password: Some(WEAK.to_owned()),
+    };
+    for request in [
+        LdapOp::AddRequest(LdapAddRequest {
+            dn: dn("words"),
+            attributes: vec![attribute(("cn", "Words")), password.clone()],
+        }),
+        LdapOp::ModifyRequest(LdapModifyRequest {
+            dn: dn("olga"),
+            changes: vec![LdapModify {
+                operation: LdapModifyType::Replace,
+                modification: password,
+            }],
+        }),
+        LdapOp::ExtendedRequest(extended.into()),
+    ] {
+        let result = ldap.ask(request).await;
+        assert_eq!(result.code, LdapResultCode::ConstraintViolation);
+        assert!(result.message.contains("username"), "{result:?}");
+    }
+
+    let mut scim = ScimTestClient::operator(std::slice::from_ref(&server));
+    let own = format!("/Users/{}", olga.id);
+    let rejected = scim
+        .ask("PUT", &own, json!({"userName": "olga", "password": WEAK}))
+        .await;
+    assert_eq!(rejected.status, 400, "{rejected:?}");
+    // Provisioning goes on without the password, for a leaver and for a new user.
+    let leaver = json!({"userName": "olga", "password": WEAK, "active": false});
+    assert_eq!(scim.ask("PUT", &own, leaver).await.body["active"], false);
+    let created = scim
+        .ask(
+            "POST",
+            "/Users",
+            json!({"userName": "word", "password": WEAK}),
+        )
+        .await;
+    assert!(
+        created.headers["warning"].contains("username"),
+        "{created:?}"
+    );
+    let request = GetAccountRequest {
+        name: "accounts/login:word".to_owned(),
+        ..GetAccountRequest::default()
+    };
+    let word = client.get_account(request).await.expect("created");
+    assert!(!word.into_inner().has_password);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn scim_creates_no_user_without_their_password_in_an_open_directory() {
+    let server = TestServer::start(AccessMode::Open).await;
+    let mut scim = ScimTestClient::operator(std::slice::from_ref(&server));
+    for (password, status) in [(WEAK, 400), ("warm banana bread", 201)] {
+        let user = json!({"userName": "olga", "password": password});
+        let answer = scim.ask("POST", "/Users", user).await;
+        assert_eq!(answer.status, status, "{answer:?}");
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn every_page_refuses_a_password_with_the_login_name() {
     let server = TestServer::start(AccessMode::Closed).await;
-    // Operators have stricter rules, so ana first tries without a role.
     create_ana(&server).await;
     let mut pages = vec![links::set(&server, &links::link(&server, false).await, "ANA").await];
     let cookie = log_in(&server, "sesame").await.expect("logged in");
@@ -193,21 +192,18 @@ async fn every_page_refuses_a_password_with_the_login_name() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_nist_setting_refuses_short_and_predictable_passwords() {
-    for nist in [false, true] {
-        let server = TestServer::start_changed(AccessMode::Closed, |settings| {
-            settings.password.length_min = None;
-            settings.password.nist = Some(nist);
-        })
-        .await;
-        for (name, password) in [("ana", "fourteen signs"), ("ben", "passwordpassword")] {
-            let created = create(&server, name, password).await;
-            assert_eq!(created.is_err(), nist, "{password}");
-        }
-        create(&server, "eve", "fifteen letters")
-            .await
-            .expect("created");
+async fn short_and_predictable_passwords_are_rejected_by_default() {
+    let server = TestServer::start_changed(AccessMode::Closed, |settings| {
+        settings.password.length_min = None;
+    })
+    .await;
+    for password in ["fourteen signs", "passwordpassword", "quorid-2026-01-01"] {
+        let rejected = refusal(create(&server, "ana", password).await);
+        assert_eq!(rejected.1, "WEAK_PASSWORD", "{password}");
     }
+    create(&server, "ana", "fifteen letters")
+        .await
+        .expect("created");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -244,10 +240,7 @@ async fn password_managers_find_and_understand_the_forms_for_new_passwords() {
         let names = with("autocomplete=\"username\"");
         let value = format!("value=\"{username}\"");
         assert!(names.len() == 1 && names[0].contains(&value), "{page}");
-        let length = if username == "ana" { 15 } else { 5 };
-        let rules = &format!(
-            "minlength=\"{length}\" passwordrules=\"minlength: {length}; allowed: unicode;\""
-        );
+        let rules = "minlength=\"5\" passwordrules=\"minlength: 5; allowed: unicode;\"";
         assert!(!with(rules).is_empty(), "{page}");
         assert_eq!(with("autocomplete=\"new-password\""), with(rules));
     }

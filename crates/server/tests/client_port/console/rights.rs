@@ -140,14 +140,14 @@ const TABLE: &[(&str, &str, &str, &str)] = &[
     (
         "POST",
         "apps/new",
-        "a-login_name=app{n}&a-redirect_uri=https://app.example.org/{n}&password=secret",
+        "access=all&a-login_name=app{n}&a-redirect_uri=https://app.example.org/{n}&password=secret",
         "oO",
     ),
     ("GET", "apps/new-api", "", "oO"),
     (
         "POST",
         "apps/new-api",
-        "a-login_name=api{n}&a-api_address=https://api.example.org/{n}&password=secret",
+        "access=all&a-login_name=api{n}&a-api_address=https://api.example.org/{n}&password=secret",
         "oO",
     ),
     ("GET", "apps/new-machine", "", "oO"),

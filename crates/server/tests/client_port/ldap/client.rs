@@ -185,6 +185,21 @@ impl LdapTestClient {
             .await
     }
 
+    /// Whether the connection is still open, and its bind lets it search.
+    pub(crate) async fn may_search(&mut self) -> bool {
+        let request = search(LDAP_BASE, LdapSearchScope::Subtree, "(uid=nobody)", &[]);
+        self.sent += 1;
+        self.answered += 1;
+        let message = LdapMsg::new(self.sent, LdapOp::SearchRequest(request));
+        if self.wire.send(message).await.is_err() {
+            return false;
+        }
+        let Some(Ok((answer, _))) = self.wire.next().await else {
+            return false;
+        };
+        matches!(answer.op, LdapOp::SearchResultDone(done) if done.code == LdapResultCode::Success)
+    }
+
     /// Returns the sorted names of the entries that an LDAP filter finds, such as `ana ben`.
     pub(crate) async fn found(&mut self, filter: &str) -> String {
         let answer = self.search(LDAP_BASE, filter).await;

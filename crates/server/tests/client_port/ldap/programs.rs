@@ -287,7 +287,7 @@ async fn a_request_to_generate_a_password_is_declined() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_password_that_is_the_name_of_its_person_gets_a_warning() {
+async fn a_password_that_is_the_name_of_its_user_is_rejected() {
     let (_server, mut operator) = start().await;
     for password in ["ana lima", "AnaLima"] {
         let request = LdapPasswordModifyRequest {
@@ -296,7 +296,11 @@ async fn a_password_that_is_the_name_of_its_person_gets_a_warning() {
             new_password: Some(password.to_owned()),
         };
         let result = operator.ask(LdapOp::ExtendedRequest(request.into())).await;
-        assert_eq!(result.code, LdapResultCode::Success, "{password}");
+        assert_eq!(
+            result.code,
+            LdapResultCode::ConstraintViolation,
+            "{password}"
+        );
         assert!(result.message.contains("user's name"), "{password}");
     }
 }

@@ -160,7 +160,7 @@ impl AuthorizationTestGrpcClient {
             "GetCertificates" => {
                 let mut client = CertificatesClient::new(self.channel.clone());
                 client
-                    .get_certificates(self.by(GetCertificatesRequest {}))
+                    .get_certificates(self.by(GetCertificatesRequest::default()))
                     .await
                     .map(drop)
             }

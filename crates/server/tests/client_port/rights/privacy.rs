@@ -409,10 +409,13 @@ async fn an_existing_directory_keeps_its_behaviour_until_an_operator_changes_it(
         .expect("read")
         .into_inner()
         .settings;
-    let confirmations = settings.iter().find(|it| it.name == "confirmations");
+    let value = |name| {
+        let found = settings.iter().find(|setting| setting.name == name);
+        found.map(|setting| setting.value)
+    };
     assert_eq!(
-        confirmations.map(|it| (it.value, it.default_value)),
-        Some((0, 0))
+        (value("log_archive"), value("confirmations")),
+        (Some(1), None)
     );
 
     set_visible_attributes(&operator, "none").await;

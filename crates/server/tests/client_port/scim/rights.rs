@@ -140,7 +140,7 @@ async fn a_logged_in_account_reads_and_changes_its_own_attributes() {
 
     let mut wrong = ScimTestClient::new(&servers, Some("ana:wrong"));
     assert_eq!(wrong.get("/Users").await.status, 401);
-    let mut account = ScimTestClient::new(&servers, Some("ana:open sesame"));
+    let mut account = ScimTestClient::new(&servers, Some("ana:open millet"));
     // An account can change its own phone number and password. The new password is valid at once.
     let own = json!({"Operations": [{"op": "replace", "value": {
         "phoneNumbers": [{"value": "112"}], "password": "open barley",
@@ -152,7 +152,7 @@ async fn a_logged_in_account_reads_and_changes_its_own_attributes() {
     );
     assert_eq!(account.get("/Users").await.status, 401);
 
-    let mut program = ScimTestClient::new(&servers, Some("okta:open sesame"));
+    let mut program = ScimTestClient::new(&servers, Some("okta:open millet"));
     // A provisioning program sees only the external ids that it has set itself.
     let seen = program.get(&format!("/Users/{ana}")).await.body;
     assert_eq!(seen["externalId"], Json::Null);

@@ -260,3 +260,18 @@ async fn a_wrong_client_secret_counts_as_a_failed_login_and_has_an_audit_line() 
         .await;
     assert_eq!(lines.last().expect("a line")["outcome"], "refused");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_request_to_a_grpc_method_gets_an_http_error_unless_it_is_grpc() {
+    let testbed = SsoTestbed::start().await;
+    let method = "/quorid.v1.Tokens/RevokeTokens";
+    for (verb, path, kind, status) in [
+        ("POST", method, "application/json", 415),
+        ("GET", method, "", 415),
+        ("POST", "/nothing", "application/json", 404),
+    ] {
+        let headers = [("content-type", kind)];
+        let response = testbed.http().send(verb, path, &headers, "").await;
+        assert_eq!(response.status(), status, "{verb} {path}");
+    }
+}

@@ -21,7 +21,7 @@ pub(super) struct SsoTestBrowser {
     pub(super) receipt: Option<String>,
     /// Cookie with the way back from a password link, as `name=value`.
     back: Option<String>,
-    /// Cookies of logins that have gone to a provider, by name.
+    /// Cookies of logins that have gone to a provider, and of a SAML logout, by name.
     attempts: BTreeMap<String, String>,
     /// Header `Accept-Language`; empty for none.
     pub(super) languages: &'static str,
@@ -216,6 +216,7 @@ impl SsoTestBrowser {
                 if let Some((name, value)) = pair.split_once('=').filter(|_| {
                     pair.starts_with("__Host-quorid-provider-")
                         || pair.starts_with("__Host-quorid-next-")
+                        || pair.starts_with("__Host-quorid-logout")
                 }) {
                     match value {
                         "" => self.attempts.remove(name),

@@ -89,7 +89,7 @@ async fn the_dashboard_counts_failures_and_names_what_is_missing() {
         ("Email", true),
         ("Backups", true),
         ("Quorum", true),
-        ("Admin MFA", true),
+        ("Admin recovery", true),
         ("Users", false),
         ("First app", false),
     ] {
@@ -97,7 +97,7 @@ async fn the_dashboard_counts_failures_and_names_what_is_missing() {
         assert_eq!(checklist.contains(&title), is_open, "{check}: {checklist}");
     }
     assert!(
-        checklist.contains("Admins without MFA: opal.<"),
+        checklist.contains("Admins without a working recovery method: opal.<"),
         "{checklist}"
     );
 }

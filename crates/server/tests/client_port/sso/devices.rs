@@ -1,12 +1,33 @@
 //! Logins of devices without a browser (RFC 8628).
 
+use quorid_api::proto::{Account, RaiseLevelRequest, UpdateAccountRequest};
 use quorid_directory::FeatureLevel;
 use quorid_runtime::access::AccessMode;
 use quorid_server::config::ServerSettings;
 use serde_json::Value;
 
-use super::testbed::{ISSUER, SsoTestbed, encoded};
-use crate::support::TestServer;
+use super::{
+    apis::replacement,
+    testbed::{ISSUER, SsoTestHttpClient, SsoTestbed, encoded},
+};
+use crate::support::{TestServer, accounts, cluster};
+
+/// Adds the device flow to those of the app `cli`.
+pub(super) async fn allow_devices(testbed: &SsoTestbed) {
+    let flows = ["authorization_code", "refresh_token", "device_code"];
+    let request = UpdateAccountRequest {
+        account: Some(Account {
+            name: "accounts/login:cli".to_owned(),
+            ..Account::default()
+        }),
+        edits: replacement("client_flow", &flows),
+        ..UpdateAccountRequest::default()
+    };
+    accounts(&testbed.operator)
+        .update_account(request)
+        .await
+        .expect("changed");
+}
 
 /// Asks for the codes of a login, as the app `cli` on a device.
 async fn begin(testbed: &SsoTestbed) -> Value {
@@ -49,6 +70,7 @@ async fn answer(testbed: &SsoTestbed, codes: &Value, button: &str) {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_device_gets_tokens_after_a_person_allows_it_and_not_after_its_code_is_used_up() {
     let testbed = SsoTestbed::start().await;
+    allow_devices(&testbed).await;
     let codes = begin(&testbed).await;
     assert_eq!(
         poll(&testbed, &codes).await["error"],
@@ -71,6 +93,7 @@ async fn a_device_gets_tokens_after_a_person_allows_it_and_not_after_its_code_is
 #[tokio::test(flavor = "multi_thread")]
 async fn a_device_gets_no_tokens_if_the_person_refuses_or_nobody_answers() {
     let testbed = SsoTestbed::start().await;
+    allow_devices(&testbed).await;
     let (refused, forgotten) = (begin(&testbed).await, begin(&testbed).await);
     answer(&testbed, &refused, "Deny").await;
     assert_eq!(poll(&testbed, &refused).await["error"], "access_denied");
@@ -83,6 +106,7 @@ async fn a_person_logs_in_for_a_device_at_a_server_without_the_web_console() {
     let without_console = |settings: &mut ServerSettings| settings.console = Some(false);
     let server = TestServer::start_changed(AccessMode::Closed, without_console).await;
     let testbed = SsoTestbed::with(vec![server]).await;
+    allow_devices(&testbed).await;
     let codes = begin(&testbed).await;
     let path = format!(
         "/device?user_code={}",
@@ -95,6 +119,7 @@ async fn a_person_logs_in_for_a_device_at_a_server_without_the_web_console() {
 #[tokio::test(flavor = "multi_thread")]
 async fn guessed_user_codes_are_delayed_like_wrong_passwords() {
     let testbed = SsoTestbed::start().await;
+    allow_devices(&testbed).await;
     let mut browser = testbed.browser_of_ana().await;
     let mut statuses = Vec::new();
     for last in "BCDFGHJKLM".chars() {
@@ -111,6 +136,9 @@ async fn guessed_user_codes_are_delayed_like_wrong_passwords() {
 async fn the_codes_of_a_device_stay_dead_after_a_rotation_and_a_revocation() {
     for level in [FeatureLevel(12), FeatureLevel::SUPPORTED] {
         let testbed = SsoTestbed::with(vec![TestServer::start_at_level(level).await]).await;
+        if level == FeatureLevel::SUPPORTED {
+            allow_devices(&testbed).await;
+        }
         let (cli, http) = (&testbed.cli, testbed.http());
         let codes = begin(&testbed).await;
         answer(&testbed, &codes, "Log in").await;
@@ -132,4 +160,40 @@ async fn the_codes_of_a_device_stay_dead_after_a_rotation_and_a_revocation() {
             assert_eq!(cli.refresh(http, &tokens["refresh_token"]).await.0, 400);
         }
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn after_an_upgrade_only_an_app_with_device_logins_keeps_the_flow() {
+    let server = TestServer::start_at_level(FeatureLevel(13)).await;
+    let mut testbed = SsoTestbed::with(vec![server]).await;
+    let codes = begin(&testbed).await;
+    answer(&testbed, &codes, "Log in").await;
+    let tokens = poll(&testbed, &codes).await;
+    let begin_at_gitea = async |testbed: &SsoTestbed| {
+        let asked = testbed
+            .http()
+            .post_as(&testbed.gitea, "/oauth2/device", "scope=openid");
+        asked.await
+    };
+    assert_eq!(begin_at_gitea(&testbed).await.0, 200);
+
+    let server = testbed.servers.remove(0).upgraded().await;
+    testbed.operator = server.connect_as_operator().await;
+    let raised = cluster(&testbed.operator)
+        .raise_level(RaiseLevelRequest::default())
+        .await;
+    raised.expect("raised");
+    testbed.http = vec![SsoTestHttpClient(server.connect_http().await)];
+    testbed.servers.push(server);
+
+    assert_eq!(
+        begin_at_gitea(&testbed).await.1["error"],
+        "unauthorized_client"
+    );
+    begin(&testbed).await;
+    let (status, refreshed) = testbed
+        .cli
+        .refresh(testbed.http(), &tokens["refresh_token"])
+        .await;
+    assert_eq!(status, 200, "{refreshed}");
 }

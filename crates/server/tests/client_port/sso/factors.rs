@@ -10,7 +10,8 @@ mod open_access;
 mod read_only_attribute;
 mod recent_logins;
 mod requirements;
-mod restore;
+pub(super) mod restore;
+mod roles;
 mod step_up;
 
 use quorid_factors::{TestAuthenticator, TotpSeed};

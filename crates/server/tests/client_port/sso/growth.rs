@@ -31,7 +31,7 @@ const TOLERANCE: u64 = 100;
 const SEARCHES: [&str; 2] = ["/console/groups", "/scim/v2/Groups"];
 /// Reports about everybody: who has access, and who would lose an app that is open to all.
 const REPORTS: [&str; 2] = ["/console/report", "/console/apps/{id}/delete"];
-/// Reads the checklists of the last 100 departures, and this test adds departures as it goes.
+/// Shows up to 100 departures, and this test adds departures as it goes.
 const OFFBOARDINGS: &str = "/console/offboardings";
 
 /// The fewest rows that each request has read. The leader's own tasks can only add to them.

@@ -2,7 +2,7 @@
 
 mod answers;
 mod factors;
-mod groups;
+pub(super) mod groups;
 mod linking;
 mod mock;
 mod operators;
@@ -33,7 +33,7 @@ const BUTTON: &str = "Continue with Acme";
 
 /// The testbed with the provider `acme`, which creates accounts for the domain example.org.
 pub(super) struct Site {
-    testbed: SsoTestbed,
+    pub(super) testbed: SsoTestbed,
     acme: Mock,
 }
 
@@ -111,12 +111,12 @@ impl Site {
     }
 
     /// Logs in to the console in a new browser.
-    async fn log_in(&self, claims: &Value) -> End {
+    pub(super) async fn log_in(&self, claims: &Value) -> End {
         self.log_in_at(&mut self.browser(), LOGIN, claims).await
     }
 
     /// Links the account of a browser's session.
-    async fn link(&self, browser: &mut Browser, claims: &Value) -> End {
+    pub(super) async fn link(&self, browser: &mut Browser, claims: &Value) -> End {
         let (_, page) = browser.open(LINKS).await.page();
         let at_provider = browser.press(&page, "Link", &[]).await;
         browser.open(&self.approve(at_provider, claims)).await
@@ -145,7 +145,7 @@ impl Site {
             .ok()
     }
 
-    async fn values(&self, login_name: &str, attribute: &str) -> Vec<String> {
+    pub(super) async fn values(&self, login_name: &str, attribute: &str) -> Vec<String> {
         let attributes = self
             .account(login_name)
             .await

@@ -27,7 +27,7 @@ use tonic::transport::Channel;
 use super::browser::SsoTestBrowser;
 use crate::{
     rights::{group, join},
-    support::{TestServer, accounts, basic},
+    support::{TestServer, accounts, basic, change_setting},
 };
 
 pub(super) const ISSUER: &str = "https://id.example.org";
@@ -316,8 +316,12 @@ impl SsoTestbed {
         create(&self.operator, "person", login_name, &[]).await;
     }
 
-    /// Creates a group with a member.
+    /// Creates a group with a member. A role comes without the requirement for MFA, so that the
+    /// member can use it with the password.
     pub(super) async fn create_group(&self, name: &str, role: Option<&str>, member: &str) {
+        if role.is_some() {
+            change_setting(&self.operator, "roles_need_second_factor", Some(0)).await;
+        }
         let mut groups = GroupsClient::new(self.operator.clone());
         groups
             .create_group(group(name, role))

@@ -109,7 +109,7 @@ impl Sso<'_> {
         flow: Flow,
         request: &ApiRequest,
     ) -> Result<Option<ChosenApi>, GrantError> {
-        flow.check(&app.account)?;
+        flow.check_in(&self.service.node.read()?, &app.account)??;
         let has_identity =
             !request.identity_scopes().is_empty() || has_keycloak_format(&app.account);
         let Some(chosen) = choose_api(&self.service.node.read()?, &app.account, request)? else {
@@ -138,7 +138,7 @@ impl Sso<'_> {
         request: &mut AuthorizationRequest,
     ) -> Result<(), GrantError> {
         let flow = Flow::AuthorizationCode;
-        flow.check(&app.account)?;
+        flow.check_in(&self.service.node.read()?, &app.account)??;
         app.apply_levels(request)?;
         let requested = Requested::new(app, &sent.api());
         requested.check_length()?;

@@ -336,7 +336,7 @@ pub(crate) fn to_sso_app(app: DirectoryObject) -> SsoApp {
             allows_path_wildcards: app.is_set(ALLOWS_PATH_WILDCARDS) && !is_agent(&app),
             is_public: app.is_set(PUBLIC_CLIENT),
             needs_pkce: needs_pkce(&app),
-            may_refresh: Flow::RefreshToken.check(&app).is_ok(),
+            may_refresh: Flow::may_refresh(&app),
             asks_consent: app.is_set(ASKS_CONSENT),
         },
         address: match app.text(APP_ADDRESS) {

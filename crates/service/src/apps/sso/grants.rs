@@ -62,7 +62,7 @@ impl Sso<'_> {
         request: &ApiRequest,
     ) -> Result<OauthTokenResponse, GrantError> {
         let app = &client.app;
-        flow_of(&grant).check(&app.account)?;
+        flow_of(&grant).check_in(&self.service.node.read()?, &app.account)??;
         client.check_proof_for(&app.account)?;
         // The futures that can propose a command are large, and most requests need none of them.
         let (redeemed, api) = match grant {

@@ -79,7 +79,9 @@ impl Sso<'_> {
         if active.grant.app != client.app.id {
             return Ok(Err(GrantRefusal::OtherApp));
         }
-        if let Err(refusal) = Flow::RefreshToken.check(&active.app) {
+        if let Err(refusal) =
+            Flow::RefreshToken.check_in(&self.service.node.read()?, &active.app)?
+        {
             return Ok(Err(InvalidGrant::Refused(refusal.into()).into()));
         }
         let mut apis = Vec::new();

@@ -1,13 +1,94 @@
 //! Ends grants and sessions at the request of their holders.
 
-use quorid_directory::{AccountToken, Operation, Principal, Rejection, TokenSelector};
+use quorid_directory::{
+    AccountToken, InvalidGrant, ObjectView as _, Operation, Principal, Rejection, TokenSelector,
+};
 use quorid_oidc::TokenOrigin;
 use quorid_runtime::access::AccessDenied;
 
-use super::{CurrentIssuer, GrantError, Sso, SsoApp, refresh_text::RefreshToken};
+use super::{
+    CurrentIssuer, GrantError, GrantRefusal, SamlLogout, Sso, SsoApp, refresh_text::RefreshToken,
+};
 use crate::{Caller, ServiceError};
 
 impl Sso<'_> {
+    /// Logs a user out. Every logout endpoint ends its sessions here, and reports success only
+    /// afterward, when no server accepts them any more.
+    ///
+    /// `own` is the session of the requesting browser. Only its SAML apps are added to `logout`,
+    /// because nobody else may learn the user's apps and names.
+    pub async fn log_out(
+        self,
+        caller: &Caller,
+        own: Option<&AccountToken>,
+        others: &[AccountToken],
+        logout: &mut SamlLogout,
+    ) -> Result<(), ServiceError> {
+        if let Some(session) = own {
+            self.add_participants(session, logout)?;
+            self.end_login(caller, session).await?;
+        }
+        for session in others {
+            if own.is_none_or(|own| own.id != session.id) {
+                self.skip_participants(session, logout)?;
+                self.end_login(caller, session).await?;
+            }
+        }
+        self.service.await_settled().await;
+        Ok(())
+    }
+
+    /// Like [`log_out`](Self::log_out) for all sessions of the user, whose tokens and links end too.
+    pub async fn log_out_everywhere(
+        self,
+        caller: &Caller,
+        own: &AccountToken,
+        logout: &mut SamlLogout,
+    ) -> Result<(), ServiceError> {
+        let sessions = self.service.sessions();
+        self.add_participants(own, logout)?;
+        for other in sessions.stored_sessions(&own.account)? {
+            if other.id != own.id {
+                self.skip_participants(&other, logout)?;
+            }
+        }
+        sessions.revoke_all(caller, &own.account).await
+    }
+
+    /// Logs out the session in which an app got a refresh token, even if the token has ended since.
+    /// Fails for a token that is unknown, because its session may be active.
+    pub async fn log_out_by_refresh_token(
+        self,
+        caller: &Caller,
+        sso: &CurrentIssuer,
+        app: &SsoApp,
+        text: &str,
+    ) -> Result<(), GrantError> {
+        let refused = GrantError::RefreshToken;
+        let sent = RefreshToken::parse(sso, text).ok_or(refused(GrantRefusal::Malformed))?;
+        let stored = self.service.node.read()?.token(&sent.presented.id)?;
+        let Some((token, grant)) = stored
+            .as_ref()
+            .and_then(|token| Some((token, token.grant.as_ref()?)))
+        else {
+            return Err(refused(InvalidGrant::Ended.into()));
+        };
+        if grant.app != app.id {
+            return Err(refused(GrantRefusal::OtherApp));
+        }
+        if !sent.was_issued(sso, token) {
+            return Err(refused(GrantRefusal::WrongSecret));
+        }
+        if grant.outlives_session() {
+            self.release_grant(caller, token).await?;
+        }
+        let session = self.service.sessions().stored_session(&grant.session)?;
+        let mut logout = SamlLogout::default();
+        Ok(self
+            .log_out(caller, None, session.as_slice(), &mut logout)
+            .await?)
+    }
+
     /// Ends the grant of an app's access token or refresh token. Succeeds for an unknown token too (RFC 7009), but not for
     /// one of another client, or one that has no grant of its own.
     pub async fn revoke(

@@ -121,10 +121,7 @@ impl Sso<'_> {
             refresh_token
         };
         Ok(OauthTokenResponse {
-            refresh_token: Flow::RefreshToken
-                .check(&app.account)
-                .is_ok()
-                .then_some(refresh_token),
+            refresh_token: Flow::may_refresh(&app.account).then_some(refresh_token),
             id_token,
             ..response
         })

@@ -93,8 +93,7 @@ impl Factors<'_> {
                         service
                             .passwords()
                             .hash_new_password(caller, password, None, &new.edits)
-                            .await?
-                            .0,
+                            .await?,
                     ),
                     None => new.verifier,
                 },

@@ -1,6 +1,8 @@
 //! Audit lines for logins.
 
-use quorid_directory::{ChangeAuthor, DirectoryObject, ObjectView as _, Principal, TokenId};
+use quorid_directory::{
+    ChangeAuthor, DirectoryObject, ObjectSelector, ObjectView as _, Principal, TokenId,
+};
 use quorid_runtime::audit::{AuditLine, AuditedRequestOutcome};
 
 use super::{object_line, selector_line};
@@ -34,9 +36,11 @@ impl Audit<'_> {
     /// Creates the audit line for a login whose password is about to be checked.
     pub(crate) fn login_line(self, attempt: &LoginAttempt<'_>) -> Option<AuditLine> {
         self.state.queue.as_ref()?;
-        let mut line = match attempt.account {
-            Some(account) => object_line(account),
-            None => selector_line(attempt.named),
+        let mut line = match (attempt.account, attempt.named) {
+            (Some(account), _) => object_line(account),
+            (None, id @ ObjectSelector::AccountId(_)) => selector_line(id),
+            // An unknown username is often a password that was typed into the wrong field.
+            (None, _) => AuditLine::default(),
         };
         line.action = "login";
         line.address = attempt.caller.address.to_string();

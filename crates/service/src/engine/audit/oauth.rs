@@ -75,6 +75,7 @@ impl Audit<'_> {
             actor_login_name: client_id.chars().take(CLIENT_ID_MAX).collect(),
             address: caller.address.to_string(),
             left_out,
+            is_anonymous: true,
             ..AuditLine::default()
         };
         if let Some(reason) = refusal {

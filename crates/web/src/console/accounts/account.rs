@@ -216,8 +216,8 @@ pub(crate) async fn password_page(
         fields: vec![new_password::field(
             visit.service(),
             visit.language,
-            Some(&object.id),
-        )?],
+            Some(&object),
+        )],
         submit: visit.language.text("desk-set-password"),
         ..PageForm::default()
     };

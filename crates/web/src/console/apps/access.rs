@@ -22,9 +22,9 @@ use crate::{
     url::Url,
 };
 
-pub(super) fn flows(app: &DirectoryObject) -> PageSection {
+pub(super) fn flows(app: &DirectoryObject, level: FeatureLevel) -> PageSection {
     let kinds: Vec<_> = client::kinds(app).collect();
-    let mut flows: Vec<_> = client::flows(app).map(Flow::as_str).collect();
+    let mut flows: Vec<_> = client::flows(app, level).map(Flow::as_str).collect();
     if flows.is_empty() {
         flows.push("none");
     }

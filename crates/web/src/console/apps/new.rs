@@ -41,7 +41,7 @@ use crate::{
 
 /// Hidden field of a form with boxes for the flows. A browser sends nothing else if none is ticked.
 const HAS_FLOWS: &str = "has-flows";
-/// The field that says who has access to an app, and its values. Without it, an app without groups is open to all.
+/// The field that says who has access to an app or an API, and its values.
 const ACCESS: &str = "access";
 const SOME_USERS: &str = "groups";
 const ALL_USERS: &str = "all";
@@ -102,8 +102,7 @@ const API: Form = Form {
     groups: [
         "scopes",
         "Scopes",
-        "One scope per line, with the group that grants it, such as billing:read=staff. You can add the group later. \
-         If the API has no scopes, no grant is needed to get its tokens.",
+        "One scope per line, with the group that grants it, such as billing:read=staff. You can add the group later.",
     ],
 };
 
@@ -221,8 +220,13 @@ async fn form_page(
     all.extend(attributes.iter().filter_map(given));
     let has_metadata = needs_metadata(visit, kind);
     all.extend(has_metadata.then(|| saml::metadata_field(visit)));
-    all.extend((kind == Kind::App).then(|| HtmlFormField {
-        input: FormInputType::choice([(SOME_USERS, "Selected groups"), (ALL_USERS, "All users")]),
+    let some_users = if kind == Kind::Api {
+        "Groups with a scope"
+    } else {
+        "Selected groups"
+    };
+    all.extend((kind != Kind::Machine).then(|| HtmlFormField {
+        input: FormInputType::choice([(SOME_USERS, some_users), (ALL_USERS, "All users")]),
         ..HtmlFormField::new(ACCESS, "Who has access", visit.form.get(ACCESS))
     }));
     let [field, label, help] = form.groups;
@@ -435,11 +439,15 @@ fn spec(
         ..AppSpec::default()
     };
     let lines = group_lines(visit, kind);
-    let conflict = match visit.form.get(ACCESS) {
-        SOME_USERS if lines.is_empty() => Some("Enter at least one group, or choose All users."),
-        ALL_USERS if !lines.is_empty() => Some("Remove the groups, or choose Selected groups."),
+    let is_for_all = visit.form.get(ACCESS) == ALL_USERS;
+    let conflict = match (kind, is_for_all, lines.is_empty()) {
+        (Kind::App, false, true) => Some("Enter at least one group, or choose All users."),
+        (Kind::App, true, false) => Some("Remove the groups, or choose Selected groups."),
+        (Kind::Api, false, true) => Some("Enter at least one scope, or choose All users."),
+        (Kind::Api, true, false) => Some("Remove the scopes, or choose Groups with a scope."),
         _ => None,
     };
+    spec.everybody = is_for_all.then_some(true);
     if let Some(text) = conflict {
         return Err(Refusal::Fields([(OPENS_APP, text.to_owned())].into()));
     }

@@ -210,7 +210,7 @@ impl OpenLink<'_> {
     ) -> Result<Reply, ServiceError> {
         let (web, language, account) = (self.web, self.language, &self.holder.account);
         let password = if form.get("new-password") == form.get("again") {
-            new_password::parse(&web.service, language, Some(account), form)?
+            new_password::parse(language, form)
         } else {
             Err(language.text("link-passwords-differ").to_owned())
         };
@@ -352,11 +352,11 @@ impl OpenLink<'_> {
         } else {
             section = section.fact(real_name, account.text(REAL_NAME));
         }
-        fields.push(new_password::field(service, language, Some(&account.id))?);
+        fields.push(new_password::field(service, language, Some(account)));
         fields.push(HtmlFormField {
             input: FormInputType::Password,
             autocomplete: Some("new-password"),
-            password_length_min: Some(new_password::length_min(service, Some(&account.id))?),
+            password_length_min: Some(service.passwords().length_min(Some(account))),
             is_required: true,
             ..HtmlFormField::new("again", language.text("link-password-again"), "")
         });

@@ -373,7 +373,7 @@ pub(crate) async fn change(visit: &Visit) -> Result<Reply, ServiceError> {
     };
     drop(reading);
     if let Some(setting) = scope.setting(requirement) {
-        let change = SettingChange::new(setting, is_required.then_some(1));
+        let change = SettingChange::new(setting, Some(is_required.into()));
         let change = change.map_err(|why| Fault::new("setting a requirement", why))?;
         service
             .cluster()

@@ -51,26 +51,14 @@ pub(crate) async fn change(
     let Some(member) = cluster.named(name) else {
         return Ok(Reply::Page(not_found_page(visit)));
     };
-    let page = question(visit, &cluster, member, change);
     if !visit.is_form() {
-        return Ok(Reply::Page(page));
+        return Ok(Reply::Page(question(visit, &cluster, member, change)));
     }
     let done = match confirmation::caller(visit) {
         Ok(caller) => change.make(visit.service(), &caller, name).await,
         Err(error) => Err(error),
     };
     match done {
-        Ok(_) if change == WebConsoleClusterAction::Remove && member.id == cluster.this => {
-            let others = cluster.servers.iter().filter(|it| it.id != cluster.this);
-            let removed = Page::new("Removed")
-                .with_success("This server was removed from the cluster and is shutting down. Continue on another \
-                    server.");
-            let removed = others.fold(removed, |page, other| {
-                let server = &other.server;
-                page.link(&server.name, Url::Console.at(&server.client_address))
-            });
-            Ok(Reply::Page(removed))
-        }
         Ok(_) => {
             let what = match change {
                 WebConsoleClusterAction::Lead => "leads",
@@ -79,6 +67,9 @@ pub(crate) async fn change(
             Ok(Reply::To(Url::Cluster.done(what)))
         }
         Err(error) => {
+            // A leader hands over instead of removing itself, so the page may now link to another.
+            let cluster = visit.service().cluster().watch().borrow().clone();
+            let page = question(visit, &cluster, member, change);
             let (status, text) = (problem::status(&error), problem::text(&error));
             Ok(Reply::Page(page.error(status, text)))
         }
@@ -107,7 +98,7 @@ fn question(
             let cost = view(cluster).cost_of_removal(name);
             let cost = cost.map_or_else(String::new, |cost| problem::sentence(&cost) + " ");
             let lead = format!(
-                "{cost}The server shuts down once it is removed. Its data directory cannot be used again."
+                "{cost}The server shuts down once it is removed. Its data directory and certificates cannot be used again."
             );
             (
                 format!("Remove {name}?"),

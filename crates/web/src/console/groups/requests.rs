@@ -146,11 +146,7 @@ pub(crate) async fn page(visit: &Visit) -> Result<Page, ServiceError> {
     if let Some(page) = form::app_page(visit, is_pending)? {
         return Ok(page);
     }
-    let waiting: Vec<_> = requests
-        .iter()
-        .filter(|shown| shown.may_answer)
-        .take(WAITING_MAX)
-        .collect();
+    let waiting: Vec<_> = requests.iter().filter(|shown| shown.may_answer).collect();
     let own: Vec<_> = requests
         .iter()
         .filter(|shown| shown.request.key.account == account.id)
@@ -182,12 +178,14 @@ pub(crate) async fn page(visit: &Visit) -> Result<Page, ServiceError> {
             "owners-approve",
             "owners-refuse",
         ];
-        let rows = waiting.iter().map(|shown| waiting_row(visit, shown));
-        page = page.section(section(
-            "owners-waiting",
-            &head,
-            rows.collect::<Result<_, _>>()?,
-        ));
+        let first = waiting.iter().take(WAITING_MAX);
+        let rows = first.map(|shown| waiting_row(visit, shown));
+        let mut section = section("owners-waiting", &head, rows.collect::<Result<_, _>>()?);
+        if waiting.len() > WAITING_MAX {
+            let count = waiting.len() as u64;
+            section = section.lead(language.plural("desk-waiting-requests", count, &[]));
+        }
+        page = page.section(section);
     }
     if !owned.is_empty() {
         let rows = owned.iter().map(|group| {

@@ -3,8 +3,8 @@
 use http::StatusCode;
 use quorid_api::Draft;
 use quorid_directory::{
-    DESCRIPTION, DISABLED, LOGIN_NAME, MEMBER_RULE, ObjectKind, ObjectSelector, Revision, Role,
-    app::App, delegation::Review,
+    DESCRIPTION, DISABLED, LOGIN_NAME, MEMBER_RULE, ObjectKind, ObjectSelector, Revision,
+    delegation::Review, is_oauth_client,
 };
 use quorid_languages::Language;
 use quorid_service::{ChangeRequest, CreateRequest, DeleteRequest, PasswordChange, ServiceError};
@@ -235,7 +235,9 @@ pub(crate) async fn change(visit: &Visit, named: &ObjectSelector) -> Result<Repl
         }
         Ok(edits) => {
             let mut warnings = Vec::new();
-            if is_app_page(visit) {
+            // The form of a service account can make it an app.
+            if is_app_page(visit) || object.kind == ObjectKind::Service && !is_oauth_client(&object)
+            {
                 let entered = || page(visit, named, Some(again(FormFieldErrors::new(), false)));
                 match apps::plan::of_edits(visit, &object, &edits).await {
                     Ok(Some(plan)) if apps::plan::is_dry_run(visit) => {
@@ -256,10 +258,6 @@ pub(crate) async fn change(visit: &Visit, named: &ObjectSelector) -> Result<Repl
                 ..ChangeRequest::new(named.clone(), edits)
             };
             let changed = service.objects().modify(&visit.caller, change).await;
-            if let Ok(changed) = &changed {
-                let app = &changed.value.object;
-                warnings.extend(App::parse(app).edit_warnings(&App::parse(&object), app.name()));
-            }
             match changed {
                 Ok(_) if warnings.is_empty() => {
                     let is_disabled =
@@ -299,18 +297,7 @@ pub(crate) async fn set_password(
     visit: &Visit,
     named: &ObjectSelector,
 ) -> Result<Reply, ServiceError> {
-    // Only operators can set an operator's password. Others must not learn from the rules who is one.
-    let account = visit
-        .reading()
-        .await?
-        .find(named)?
-        .filter(|_| visit.has(Role::Operator));
-    let refused = match new_password::parse(
-        visit.service(),
-        visit.language,
-        account.as_ref(),
-        &visit.form,
-    )? {
+    let refused = match new_password::parse(visit.language, &visit.form) {
         Err(why) => (StatusCode::UNPROCESSABLE_ENTITY, why),
         Ok(password) => {
             let change = ChangeRequest {
@@ -455,7 +442,7 @@ async fn new_page(
             legend: Some("Login"),
             help: Some(help.to_owned()),
             is_required: false,
-            ..new_password::field(visit.service(), Language::ENGLISH, None)?
+            ..new_password::field(visit.service(), Language::ENGLISH, None)
         });
         fields.extend(invitations::field(visit).filter(|_| !is_service));
         fields.push(HtmlFormField {
@@ -523,18 +510,9 @@ pub(crate) async fn create(visit: &Visit, is_group: bool) -> Result<Reply, Servi
         }
     }
     drop(reading);
-    let mut operator = None;
-    for group in &groups {
-        if let ObjectSelector::GroupId(id) = group
-            && visit.service().permissions().is_operator(id)?
-        {
-            operator = Some(visit.form.get("a-login_name").trim());
-        }
-    }
     let password = match visit.form.get("new-password") {
         "" => Ok(None),
-        _ => new_password::parse_for(visit.service(), Language::ENGLISH, operator, &visit.form)
-            .map(Some),
+        _ => new_password::parse(Language::ENGLISH, &visit.form).map(Some),
     };
     let refused = match password {
         Err(why) => (StatusCode::UNPROCESSABLE_ENTITY, why),

@@ -1,12 +1,13 @@
-//! The list *Needs attention*: failed checks of `quorid doctor`, offboarding tasks, requests and invitations.
+//! The list *Needs attention*: failed checks of `quorid doctor`, offboarding tasks, stuck
+//! provisioning, requests and invitations.
 
-use quorid_directory::{Role, has_second_factor};
+use quorid_directory::{Role, provisioning::Pause};
 use quorid_frontend::{
     doctor::{Check, Status, Topic},
     servers::FRESH,
 };
 use quorid_languages::Language;
-use quorid_service::ServiceError;
+use quorid_service::{ServiceError, provisioning::State};
 
 use crate::{
     console::{navigation, provisioning::offboardings, visit::Visit},
@@ -26,9 +27,8 @@ pub(super) async fn sections(
     if visit.has(Role::Operator) {
         checks = Box::pin(visit.web.run_checks(&visit.caller, FRESH)).await?;
     }
-    let is_about_admins =
-        |check: &Check| matches!(check.topic, Topic::AdminMfa | Topic::AdminRecovery);
-    // These do not fail `quorid doctor`, but they can lock everybody out, or let a stranger in.
+    let is_about_admins = |check: &Check| check.topic == Topic::AdminRecovery;
+    // This does not fail `quorid doctor`, but it can lock everybody out.
     for check in &mut checks {
         if check.status == Status::Todo && is_about_admins(check) {
             check.status = Status::Warning;
@@ -68,6 +68,9 @@ async fn tasks(visit: &Visit, language: Language) -> Result<Vec<Step>, ServiceEr
     let mut steps = Vec::new();
     if visit.has(Role::UserManager) {
         steps = offboardings::steps(visit).await?;
+    }
+    if visit.has(Role::Operator) {
+        steps.extend(stuck_provisioning(visit)?);
     }
     navigation::count_requests(visit).await;
     let requests = visit
@@ -114,6 +117,29 @@ async fn tasks(visit: &Visit, language: Language) -> Result<Vec<Step>, ServiceEr
     Ok(steps)
 }
 
+/// The SCIM targets and webhooks that miss changes, unless an admin has stopped them on purpose.
+fn stuck_provisioning(visit: &Visit) -> Result<Vec<Step>, ServiceError> {
+    let mut statuses = visit.service().deliveries().statuses()?;
+    statuses.retain(|status| match status.state {
+        State::Paused(Pause::Operator) | State::Disabled | State::Comparing | State::Behind => {
+            false
+        }
+        State::Paused(Pause::Restored | Pause::Gone)
+        | State::NoSecret
+        | State::Failing
+        | State::Held => true,
+        State::Current => status.failed > 0,
+    });
+    let steps = statuses.into_iter().map(|status| Step {
+        title: format!("Provisioning of {}", status.app),
+        text: problem::sentence(&status.explanation()),
+        fix: None,
+        action: PageLink::new("Show provisioning", Url::Receivers(status.id.app)),
+        tone: Tone::Warning,
+    });
+    Ok(steps.collect())
+}
+
 fn step(visit: &Visit, check: &Check, tone: Tone) -> Step {
     let action = action(visit, check);
     Step {
@@ -142,10 +168,6 @@ fn action(visit: &Visit, check: &Check) -> Option<PageLink> {
         Topic::Organization => PageLink::new("Set the name", Url::Appearance),
         Topic::Users => PageLink::new("Import users", Url::Import),
         Topic::Apps => PageLink::new("Add an app", Url::NewApp),
-        Topic::AdminMfa if has_second_factor(&visit.visitor.account) => {
-            PageLink::new("Require MFA", Url::Requirements.with_query("scope=roles"))
-        }
-        Topic::AdminMfa => PageLink::new("Set up MFA", Url::Factors),
         Topic::AdminRecovery => PageLink::new("Set up recovery", Url::Factors),
         Topic::Quorum
         | Topic::PublicUrl
@@ -153,6 +175,7 @@ fn action(visit: &Visit, check: &Check) -> Option<PageLink> {
         | Topic::Certificates
         | Topic::CaRecovery
         | Topic::Clocks
+        | Topic::FeatureLevel
         | Topic::Disks => return None,
     })
 }

@@ -1,8 +1,8 @@
 //! The users who have left and still have open offboarding tasks.
 
-use quorid_directory::ObjectKind;
+use quorid_directory::{ObjectKind, Time};
 use quorid_languages::Language;
-use quorid_service::ServiceError;
+use quorid_service::{ServiceError, provisioning::OffboardingCursor};
 
 use super::receipt;
 use crate::{
@@ -13,6 +13,8 @@ use crate::{
 
 /// Number of offboardings that the dashboard names.
 const NAMED_MAX: usize = 3;
+/// Number of offboardings on a page.
+const PAGE: usize = 100;
 
 struct Offboarding {
     username: String,
@@ -21,27 +23,41 @@ struct Offboarding {
 }
 
 pub(crate) async fn page(visit: &Visit) -> Result<Page, ServiceError> {
-    let open = read(visit, usize::MAX).await?;
+    let time = visit.query.get("before").parse().ok().map(Time);
+    let cursor = time.zip(visit.query.get("user").parse().ok());
+    let (open, next) = read(visit, cursor, PAGE).await?;
     let rows = open.into_iter().map(|open| {
         vec![
             HtmlTableCell::link(open.username, open.url),
             HtmlTableCell::text(open.tasks),
         ]
     });
-    let table = HtmlTable::new(
-        &["User", "Open tasks"],
-        "No offboarding has open tasks.",
-        rows,
-    );
+    let empty = if next.is_some() {
+        "The offboardings that were checked so far have no open tasks."
+    } else if cursor.is_some() {
+        "No earlier offboarding has open tasks."
+    } else {
+        "No offboarding has open tasks."
+    };
+    let mut table = HtmlTable::new(&["User", "Open tasks"], empty, rows);
+    table.first = cursor.map(|_| PageLink::new("First page", Url::Offboardings));
+    table.more = next.map(|(time, user)| {
+        let query = format!("before={}&user={user}", time.0);
+        PageLink::new("Next page", Url::Offboardings.with_query(query))
+    });
     Ok(Page::new("Offboarding")
-        .lead("Open tasks for the last 100 users who were disabled or deleted, newest first.")
+        .lead("Open tasks for users who were disabled or deleted, newest first.")
         .section(PageSection::default().table(table)))
 }
 
 /// Creates the dashboard's entries: the latest offboardings, and a link to the others.
 pub(crate) async fn steps(visit: &Visit) -> Result<Vec<Step>, ServiceError> {
-    let open = read(visit, NAMED_MAX + 1).await?;
-    let has_more = open.len() > NAMED_MAX;
+    let (open, next) = read(visit, None, NAMED_MAX + 1).await?;
+    let more = if open.len() > NAMED_MAX {
+        Some(("More users have open tasks.", Tone::Bad))
+    } else {
+        next.map(|_| ("More users may have open tasks.", Tone::Warning))
+    };
     let named = open.into_iter().take(NAMED_MAX).map(|open| Step {
         title: format!("Offboarding of {}", open.username),
         text: open.tasks,
@@ -49,21 +65,27 @@ pub(crate) async fn steps(visit: &Visit) -> Result<Vec<Step>, ServiceError> {
         action: PageLink::new(Language::ENGLISH.text("desk-show-tasks"), open.url),
         tone: Tone::Bad,
     });
-    let more = has_more.then(|| Step {
+    let more = more.map(|(text, tone)| Step {
         title: "Earlier offboardings".to_owned(),
-        text: "More users have open tasks.".to_owned(),
+        text: text.to_owned(),
         fix: None,
         action: PageLink::new("Show all", Url::Offboardings),
-        tone: Tone::Bad,
+        tone,
     });
     Ok(named.chain(more).collect())
 }
 
-async fn read(visit: &Visit, limit: usize) -> Result<Vec<Offboarding>, ServiceError> {
+async fn read(
+    visit: &Visit,
+    cursor: Option<OffboardingCursor>,
+    limit: usize,
+) -> Result<(Vec<Offboarding>, Option<OffboardingCursor>), ServiceError> {
     let deliveries = visit.service().deliveries();
-    let open = deliveries.open_offboardings(&visit.caller, limit).await?;
+    let page = deliveries
+        .open_offboardings(&visit.caller, cursor, limit)
+        .await?;
     let reading = visit.reading().await?;
-    let open = open.into_iter().map(|(id, receipt)| {
+    let open = page.open.into_iter().map(|(id, receipt)| {
         Ok(Offboarding {
             tasks: receipt::open_tasks(Language::ENGLISH, &receipt),
             username: receipt.login_name,
@@ -73,5 +95,5 @@ async fn read(visit: &Visit, limit: usize) -> Result<Vec<Offboarding>, ServiceEr
             },
         })
     });
-    open.collect()
+    Ok((open.collect::<Result<_, ServiceError>>()?, page.next))
 }

@@ -158,7 +158,7 @@ fn row(visit: &Visit, app: &str, line: &Confirmation) -> Vec<HtmlTableCell> {
     let obstacle = line.answer.obstacle().unwrap_or_default().to_owned();
     let (badge, details) = match (&line.answer, &line.tick) {
         (Answer::Confirmed(remark), _) => (Tone::Good.badge("confirmed"), remark.clone()),
-        (Answer::NoAccountFound(remark), _) => {
+        (Answer::NoAccountFound { remark, is_task }, _) if !is_task => {
             (Tone::Plain.badge("no account found"), remark.clone())
         }
         (_, Some(tick)) if line.protocol.is_some() => (
@@ -174,7 +174,7 @@ fn row(visit: &Visit, app: &str, line: &Confirmation) -> Vec<HtmlTableCell> {
             format!("by {} at {}", tick.by, visit.time(tick.time)),
         ),
         _ if line.is_pending() => (Tone::Warning.badge("waiting"), obstacle),
-        _ if line.protocol.is_none() => (Tone::Warning.badge("to do"), obstacle),
+        _ if line.is_manual() => (Tone::Warning.badge("to do"), obstacle),
         _ => (Tone::Bad.badge("not confirmed"), obstacle),
     };
     vec![

@@ -3,9 +3,10 @@
 use http::{HeaderMap, StatusCode};
 use quorid_directory::{ClearTextPassword, ObjectSelector, Role, TokenId, TokenSelector};
 use quorid_runtime::access::AccessDenied;
-use quorid_service::{ChangeRequest, LoginCredentials, PasswordChange, ServiceError};
+use quorid_service::{Caller, ChangeRequest, PasswordChange, SamlLogout, ServiceError};
 
 use crate::{
+    Web,
     console::{Reply, authentication::new_password, visit::Visit},
     html::{
         page::{
@@ -23,15 +24,31 @@ pub(crate) fn password_set(is_first: bool) -> String {
     Url::Console.done(if is_first { "welcome" } else { "password" })
 }
 
-pub(crate) async fn log_out(visit: &Visit) -> Result<Reply, ServiceError> {
-    if let Some(LoginCredentials::Token { token, .. }) = visit.caller.login() {
-        visit
-            .service()
-            .sessions()
-            .revoke(&visit.caller, token.id)
-            .await?;
+/// Ends the browser's session, or `everywhere` all sessions and tokens of its user. The browser then
+/// visits its session's SAML apps.
+pub(crate) async fn log_out(
+    web: &Web,
+    caller: &Caller,
+    headers: &HeaderMap,
+    everywhere: bool,
+) -> Result<Reply, ServiceError> {
+    let service = &web.service;
+    let own = session::stored(service, headers)?;
+    let mut logout = SamlLogout::default();
+    logout.next = Some(Url::ConsoleLogin.into());
+    logout.is_from_console = true;
+    let sso = service.sso();
+    match own.as_ref() {
+        Some(own) if everywhere => sso.log_out_everywhere(caller, own, &mut logout).await?,
+        own => sso.log_out(caller, own, &[], &mut logout).await?,
     }
-    Ok(Reply::LoggedOut)
+    Ok(match web.issuer() {
+        Some(issuer) if logout.has_apps() => {
+            let steps = session::logout_cookie(&service.sso().seal_logout(&issuer, &logout));
+            Reply::To(Url::SamlLogout.into()).with_cookies([session::no_cookie(), steps])
+        }
+        Some(_) | None => Reply::LoggedOut,
+    })
 }
 
 /// Whether the visitor may have a password. One who is bound to a provider may not.
@@ -72,7 +89,7 @@ pub(crate) fn password_page(visit: &Visit) -> Result<Page, ServiceError> {
     } else {
         ("password-first", "password-first-lead")
     };
-    let new = new_password::field(visit.service(), language, Some(&visit.visitor.account.id))?;
+    let new = new_password::field(visit.service(), language, Some(&visit.visitor.account));
     let form = PageForm {
         to: Url::OwnPassword.into(),
         username: Some(visit.visitor.account.login_name().to_owned()),
@@ -94,12 +111,7 @@ pub(crate) async fn change_password(
         return password_page(visit).map(Reply::Page);
     }
     let (form, language) = (&visit.form, visit.language);
-    let new = match new_password::parse(
-        visit.service(),
-        language,
-        Some(&visit.visitor.account),
-        form,
-    )? {
+    let new = match new_password::parse(language, form) {
         Ok(new) => new,
         Err(text) => {
             let page = password_page(visit)?;
@@ -205,20 +217,19 @@ pub(crate) async fn sessions(visit: &Visit, headers: &HeaderMap) -> Result<Reply
 }
 
 /// Ends one web console session of the visitor, or all of them.
-pub(crate) async fn end_sessions(visit: &Visit) -> Result<Reply, ServiceError> {
-    match visit.form.get("session").parse::<TokenId>() {
+pub(crate) async fn end_sessions(
+    visit: &Visit,
+    headers: &HeaderMap,
+) -> Result<Reply, ServiceError> {
+    let service = visit.service();
+    let everywhere = match visit.form.get("session").parse::<TokenId>() {
+        Ok(id) if id == visit.visitor.session => false,
         Ok(id) => {
             let which = TokenSelector::Id(id);
-            visit
-                .service()
-                .tokens()
-                .revoke(&visit.caller, which, None)
-                .await?;
-            Ok(Reply::To(Url::Sessions.into()))
+            service.tokens().revoke(&visit.caller, which, None).await?;
+            return Ok(Reply::To(Url::Sessions.into()));
         }
-        Err(_) => {
-            visit.service().sessions().revoke_own(&visit.caller).await?;
-            Ok(Reply::LoggedOut)
-        }
-    }
+        Err(_) => true,
+    };
+    log_out(&visit.web, &visit.caller, headers, everywhere).await
 }

@@ -161,7 +161,7 @@ pub(crate) async fn sync(visit: &Visit, name: &str) -> Result<Reply, ServiceErro
     if let Some(losses) = preview.map(|run| run.losses).filter(|losses| *losses > 0) {
         // The value is the number that the admin saw, so a later preview cannot raise it.
         let label = format!(
-            "Approve the number of users who will lose access, as previewed: \
+            "Approve the number of users who will lose access or regain a role, as previewed: \
             {losses}"
         );
         bound

@@ -4,9 +4,7 @@
 //! ends, among the app's registered hosts. The app's name in the proxy's configuration and the cookie decide who passes.
 
 use http::HeaderMap;
-
-/// End of the redirect URIs of an app behind a proxy.
-const CALLBACK: &str = "/.quorid/callback";
+use quorid_directory::app::PROXY_CALLBACK as CALLBACK;
 
 /// Address of a browser's request.
 pub(super) struct Target {

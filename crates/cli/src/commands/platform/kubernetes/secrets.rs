@@ -2,8 +2,10 @@
 
 use std::{fs, path::Path};
 
+use quorid_api::{Revocation, proto::revocation::Holder};
 use quorid_formats::backup_key::BackupPublicKey;
-use quorid_net::certs;
+use quorid_net::{certs, tls};
+use rustls_pki_types::{CertificateDer, pem::PemObject as _};
 
 use super::{
     OperatorArgs,
@@ -35,7 +37,7 @@ pub(super) struct Secrets<'a> {
 
 impl Secrets<'_> {
     /// Completes the Secrets of the admin and of the servers. Returns the admin's files.
-    pub(super) async fn ensure(&self) -> CommandResult<Files> {
+    pub(super) async fn ensure(&self, revoked: &[Revocation]) -> CommandResult<Files> {
         let OperatorArgs {
             admin_secret,
             server_secret,
@@ -72,7 +74,8 @@ impl Secrets<'_> {
         }
 
         let none = Files::new();
-        let issued = self.issue_servers(servers.as_ref().map_or(&none, |secret| &secret.files))?;
+        let present = servers.as_ref().map_or(&none, |secret| &secret.files);
+        let issued = self.issue_servers(present, revoked)?;
         self.write(server_secret, servers.as_ref(), &issued).await?;
         Ok(files)
     }
@@ -120,8 +123,8 @@ impl Secrets<'_> {
     }
 
     /// Returns the files that the servers' Secret needs. Pods beyond the replicas get theirs in advance, because the
-    /// kubelet takes a minute to notice a change.
-    fn issue_servers(&self, present: &Files) -> CommandResult<Files> {
+    /// kubelet takes a minute to notice a change. Scaling down revokes certificates, so those are reissued.
+    fn issue_servers(&self, present: &Files, revoked: &[Revocation]) -> CommandResult<Files> {
         let mut issued = Files::new();
         let ca = credentials::read(&self.dir.join(CA_CERT))?;
         if present.get(CA_CERT) != Some(&ca) {
@@ -132,9 +135,9 @@ impl Secrets<'_> {
             hosts.extend_from_slice(&self.args.hosts);
             let cert_file = format!("{}.crt", server.name);
             let key_file = format!("{}.key", server.name);
-            let is_current = present
-                .get(&cert_file)
-                .is_some_and(|pem| credentials::is_current(pem, self.dir, &hosts));
+            let is_current = present.get(&cert_file).is_some_and(|pem| {
+                credentials::is_current(pem, self.dir, &hosts) && !is_revoked(pem, revoked)
+            });
             if !is_current || !present.contains_key(&key_file) {
                 let (certificate, key) = credentials::issue_server(self.dir, &server.name, &hosts)?;
                 issued.extend([(cert_file, certificate), (key_file, key)]);
@@ -142,6 +145,17 @@ impl Secrets<'_> {
         }
         Ok(issued)
     }
+}
+
+fn is_revoked(pem: &str, revoked: &[Revocation]) -> bool {
+    let der = CertificateDer::from_pem_slice(pem.as_bytes()).ok();
+    let Some(certificate) = der.as_ref().and_then(tls::issued) else {
+        return false;
+    };
+    revoked.iter().any(|revocation| {
+        matches!(&revocation.holder, Some(Holder::Server(name)) if name == certificate.holder.name().as_str())
+            && certificate.at.0 <= revocation.issued_until_ms
+    })
 }
 
 impl KeyStore for Secrets<'_> {
@@ -168,6 +182,32 @@ impl KeyStore for Secrets<'_> {
                 Ok(Some(key))
             }
             None => Ok(None),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::shared::record::now_ms;
+
+    #[test]
+    fn only_a_revocation_of_its_own_name_and_time_outdates_a_certificate() {
+        let dir = tempfile::tempdir().expect("a directory");
+        let before_ms = now_ms() - 2_000;
+        credentials::issue_admin(dir.path()).expect("a CA");
+        let hosts = ["id-3.example.org".to_owned()];
+        let (pem, _) = credentials::issue_server(dir.path(), "id-3", &hosts).expect("issued");
+        for (name, issued_until_ms, expected) in [
+            ("id-3", now_ms(), true),
+            ("id-3", before_ms, false),
+            ("id-4", now_ms(), false),
+        ] {
+            let revocation = Revocation {
+                holder: Some(Holder::Server(name.to_owned())),
+                issued_until_ms,
+            };
+            assert_eq!(is_revoked(&pem, &[revocation]), expected, "{name}");
         }
     }
 }

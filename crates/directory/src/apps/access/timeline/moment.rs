@@ -21,6 +21,7 @@ use crate::{
         schema::{GROUP_NAME, Schema},
         value::AttributeValue,
     },
+    provisioning::Line,
     site::settings::DirectorySetting,
 };
 
@@ -248,7 +249,9 @@ impl<V: StateView> ObjectView for Moment<'_, V> {
         tombstone(id: &ObjectId) -> Option<Tombstone>;
         former_memberships(gone: &ObjectId) -> Vec<GroupMembership>;
         token(id: &TokenId) -> Option<AccountToken>;
+        checklist_line(account: &ObjectId, app: &ObjectId) -> Option<Line>;
         login_epoch() -> Revision;
+        has_sso() -> bool;
         last_login(account: &ObjectId) -> Option<Time>;
     }
 }

@@ -25,7 +25,9 @@ fn writer(mode: Mode) -> Writer {
             skips_inactive: false,
         },
         has_memory: true,
+        follows_passwords: false,
         mark: Some(id.to_owned()),
+        held_back: std::collections::HashSet::new(),
     }
 }
 
@@ -193,15 +195,16 @@ fn a_migration_matches_by_the_id_at_its_source() {
         "ana external_id=ldap:1",
         "ben external_id=okta:2 managed_by=import:hr",
     ];
-    for (record, expected) in [
-        ("ana source_id=1", "keep"),
-        ("anna source_id=1", "update"),
-        ("ana source_id=9", "has a different"),
-        ("ben source_id=2", "update"),
+    for (record, expected, missing) in [
+        ("ana source_id=1", "keep", None),
+        ("anna source_id=1", "update", None),
+        ("ana source_id=9", "has a different", Some("ana")),
+        ("ben source_id=2", "update", Some("ana")),
     ] {
         let planner = plan(writer(Mode::Migration), &accounts, &[record]);
         assert!(decision(&planner).contains(expected), "{record}");
-        assert!(planner.exits().is_empty());
+        let exits: Vec<_> = planner.exits().into_iter().map(|exit| exit.name).collect();
+        assert_eq!(exits, missing.as_slice(), "{record}");
     }
     let writer = writer(Mode::Migration);
     let mut ben = account(accounts[1]);

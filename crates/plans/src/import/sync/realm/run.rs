@@ -19,49 +19,60 @@ use crate::{
         Import, Task,
         accounts::MfaGroup,
         report::{Effect, NO_LINE, Recorder, Report},
-        sync::{set, status::Status, text},
+        sync::{Outcome, set, status::Status, text},
     },
     reserved,
 };
 
 impl RealmPlan {
-    /// Disables the users whom Keycloak has disabled, and deletes or reports the missing ones. Then
+    /// Disables the users whom Keycloak has disabled, and deletes or disables the missing ones. Then
     /// it restores those who are back. They stay disabled until [`write`](Self::write).
     pub async fn restrict<R: Report>(
-        &self,
+        &mut self,
         import: &Import,
         report: &mut Recorder<R>,
-    ) -> Result<(), R::Error> {
-        // If the server rejects a hold, it rejects the user's record too, which is reported.
-        self.plan.disable(import).await?;
-        for (name, index) in self.missing() {
-            let why = if self.deletes {
-                match self
-                    .delete(index, &import.client)
-                    .await
-                    .map_err(Error::from)
-                {
-                    Ok(()) if self.snapshot.restorable.contains(&index) => continue,
-                    Ok(()) => {
-                        report.deleted(&name)?;
-                        continue;
-                    }
-                    Err(error) if error.concerns_one_object() => {
-                        format!("the account was not deleted: {error}")
-                    }
-                    Err(error) => return Err(error.into()),
-                }
-            } else {
-                "Keycloak no longer has this user, who can still log in here; a run with --delete \
-                 deletes the account"
-                    .to_owned()
-            };
-            report.left_out(NO_LINE, &name, why)?;
+    ) -> Result<Outcome, R::Error> {
+        if let Some(excess) = self.plan.excess.clone() {
+            let failure = self.plan.run_terminations(import, excess, report).await?;
+            return Ok(Outcome {
+                failure: Some(failure),
+                ..Outcome::default()
+            });
+        }
+        self.plan.report_losses(report)?;
+        let refusal = self.plan.disable(import).await?;
+        if self.deletes {
+            self.delete_missing(&import.client, report).await?;
         }
         for &index in &self.snapshot.restorable {
             if self.row_of[index].is_some() {
                 let restored = self.restore(index, &import.client).await;
                 restored.map_err(Error::from)?;
+            }
+        }
+        // A restored user has their groups back, so roles are known only now.
+        let held_back = self.plan.hold_back_privileged(&import.client).await?;
+        Ok(Outcome {
+            skipped: 0,
+            held_back: self.plan.writer.held_back.len(),
+            failure: refusal.or(held_back),
+        })
+    }
+
+    async fn delete_missing<R: Report>(
+        &self,
+        client: &Client,
+        report: &mut Recorder<R>,
+    ) -> Result<(), R::Error> {
+        for (name, index) in self.missing() {
+            match self.delete(index, client).await.map_err(Error::from) {
+                Ok(()) if self.snapshot.restorable.contains(&index) => {}
+                Ok(()) => report.deleted(&name)?,
+                Err(error) if error.concerns_one_object() => {
+                    let why = format!("the account was not deleted: {error}");
+                    report.left_out(NO_LINE, &name, why)?;
+                }
+                Err(error) => return Err(error.into()),
             }
         }
         Ok(())

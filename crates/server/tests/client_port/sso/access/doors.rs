@@ -17,11 +17,10 @@ use tokio::net::TcpListener;
 
 use super::{
     model::{
-        APPS, Access, Key, Login, MACHINES, NEVER, Origin, PERSONS, SCOPES, Subject, Token,
-        asked_api,
+        APPS, Access, Key, Login, MACHINES, Origin, PERSONS, SCOPES, Subject, Token, asked_api,
     },
     notices::{self, AppSession},
-    world::{World, address},
+    world::{SESSION_S, World, address},
 };
 use crate::sso::{
     apis::text,
@@ -402,12 +401,14 @@ async fn check_saml(world: &World, person: Key, app: Key) -> bool {
         .map(|group| model.name(group).to_owned())
         .collect();
     assert_eq!(attribute("groups"), names, "{door}");
-    let end_s = between(&xml, "SessionNotOnOrAfter=\"", "\"").map_or(NEVER, |end| {
-        world.model_time(end.parse::<Timestamp>().expect("a time").seconds)
+    let [logged_in_s, end_s] = ["AuthnInstant", "SessionNotOnOrAfter"].map(|name| {
+        let time = between(&xml, &format!("{name}=\""), "\"").expect(name);
+        world.model_time(time.parse::<Timestamp>().expect("a time").seconds)
     });
+    let until_s = login.app.until_s.min(logged_in_s + SESSION_S);
     assert_eq!(
         end_s,
-        groups.into_values().fold(login.app.until_s, u64::min),
+        groups.into_values().fold(until_s, u64::min),
         "{door}: end of the session"
     );
     true

@@ -275,7 +275,10 @@ impl Model {
     pub(super) fn has_flow(&self, client: Key, flow: &str) -> bool {
         match self.values(client, "client_flow") {
             _ if client == "crm" => true,
-            [] => client != "agent" || flow != "client_credentials",
+            [] if ["gitea", "portal", "agent"].contains(&client) => {
+                ["authorization_code", "refresh_token"].contains(&flow)
+            }
+            [] => true,
             flows => flows.contains(&flow),
         }
     }
@@ -406,6 +409,8 @@ impl Model {
     /// Whether a step is worth trying: it would change something, and its objects exist.
     pub(super) fn allows(&self, step: &Step) -> bool {
         match *step {
+            // A SAML app rejects the options of OAuth.
+            Step::Set("crm", "client_flow" | "access_token_lifetime" | "mapped_claim", _) => false,
             Step::Set(key, _, ref values) => {
                 self.opposite(step).as_ref() != Some(step)
                     && self.exists(key)

@@ -66,7 +66,7 @@ impl World {
             .expect("a key");
         let long_sessions = ["session_lifetime", "session_idle"].map(|name| SettingChange {
             name: name.to_owned(),
-            value: Some(30 * 24 * 3_600_000),
+            value: Some(SESSION_S * 1_000),
         });
         let settings = ChangeSettingsRequest {
             changes: long_sessions.into(),
@@ -91,6 +91,8 @@ impl World {
         for person in PERSONS {
             world.begin_session(person).await;
         }
+        // Ben comes from the provider, and gitea is also behind a proxy.
+        world.site.set("ben", "confirmed_login_name", "ben").await;
         world.create_objects().await;
         world
     }
@@ -408,6 +410,9 @@ impl World {
         unix_s.cast_unsigned() - self.start_s
     }
 }
+
+/// Lifetime of a session.
+pub(super) const SESSION_S: u64 = 30 * 24 * 3_600;
 
 pub(super) fn address(api: Key) -> String {
     format!("https://{api}.example.org")

@@ -86,7 +86,8 @@ async fn registration_hands_out_only_a_public_app_that_allows_it_and_has_all_red
     let apis = Apis::start().await;
     let with =
         |uris: &[&str]| json!({ "redirect_uris": uris, "grant_types": ["unknown"] }).to_string();
-    apis.set("gitea", "allows_registration", "true").await;
+    let confidential = [("redirect_uri", CALLBACK), ("allows_registration", "true")];
+    super::create(&apis.operator, "service", "shop", &confidential).await;
     assert_eq!(
         register(&apis, &with(&[CALLBACK])).await.1["error"],
         "invalid_redirect_uri"

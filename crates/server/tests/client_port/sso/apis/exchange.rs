@@ -66,6 +66,10 @@ async fn an_exchange_keeps_subject_and_expiry_names_the_actor_and_ends_with_the_
 #[tokio::test(flavor = "multi_thread")]
 async fn an_exchange_neither_widens_nor_takes_a_token_of_another_audience() {
     let apis = Apis::start().await;
+    let flows = ["authorization_code", "refresh_token", "token_exchange"];
+    apis.replace("gitea", "client_flow", &flows)
+        .await
+        .expect("set");
     let received = apis.log_in(&apis.gitea, &[("scope", "openid read")]).await;
     let of_billing = apis.log_in(&apis.gitea, &[("resource", BILLING)]).await;
     let plain = apis.log_in(&apis.gitea, &[]).await;

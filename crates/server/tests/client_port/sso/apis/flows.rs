@@ -4,26 +4,23 @@ use super::{Apis, BILLING};
 use crate::sso::forward_auth::{CALLBACK, PAGE, Visitor};
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_agent_gets_no_token_without_a_person_unless_an_operator_allows_it() {
+async fn an_app_gets_no_token_without_a_person_unless_an_operator_allows_it() {
     let apis = Apis::start().await;
     apis.replace("billing", "api_scope", &[])
         .await
         .expect("cleared");
     let ask = || apis.request(&apis.gitea, "client_credentials", &[("resource", BILLING)]);
-    let earlier = ask().await;
-    apis.set(
-        "gitea",
-        "client_alias",
-        "https://agent.example.org/client.json",
-    )
-    .await;
     assert_eq!(ask().await["error"], "unauthorized_client");
+    apis.set("gitea", "client_flow", "client_credentials").await;
+    assert_eq!(apis.claims(&ask().await).await["aud"], BILLING);
+    let earlier = ask().await;
+    apis.replace("gitea", "client_flow", &[])
+        .await
+        .expect("cleared");
     assert_eq!(
         apis.introspect(&apis.billing, &earlier).await["active"],
         false
     );
-    apis.set("gitea", "client_flow", "client_credentials").await;
-    assert_eq!(apis.claims(&ask().await).await["aud"], BILLING);
 }
 
 #[tokio::test(flavor = "multi_thread")]

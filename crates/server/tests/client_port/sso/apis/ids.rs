@@ -53,6 +53,7 @@ async fn only_a_refresh_token_that_was_issued_revokes_its_grant() {
 #[tokio::test(flavor = "multi_thread")]
 async fn wrong_secrets_with_a_seen_id_hold_up_neither_the_person_nor_the_machine() {
     let apis = Apis::start().await;
+    crate::sso::devices::allow_devices(&apis).await;
     let mut browser = apis.browser_of_ana().await;
     let tokens = apis.tokens(&apis.cli, &mut browser, &[]).await;
     let person = apis.claims(&tokens).await;

@@ -275,6 +275,7 @@ async fn an_api_that_needs_a_second_factor_refuses_a_login_by_password_but_no_ma
 #[tokio::test(flavor = "multi_thread")]
 async fn a_device_gets_a_token_for_the_api_that_the_person_has_seen() {
     let apis = Apis::start().await;
+    crate::sso::devices::allow_devices(&apis).await;
     let begin = async |client, scope| {
         let form = encoded(&[("scope", scope)]);
         apis.http().post_as(client, "/oauth2/device", &form).await.1

@@ -158,6 +158,12 @@ async fn only_its_machine_and_its_api_introspect_a_token() {
             ["reports", BILLING, "billing:read"]
         );
     }
+    apis.set(
+        "billing",
+        "redirect_uri",
+        "https://billing.example.org/callback",
+    )
+    .await;
     apis.set("billing", "public_client", "true").await;
     let public = Client {
         client_id: "billing",

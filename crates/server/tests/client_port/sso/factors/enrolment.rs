@@ -197,7 +197,7 @@ async fn a_remembered_device_skips_the_code_for_thirty_days_or_until_it_is_forgo
     assert_logged_in(browser.log_in(LOGIN, "ana").await);
     let (mut helper, account) = help_desk_at_ana(&testbed, &mut browser, "").await;
     let ended = helper.press(&account, "Revoke all sessions", &[]).await;
-    assert_page(ended, 200, "All sessions were revoked");
+    assert_page(ended, 200, "All sessions and tokens were revoked");
     browser.cookie = None;
     second_page(&mut browser, LOGIN).await;
 }

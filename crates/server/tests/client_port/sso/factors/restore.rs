@@ -1,4 +1,4 @@
-//! Tests of logins after a backup was restored, with and without ending the sessions.
+//! Tests of logins after a backup was restored.
 
 use std::fs::{self, File};
 
@@ -19,7 +19,7 @@ use crate::{
 };
 
 /// Replaces the server by one that is restored from its encrypted backup.
-async fn restore_server(bed: &mut SsoTestbed, ends_sessions: bool) {
+pub(in crate::sso) async fn restore_server(bed: &mut SsoTestbed) {
     let server = bed.servers.remove(0);
     let folder = server.ca.dir.path().to_owned();
     let file = folder.join("backup");
@@ -40,20 +40,17 @@ async fn restore_server(bed: &mut SsoTestbed, ends_sessions: bool) {
     }
     writer.finish().expect("finished");
 
-    let revocations = quorid_server::restore::Revocations {
-        sessions: ends_sessions.then(|| server.clock.now()),
-        ..Default::default()
-    };
+    let now = server.clock.now();
     let server = server.restarted(|own| {
         let data = folder.join(&own.name);
-        fs::rename(&data, folder.join(format!("old-{ends_sessions}"))).expect("moved");
+        fs::rename(&data, folder.join("old")).expect("moved");
         restore(
             &file,
             &keys,
             &data,
             own.clone(),
             &quorid_server::restore::RestoreOptions {
-                revocations,
+                now,
                 ..Default::default()
             },
         )
@@ -67,7 +64,7 @@ async fn restore_server(bed: &mut SsoTestbed, ends_sessions: bool) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_restore_ends_all_logins_on_request_and_keeps_keys_and_factors() {
+async fn a_restore_ends_all_logins_and_keeps_keys_and_factors() {
     for level in [FeatureLevel(12), FeatureLevel::SUPPORTED] {
         let server = TestServer::start_at_level(level).await;
         let (mut bed, totp, _) = ana_with_totp(SsoTestbed::with(vec![server]).await).await;
@@ -92,8 +89,10 @@ async fn a_restore_ends_all_logins_on_request_and_keeps_keys_and_factors() {
         visitor.log_in(PAGE).await;
         let keys = bed.http().get("/oauth2/jwks").await.into_body();
 
-        for ends_sessions in [false, true] {
-            restore_server(&mut bed, ends_sessions).await;
+        for is_restored in [false, true] {
+            if is_restored {
+                restore_server(&mut bed).await;
+            }
             let http = bed.http();
             assert_eq!(http.get("/oauth2/jwks").await.into_body(), keys);
             (ana.http, visitor.browser.http) = (http.clone(), http.clone());
@@ -135,7 +134,7 @@ async fn a_restore_ends_all_logins_on_request_and_keeps_keys_and_factors() {
                         .contains("Log out"),
                 ),
             ] {
-                assert_eq!(works, !ends_sessions, "{way} at level {level}");
+                assert_eq!(works, !is_restored, "{way} at level {level}");
             }
         }
 

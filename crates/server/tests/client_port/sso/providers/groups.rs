@@ -9,7 +9,7 @@ use tonic::Status;
 use super::{BUTTON, LOGIN, Site, assert_is, assert_page, person, with};
 use crate::{rights::join, sso::browser::between};
 
-pub(super) async fn set(
+pub(in crate::sso) async fn set(
     site: &Site,
     group: &str,
     attribute: &str,

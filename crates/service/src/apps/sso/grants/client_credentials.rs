@@ -39,9 +39,9 @@ impl Sso<'_> {
         request: &ApiRequest,
     ) -> Result<Access, GrantError> {
         let machine = &*client.app.account;
-        Flow::ClientCredentials.check(machine)?;
-        let credential = client.credential.clone().ok_or(FlowRefusal::NoMachine)?;
         let view = self.service.node.read()?;
+        Flow::ClientCredentials.check_in(&view, machine)??;
+        let credential = client.credential.clone().ok_or(FlowRefusal::NoMachine)?;
         let requested = Requested::new(&client.app, request);
         let wanted = choose_api(&view, machine, &requested.rest)?;
         let access = Access::of_machine(self.profile(&view, machine.clone())?, credential);

@@ -171,6 +171,8 @@ impl Sso<'_> {
             .texts(ID_TOKEN_LIFETIME)
             .next()
             .map(|_| now_ms + app.id_token_lifetime_ms);
+        let session = active.valid.session.as_ref();
+        let session_ends_ms = session.and_then(|session| Some(session.expires?.0));
         let (format, name) = if saml.is_transient {
             (NameFormat::Transient, transient_name(sso, id))
         } else {
@@ -193,6 +195,7 @@ impl Sso<'_> {
             issued_at_ms: now_ms,
             session_ends_ms: limit_ms
                 .into_iter()
+                .chain(session_ends_ms)
                 .chain([relied_until_ms])
                 .min()
                 .filter(|limit| *limit < u64::MAX),

@@ -221,8 +221,8 @@ impl Sweep {
         accounts.extend(
             tokens
                 .iter()
-                .filter(|token| token.grant.is_some())
-                .map(|grant| grant.account),
+                .filter(|token| token.grant.is_some() || token.provider.is_some())
+                .map(|token| token.account),
         );
         if let Some((last, _)) = next {
             // Its grants may be among the tokens that were not read.

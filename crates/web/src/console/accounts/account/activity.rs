@@ -62,7 +62,7 @@ pub(super) async fn read(
     let (service, caller) = (visit.service(), &visit.caller);
     let sessions = service.sessions().list(caller, &account.id).await?;
     let apps = service.sso().connected_apps_of(caller, &account.id).await?;
-    if allowed.sessions && !(sessions.is_empty() && apps.is_empty()) {
+    if allowed.sessions {
         page.buttons.push(ButtonForm {
             name: visit.language.text("sessions-end-all"),
             about: String::new(),

@@ -7,7 +7,7 @@ use quorid_directory::{
     AttributeEdit, AttributeValue, DISABLED, DirectoryObject, EditAction, GroupMemberEdits,
     ObjectKind, ObjectSelector, Role,
 };
-use quorid_formats::{KIND, SERVICE, attributes, with_text_mark};
+use quorid_formats::{KIND, SERVICE, attributes};
 use quorid_languages::Language;
 use quorid_plans::members::change_members;
 use quorid_service::{ChangeRequest, DeleteRequest, Reader, ServiceError};
@@ -441,7 +441,7 @@ fn count(accounts: usize) -> String {
     format!("{accounts} user{}", if accounts == 1 { "" } else { "s" })
 }
 
-/// Turns accounts into records of CSV that spreadsheets open without running a value as a formula, and that an import reads.
+/// Turns accounts into records of CSV that an import reads.
 async fn export(
     reading: &Reader,
     accounts: &[DirectoryObject],
@@ -450,11 +450,8 @@ async fn export(
     let mut records = vec![names.chain([KIND, "id"]).map(str::to_owned).collect()];
     let mut since = Instant::now();
     for account in accounts {
-        let cells = attributes(reading.schema()).map(|row| {
-            Ok(with_text_mark(&fields::format_values(
-                reading, row, account,
-            )?))
-        });
+        let cells =
+            attributes(reading.schema()).map(|row| fields::format_values(reading, row, account));
         let mut cells = cells.collect::<Result<Vec<_>, ServiceError>>()?;
         let kind = if account.kind == ObjectKind::Service {
             SERVICE

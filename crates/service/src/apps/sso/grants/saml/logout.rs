@@ -5,20 +5,22 @@
 use std::collections::BTreeMap;
 
 use quorid_directory::{
-    AccountToken, ObjectSelector, ObjectView as _, SAML_APP_KEY, SAML_ENTITY, SAML_KEY,
+    AccountToken, ObjectId, ObjectSelector, ObjectView as _, SAML_APP_KEY, SAML_ENTITY, SAML_KEY,
     SAML_LOGOUT_POST, SAML_LOGOUT_URL, StateView as _, TokenId,
 };
-use quorid_oidc::JwtVerificationKey;
+use quorid_oidc::{JwtVerificationKey, RsaHash};
 use quorid_saml::{
-    Binding, Content, LOGOUT_PATH, LogoutMessage, LogoutRequest, METADATA_PATH, NameFormat,
-    QuerySignature, Signed,
+    Binding, Content, LogoutMessage, LogoutRequest, LogoutStatus, METADATA_PATH, NameFormat,
+    QuerySignature, SignatureAlgorithm, Signed,
 };
+use quorid_state::ReadView;
+use quorid_storage::Fault;
 use serde::{Deserialize, Serialize};
 
 use super::transient_name;
 use crate::{
     Caller, ServiceError,
-    apps::sso::{CurrentIssuer, Sso, SsoApp},
+    apps::sso::{CurrentIssuer, Issuer, Sso, SsoApp},
 };
 
 const PURPOSE: &str = "SAML logout";
@@ -36,6 +38,12 @@ pub struct SamlLogout {
     pub next: Option<String>,
     /// Whether one of the session's SAML apps has not reported its logout.
     pub is_partial: bool,
+    /// Whether the session that the request is about may still be active.
+    #[serde(default)]
+    pub is_denied: bool,
+    /// Whether the browser is on its way from the console, and has not visited an app yet.
+    #[serde(default)]
+    pub is_from_console: bool,
 }
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -73,6 +81,16 @@ impl SamlLogout {
         !self.apps.is_empty()
     }
 
+    fn status(&self) -> LogoutStatus {
+        if self.is_denied {
+            LogoutStatus::Denied
+        } else if self.is_partial {
+            LogoutStatus::Partial
+        } else {
+            LogoutStatus::Success
+        }
+    }
+
     fn to_json(&self) -> Vec<u8> {
         serde_json::to_vec(self).expect("strings and lists are JSON")
     }
@@ -80,64 +98,67 @@ impl SamlLogout {
 
 impl Sso<'_> {
     /// Returns the sessions that an app has provably asked to end: none without a signature that
-    /// can be checked. The inner error says why a signed request is rejected.
+    /// can be checked. `url` has received the request. The inner error says why a signed request
+    /// is rejected.
     ///
     /// A session is named only by the app's own grant, which ends with it. So a replay ends nothing.
     pub fn sessions_to_end(
         self,
-        sso: &CurrentIssuer,
+        url: &str,
         app: &SsoApp,
         request: &LogoutRequest,
         signature: Option<&QuerySignature>,
     ) -> Result<Result<Vec<AccountToken>, &'static str>, ServiceError> {
         let keys = app.account.texts(SAML_APP_KEY);
         let keys = Vec::from_iter(keys.filter_map(JwtVerificationKey::from_spki));
-        let Some(QuerySignature { message, signature }) = signature.filter(|_| !keys.is_empty())
-        else {
+        let Some(signed) = signature.filter(|_| !keys.is_empty()) else {
             return Ok(Ok(Vec::new()));
         };
-        if !keys
-            .iter()
-            .any(|key| key.verifies(message.as_bytes(), signature))
-        {
+        let hash = match signed.algorithm {
+            SignatureAlgorithm::RsaSha256 => RsaHash::Sha256,
+            SignatureAlgorithm::RsaSha384 => RsaHash::Sha384,
+            SignatureAlgorithm::RsaSha512 => RsaHash::Sha512,
+        };
+        let has_signed = |key: &JwtVerificationKey| {
+            key.verifies_rsa(hash, signed.message.as_bytes(), &signed.signature)
+        };
+        if !keys.iter().any(has_signed) {
             return Ok(Err("its signature does not match any of the app's keys"));
         }
-        if let Err(why) = request.check(&sso.issuer.url(LOGOUT_PATH), self.service.clock.now().0) {
+        if let Err(why) = request.check(url, self.service.clock.now().0) {
             return Ok(Err(why));
         }
-        let view = self.service.node.read()?;
-        let mut sessions = Vec::new();
-        for index in &request.sessions {
-            let Some(id) = index.strip_prefix('_').and_then(|id| id.parse().ok()) else {
-                continue;
-            };
-            let grant = view.token(&id)?.and_then(|token| token.grant);
-            if let Some(grant) = grant.filter(|grant| grant.app == app.id) {
-                sessions.extend(view.token(&grant.session)?);
-            }
-        }
-        Ok(Ok(sessions))
+        let named = named_sessions(&self.service.node.read()?, request)?.into_iter();
+        let own = named.filter_map(|(owner, session)| (owner == app.id).then_some(session));
+        Ok(Ok(own.collect()))
     }
 
-    /// Ends a session, and adds its SAML apps to those that a logout notifies. That happens only in
-    /// the session's own browser: nobody else may learn the user's apps and names.
-    pub async fn end_session(
+    /// Whether a session that a request names is active, whoever has sent the request.
+    pub fn names_active_session(self, request: &LogoutRequest) -> Result<bool, ServiceError> {
+        let view = self.service.node.read()?;
+        for (_, session) in named_sessions(&view, request)? {
+            if !session.has_ended(&view, self.service.clock.now())? {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    /// Notes the SAML apps of a session that will not be told of its end.
+    pub(in crate::apps::sso) fn skip_participants(
         self,
-        caller: &Caller,
         session: &AccountToken,
-        is_in_its_browser: bool,
         logout: &mut SamlLogout,
     ) -> Result<(), ServiceError> {
         let earlier = logout.apps.len();
         self.add_participants(session, logout)?;
-        if !is_in_its_browser {
-            logout.is_partial |= logout.apps.len() > earlier;
-            logout.apps.truncate(earlier);
-        }
-        self.end_login(caller, session).await
+        logout.is_partial |= logout.apps.len() > earlier;
+        logout.apps.truncate(earlier);
+        Ok(())
     }
 
-    fn add_participants(
+    /// Adds the SAML apps of a session to those that a logout notifies.
+    pub(in crate::apps::sso) fn add_participants(
         self,
         session: &AccountToken,
         logout: &mut SamlLogout,
@@ -229,7 +250,7 @@ impl Sso<'_> {
         let content = Content::Response {
             request,
             relay_state,
-            is_partial: logout.is_partial,
+            status: logout.status(),
         };
         match self.saml_app_by_id(&app)? {
             Some(app) => self.sign_logout(caller, sso, &app, content).await,
@@ -239,7 +260,7 @@ impl Sso<'_> {
 
     /// Encrypts a logout for a cookie.
     #[must_use]
-    pub fn seal_logout(self, sso: &CurrentIssuer, logout: &SamlLogout) -> String {
+    pub fn seal_logout(self, sso: &Issuer, logout: &SamlLogout) -> String {
         sso.secret
             .seal(PURPOSE, self.service.random_bytes(), &logout.to_json())
     }
@@ -287,4 +308,21 @@ impl Sso<'_> {
         let sign = move || message.sign(&certificate, |message| key.signature(message));
         Ok(self.service.signer.run(caller.source(), sign).await?.ok())
     }
+}
+
+/// The stored sessions that a request names, each after the app that got its `SessionIndex`.
+fn named_sessions(
+    view: &ReadView,
+    request: &LogoutRequest,
+) -> Result<Vec<(ObjectId, AccountToken)>, Fault> {
+    let mut sessions = Vec::new();
+    for index in &request.sessions {
+        if let Some(id) = index.strip_prefix('_').and_then(|id| id.parse().ok())
+            && let Some(grant) = view.token(&id)?.and_then(|token| token.grant)
+            && let Some(session) = view.token(&grant.session)?
+        {
+            sessions.push((grant.app, session));
+        }
+    }
+    Ok(sessions)
 }

@@ -159,6 +159,8 @@ fn grant(number: u64) -> AccountToken {
         login: LoginMethod::default(),
         credential: None,
         epoch: Revision(0),
+        is_trusted: None,
+        provider: None,
     }
 }
 

@@ -1,0 +1,71 @@
+//! Keeps unconfirmed usernames out of apps that identify users by name. Such a name could match one
+//! of the app's local accounts.
+
+use crate::{
+    accounts::name_confirmation::{has_unconfirmed_name, is_named_by_domain},
+    apps::{app::PROXY_CALLBACK, claim::Subject},
+    engine::{level::FeatureLevel, view::ObjectView},
+    model::{
+        object::DirectoryObject,
+        schema::{NEEDS_CONFIRMED_NAME, REDIRECT_URI, SAML_SCOPE},
+    },
+};
+
+/// How an app treats a user's username.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum NameCheck {
+    /// The username is confirmed, or the app does not rely on it.
+    Passed,
+    /// It is unconfirmed, but the user opened the app below feature level 16 and has not been
+    /// renamed since.
+    Kept,
+    /// It is unconfirmed, so the user is denied access.
+    Denied,
+}
+
+/// Whether an app or API gets the username as the user's identity: from a reverse proxy, as the
+/// subject, or in eduPersonPrincipalName.
+pub fn identifies_by_name(app: &DirectoryObject) -> bool {
+    app.texts(REDIRECT_URI)
+        .any(|uri| uri.ends_with(PROXY_CALLBACK))
+        || Subject::chosen_by(app) == Subject::LoginName
+        || !app.values(SAML_SCOPE).is_empty()
+}
+
+/// Applies the rule of feature level 16. At a lower level, this previews the effect of raising it.
+pub fn check_name<O: ObjectView>(
+    view: &O,
+    app: &DirectoryObject,
+    user: &DirectoryObject,
+) -> Result<NameCheck, O::Error> {
+    if !identifies_by_name(app)
+        || !has_unconfirmed_name(view, user)?
+        || is_named_by_domain(view, user)?
+    {
+        return Ok(NameCheck::Passed);
+    }
+    let line = view.checklist_line(&user.id, &app.id)?;
+    if line.is_some_and(|line| line.has_login && !line.checks_name) {
+        Ok(NameCheck::Kept)
+    } else {
+        Ok(NameCheck::Denied)
+    }
+}
+
+/// Whether the username keeps an account out. `may_adopt` means that the app's SCIM target would
+/// take over an account of that name.
+pub(super) fn is_denied<O: ObjectView>(
+    view: &O,
+    app: &DirectoryObject,
+    account: &DirectoryObject,
+    may_adopt: bool,
+) -> Result<bool, O::Error> {
+    if app.is_set(NEEDS_CONFIRMED_NAME) {
+        return has_unconfirmed_name(view, account);
+    }
+    if may_adopt && view.level()? >= FeatureLevel::SAFE_DEFAULTS {
+        return Ok(has_unconfirmed_name(view, account)? && !is_named_by_domain(view, account)?);
+    }
+    Ok(check_name(view, app, account)? == NameCheck::Denied
+        && view.level()? >= FeatureLevel::SAFE_DEFAULTS)
+}

@@ -1,0 +1,144 @@
+//! What a token rests on: MFA, an admin, a password alone, or an identity provider.
+
+use super::{AccountToken, TokenPurpose};
+use crate::{
+    authentication::factor::{LoginRequirement, has_second_factor},
+    engine::{
+        command::Principal,
+        view::{ObjectView, StateView},
+    },
+    model::{
+        ChangeAuthor, Time,
+        id::ObjectId,
+        object::{AccountBar, DirectoryObject, ObjectKind},
+    },
+    permissions::{Role, roles_of},
+    providers::links,
+    site::settings::DirectorySetting,
+};
+
+impl AccountToken {
+    /// Whether this is an API token that a password alone has created. It carries no role.
+    pub fn is_password_only(&self) -> bool {
+        self.is_trusted == Some(false)
+    }
+
+    /// Whether this token is denied, because its user needs MFA and created it without.
+    pub fn lacks_required_mfa<O: ObjectView>(&self, objects: &O) -> Result<bool, O::Error> {
+        Ok(self.is_password_only()
+            && LoginRequirement::SecondFactor.applies_to(objects, &self.account)?)
+    }
+
+    /// Whether the token came through an identity provider that is disabled or deleted.
+    pub(crate) fn has_lost_provider<O: ObjectView>(
+        &self,
+        objects: &O,
+        now: Time,
+    ) -> Result<bool, O::Error> {
+        let Some(id) = &self.provider else {
+            return Ok(false);
+        };
+        Ok(!objects
+            .object(id)?
+            .is_some_and(|provider| provider.may_log_in(now)))
+    }
+
+    /// Whether this is an API token that a disabled or expired user kept below feature level 16.
+    pub(crate) fn outlasted_its_user<O: ObjectView>(
+        &self,
+        objects: &O,
+        now: Time,
+    ) -> Result<bool, O::Error> {
+        Ok(self.purpose == TokenPurpose::Program
+            && self.is_trusted.is_none()
+            && objects.object(&self.account)?.is_some_and(|user| {
+                user.kind == ObjectKind::Person
+                    && matches!(
+                        user.bar(now),
+                        Some(AccountBar::Disabled | AccountBar::Expired)
+                    )
+            }))
+    }
+
+    /// Returns a token from below feature level 16 as that level would have stored it, or `None`
+    /// if it needs no change. The limit on refreshing counts from `now`.
+    pub fn upgraded<V: StateView>(&self, view: &V, now: Time) -> Result<Option<Self>, V::Error> {
+        let Some(user) = view.object(&self.account)? else {
+            return Ok(None);
+        };
+        let mut token = self.clone();
+        if is_api_token(self.purpose, &user) && self.is_trusted.is_none() {
+            // Once a user has a method, the password alone creates no token.
+            let is_older_method = |other: &Self| {
+                other.second_factor().is_some() && other.created.time <= self.created.time
+            };
+            token.is_trusted = Some(
+                self.created.actor != ChangeAuthor::Account(user.id)
+                    || view.tokens_at(&user.id, None)?.iter().any(is_older_method),
+            );
+        }
+        if self.login.is_by_provider() && self.provider.is_none() {
+            token.provider = match &self.grant {
+                None => author(self),
+                Some(grant) => view
+                    .token(&grant.session)?
+                    .filter(|session| session.login.is_by_provider())
+                    .and_then(|session| author(&session))
+                    .or_else(|| links(&user).next().map(|link| link.provider)),
+            };
+        }
+        if self.purpose == TokenPurpose::Grant && self.expires.is_none() {
+            let limit = DirectorySetting::RefreshTokenLimit;
+            let stored_ms = view.stored_setting(limit)?.filter(|ms| *ms > 0);
+            token.expires = Some(now.after(stored_ms.unwrap_or(limit.default_value())));
+        }
+        Ok((token != *self).then_some(token))
+    }
+}
+
+/// Sets [`AccountToken::is_trusted`] and [`AccountToken::provider`] of a new token.
+pub(super) fn record_origin<V: StateView>(
+    view: &V,
+    principal: &Principal,
+    account: &DirectoryObject,
+    token: &mut AccountToken,
+) -> Result<(), V::Error> {
+    let is_own = principal.account() == Some(account.id);
+    let session = match principal {
+        Principal::Token { id, .. } if is_own => view.token(id)?,
+        Principal::Token { .. }
+        | Principal::Account { .. }
+        | Principal::Operator(_)
+        | Principal::Unauthenticated => None,
+    };
+    let inherited = session.as_ref().and_then(|session| session.provider);
+    if is_api_token(token.purpose, account) {
+        token.provider = inherited;
+        // Only admins create tokens for other users. Servers accept the password of a user who has
+        // or needs MFA only within an MFA login.
+        token.is_trusted = Some(
+            !is_own
+                || session.is_some_and(|session| session.login.is_multi_factor())
+                || has_second_factor(account)
+                || LoginRequirement::SecondFactor.applies_to(view, &account.id)?
+                || roles_of(view, &account.id)?.contains(&Role::Operator),
+        );
+    } else if token.purpose == TokenPurpose::Grant {
+        token.provider = inherited;
+    } else if token.login.is_by_provider() {
+        token.provider = author(token);
+    }
+    Ok(())
+}
+
+fn is_api_token(purpose: TokenPurpose, account: &DirectoryObject) -> bool {
+    purpose == TokenPurpose::Program && account.kind == ObjectKind::Person
+}
+
+/// The account that began a session. For a login via a provider, that is the provider.
+fn author(session: &AccountToken) -> Option<ObjectId> {
+    match session.created.actor {
+        ChangeAuthor::Account(id) => Some(id),
+        ChangeAuthor::Operator(_) | ChangeAuthor::Unauthenticated => None,
+    }
+}

@@ -1,0 +1,118 @@
+//! The revocations that an archive has after the restored point. A restore must not undo them.
+
+use std::collections::BTreeSet;
+
+use quorid_directory::{
+    HolderRevocation, ObjectView as _, StateChangeEvent, Time, TokenId, TokenPurpose,
+};
+use quorid_state::{DirectoryStore, ReadView};
+use quorid_storage::Fault;
+
+/// Number of tokens or objects that are read at a time.
+const PAGE_ROWS: usize = 1024;
+
+/// What lost its access between the restored point and the end of the archive.
+#[derive(Debug, Default)]
+pub struct LaterRevocations {
+    /// The API tokens and client secrets, each with the name of its account.
+    pub tokens: Vec<(TokenId, String)>,
+    /// The certificates.
+    pub certificates: Vec<HolderRevocation>,
+    /// Names of the accounts that were disabled or deleted. The restore may be meant to undo that,
+    /// so an admin decides.
+    pub accounts: Vec<String>,
+    /// Why the archive could not be read to its end, if it could not.
+    pub gap: Option<String>,
+}
+
+impl LaterRevocations {
+    /// Compares the restored state with a later one.
+    pub(super) fn between(restored: &ReadView, later: &ReadView, now: Time) -> Result<Self, Fault> {
+        let mut found = Self::default();
+        found.add_tokens(restored, later)?;
+        found.add_accounts(restored, later, now)?;
+        let known = restored.revoked()?;
+        for (holder, issued_until) in later.revoked()? {
+            if known.get(&holder) < Some(&issued_until) {
+                found.certificates.push(HolderRevocation {
+                    holder,
+                    issued_until,
+                });
+            }
+        }
+        Ok(found)
+    }
+
+    /// The tokens of a deleted account come back with it, unless they were revoked before that.
+    fn add_tokens(&mut self, restored: &ReadView, later: &ReadView) -> Result<(), Fault> {
+        let mut revoked = BTreeSet::new();
+        later.changes(restored.revision()?, |_, record| {
+            let effects = record
+                .object()
+                .into_iter()
+                .flat_map(|record| &record.tokens);
+            revoked.extend(effects.filter(|token| !token.created).map(|token| token.id));
+            Ok(true)
+        })?;
+        let purposes = [TokenPurpose::Program, TokenPurpose::ClientSecret];
+        let mut cursor = None;
+        loop {
+            let (tokens, next) = restored.tokens(cursor, PAGE_ROWS, PAGE_ROWS, |token| {
+                purposes.contains(&token.purpose)
+            })?;
+            for token in tokens {
+                if later.token(&token.id)?.is_none()
+                    && (revoked.contains(&token.id) || later.object(&token.account)?.is_some())
+                    && let Some(account) = restored.object(&token.account)?
+                {
+                    self.tokens.push((token.id, account.name().to_owned()));
+                }
+            }
+            if next.is_none() {
+                return Ok(());
+            }
+            cursor = next;
+        }
+    }
+
+    fn add_accounts(
+        &mut self,
+        restored: &ReadView,
+        later: &ReadView,
+        now: Time,
+    ) -> Result<(), Fault> {
+        let mut after = String::new();
+        loop {
+            let names = restored.login_names(&after, PAGE_ROWS)?;
+            for (name, id) in &names {
+                let is_active = |view: &ReadView| -> Result<bool, Fault> {
+                    Ok(view
+                        .object(id)?
+                        .is_some_and(|account| account.may_log_in(now)))
+                };
+                if !is_active(later)? && is_active(restored)? {
+                    self.accounts.push(name.clone());
+                }
+            }
+            match names.into_iter().next_back() {
+                Some((last, _)) => after = last,
+                None => return Ok(()),
+            }
+        }
+    }
+
+    /// Repeats the revocations of tokens and certificates in the restored state.
+    pub(super) fn repeat(&self, state: &DirectoryStore) -> Result<(), Fault> {
+        let applied = state.read()?.position()?.applied.unwrap_or_default();
+        state.write(|batch| {
+            for (id, _) in &self.tokens {
+                batch.record(&StateChangeEvent::TokenRemoved { id: *id })?;
+            }
+            for revocation in &self.certificates {
+                batch.record(&StateChangeEvent::Revoked(revocation.clone()))?;
+            }
+            batch.applied(applied);
+            Ok(())
+        })
+    }
+}

@@ -1,0 +1,69 @@
+//! Counts the accounts that the report about each service lists.
+
+use quorid_directory::{
+    ObjectId, ObjectSelector, ObjectView as _, Time,
+    access::{
+        OpenTo, open_to,
+        report::{Query, Report},
+        timeline::{Index, Setup, Timeline},
+    },
+};
+use quorid_state::ReadView;
+use quorid_storage::Fault;
+
+/// Number of accounts that are examined. The services share them.
+const EXAMINED_MAX: usize = 20_000;
+
+/// The number of accounts with access to an app or an API.
+#[derive(Debug, Clone, Copy, Default)]
+pub struct Count {
+    /// The accounts that have a row in the report.
+    pub accounts: usize,
+    /// Whether the count has stopped early, so that there may be more.
+    pub is_partial: bool,
+}
+
+/// Returns a count for each service, in their order.
+pub(super) fn read(
+    view: &ReadView,
+    setup: Setup,
+    now: Time,
+    services: &[ObjectId],
+) -> Result<Vec<Count>, Fault> {
+    let revision = view.revision()?;
+    let timeline = Timeline::new(view, setup, revision, Index::default())?;
+    let mut budget = EXAMINED_MAX;
+    // Many apps are open to the same large group, or to everybody.
+    let mut audiences: Vec<(OpenTo, Vec<ObjectId>)> = Vec::new();
+    let mut counts = vec![Count::default(); services.len()];
+    for (index, id) in services.iter().enumerate() {
+        let query = Query {
+            resource: Some(ObjectSelector::AccountId(*id)),
+            ..Query::default()
+        };
+        let report = Report::new(
+            query,
+            timeline.at(revision, now),
+            timeline.at(revision, now),
+        )?;
+        let (Ok(report), Some(service)) = (report, view.object(id)?) else {
+            continue;
+        };
+        let audience = open_to(view, &service)?;
+        let known = audiences.iter().position(|(known, _)| *known == audience);
+        if known.is_none() {
+            let accounts = report.candidates()?.accounts.into_iter();
+            audiences.push((audience, accounts.take(EXAMINED_MAX + 1).collect()));
+        }
+        let (_, candidates) = &audiences[known.unwrap_or(audiences.len() - 1)];
+        let examined = candidates.len().min(budget / (services.len() - index));
+        budget -= examined;
+        counts[index].is_partial = examined < candidates.len();
+        for account in &candidates[..examined] {
+            if !report.entries(account)?.is_empty() {
+                counts[index].accounts += 1;
+            }
+        }
+    }
+    Ok(counts)
+}

@@ -1,0 +1,60 @@
+//! Stores the flows that apps use, before feature level 16 narrows the default.
+
+use quorid_directory::{
+    AttributeEdit, AttributeValue, CLIENT_FLOW, EditAction, FeatureLevel, HashChange,
+    ObjectSelector, Operation, Principal, client::narrowings,
+};
+
+use super::Cluster;
+use crate::{Caller, ServiceError};
+
+impl Cluster<'_> {
+    /// Does nothing unless raising the level to `to` would reach level 16 now. After a failure, the
+    /// next call stores the flows of the remaining apps.
+    pub(super) async fn keep_used_flows(
+        self,
+        caller: &Caller,
+        principal: &Principal,
+        to: Option<FeatureLevel>,
+    ) -> Result<(), ServiceError> {
+        let service = self.service;
+        let level = service.node.read()?.level()?;
+        if level >= FeatureLevel::SAFE_DEFAULTS
+            || service.node.common_level(to).await? < FeatureLevel::SAFE_DEFAULTS
+        {
+            return Ok(());
+        }
+        service.read_barrier(caller).await?;
+        let mut operations = Vec::new();
+        let apps = narrowings(&service.node.read()?)?;
+        for narrowing in apps {
+            let Some(flows) = narrowing.stated_flows() else {
+                continue;
+            };
+            let values = flows
+                .iter()
+                .map(|flow| AttributeValue::Text(flow.to_string()));
+            operations.push(Operation::Change {
+                target: ObjectSelector::AccountId(narrowing.app.id),
+                expected_version: Some(narrowing.app.version),
+                edits: vec![AttributeEdit {
+                    attribute: CLIENT_FLOW,
+                    action: EditAction::Replace(values.collect()),
+                }],
+                verifier: HashChange::Keep,
+                members: None,
+            });
+        }
+        // Lower levels have no `client_flow`.
+        if level < FeatureLevel::STATED_ACCESS && !operations.is_empty() {
+            let to = FeatureLevel::STATED_ACCESS;
+            operations.insert(0, Operation::RaiseLevel { to });
+        }
+        for operation in operations {
+            service
+                .execute(caller, principal.clone(), None, operation)
+                .await?;
+        }
+        Ok(())
+    }
+}
