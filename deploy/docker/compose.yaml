@@ -21,8 +21,6 @@ x-server: &server
 x-environment: &environment
   QUORID_INITIAL_SERVERS: s1=s1:7401,s1:7400;s2=s2:7401,s2:7400;s3=s3:7401,s3:7400
   QUORID_TLS_CA: /etc/quorid/ca.crt
-  # Scheduled backups and an audit log, as with `quorid init`.
-  QUORID_FALLBACK_DEFAULTS: "true"
 
 services:
   s1:

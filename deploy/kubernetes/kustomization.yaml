@@ -12,4 +12,4 @@ images:
   # Replace this with your own registry, because there is no public image.
   - name: quorid
     newName: registry.example/quorid
-    newTag: 0.5.0
+    newTag: 0.6.0

@@ -84,7 +84,7 @@ spec:
           type: RuntimeDefault
       containers:
         - name: quorid
-          image: quorid:0.5.0
+          image: quorid:0.6.0
           imagePullPolicy: IfNotPresent
           securityContext:
             allowPrivilegeEscalation: false

@@ -18,7 +18,7 @@ metadata:
     app.kubernetes.io/name: quorid
     app.kubernetes.io/instance: "quorid"
   annotations:
-    checksum/values: "d6352b83cecb11ab"
+    checksum/values: "b145615c91bfa086"
 spec:
   replicas: 3
   serviceName: quorid
@@ -61,7 +61,7 @@ spec:
             matchLabels: {app.kubernetes.io/name: quorid}
       containers:
         - name: quorid
-          image: quorid:0.5.0
+          image: quorid:0.6.0
           imagePullPolicy: IfNotPresent
           securityContext:
             allowPrivilegeEscalation: false
@@ -76,14 +76,8 @@ spec:
               value: "$(QUORID_NAME).quorid.quorid.svc:7400"
             - name: QUORID_DATA_DIR
               value: "/var/lib/quorid/data"
-            - name: QUORID_FALLBACK_DEFAULTS
-              value: "true"
             - name: QUORID_HTTP_LISTEN
               value: "0.0.0.0:7480"
-            - name: QUORID_HTTP_PROXIES
-              value: "10.0.0.0/8,172.16.0.0/12,192.168.0.0/16,100.64.0.0/10"
-            - name: QUORID_HTTP_PUBLIC
-              value: "true"
             - name: QUORID_INITIAL_SERVERS
               value: "quorid-0=quorid-0.quorid.quorid.svc:7401,quorid-0.quorid.quorid.svc:7400;quorid-1=quorid-1.quorid.quorid.svc:7401,quorid-1.quorid.quorid.svc:7400;quorid-2=quorid-2.quorid.quorid.svc:7401,quorid-2.quorid.quorid.svc:7400"
             - name: QUORID_JOIN_IF_UNLISTED

@@ -105,14 +105,13 @@ locals {
   # Everything else has the defaults of `quorid init`.
   settings = merge(
     {
-      data_dir            = "/var/lib/quorid"
-      initial_servers     = local.initial_servers
-      timing              = var.timing
-      access              = var.access
-      "tls.ca"            = "tls/ca.crt"
-      "tls.cert"          = "tls/server.crt"
-      "tls.key"           = "tls/server.key"
-      "fallback.defaults" = true
+      data_dir        = "/var/lib/quorid"
+      initial_servers = local.initial_servers
+      timing          = var.timing
+      access          = var.access
+      "tls.ca"        = "tls/ca.crt"
+      "tls.cert"      = "tls/server.crt"
+      "tls.key"       = "tls/server.key"
     },
     { for key, value in {
       "fallback.url" = var.url

@@ -360,7 +360,7 @@ variable "access" {
 }
 
 variable "settings" {
-  description = "More server settings for new instances, such as { language = \"de\", \"password.nist\" = true }."
+  description = "More server settings for new instances, such as { language = \"de\", \"password.length_min\" = 20 }."
   type        = any
   default     = {}
 

@@ -16,13 +16,14 @@ image:
   pullPolicy: IfNotPresent
   pullSecrets: []
 
-# Server settings by their key in docs/reference/configuration.md, such as `timing: wan` or `password.nist: true`.
+# Server settings by their key in docs/reference/configuration.md, such as `timing: wan` or `language: de`.
 settings: {}
 # Additional environment variables of the servers, in the format of a pod.
 extraEnv: []
 
 # Networks of your ingress controller or gateway. Only they can connect to the HTTP port and report a client's IP address.
-trustedProxies: [10.0.0.0/8, 172.16.0.0/12, 192.168.0.0/16, 100.64.0.0/10]
+# Required with `url`. For example: [10.244.0.0/16]
+trustedProxies: []
 
 # Created if there is a URL and the HTTPRoute is off.
 ingress:
@@ -69,8 +70,6 @@ restore:
   until: ""
   # ID of the cluster, if the folder has backups of several.
   cluster: ""
-  # Revokes all sessions and tokens of the backup, as after a break-in.
-  endSessions: false
   # Restores a copy for testing, which sends nothing to anyone and gets no Ingress or HTTPRoute.
   drill: false
 
@@ -84,7 +83,7 @@ email:
   username: ""
   existingSecret: ""
 
-# Runs `quorid apply` after each installation and upgrade.
+# Runs `quorid apply` after each installation and upgrade. Generated client secrets go to the Secret NAME-client-secrets.
 apply:
   # The file: --set-file apply.file=quorid.toml
   file: ""

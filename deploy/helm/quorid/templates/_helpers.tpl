@@ -47,6 +47,10 @@ labels:
 {{ .Values.secrets.backupKey | default (printf "%s-backup-key" (include "quorid.name" .)) }}
 {{- end }}
 
+{{- define "quorid.clientSecretsSecret" -}}
+{{ include "quorid.name" . }}-client-secrets
+{{- end }}
+
 {{/* Quotes a user's text for `args` or `env`, where Kubernetes would expand $(NAME). */}}
 {{- define "quorid.literal" -}}
 {{ toString . | replace "$" "$$" | quote }}
@@ -154,12 +158,14 @@ volumeMounts:
   "tls_cert" "/etc/quorid/$(QUORID_NAME).crt"
   "tls_key" "/etc/quorid/$(QUORID_NAME).key"
   "http_listen" "0.0.0.0:7480"
-  "http_proxies" (join "," .Values.trustedProxies)
-  "http_public" "true"
   "shutdown_delay_ms" "5000"
-  "fallback_defaults" "true"
   "log_format" "json"
 -}}
+{{- if .Values.trustedProxies -}}
+{{- $_ := set $all "http_proxies" (join "," .Values.trustedProxies) -}}
+{{- else if .Values.url -}}
+{{- fail "url needs trustedProxies: the networks of your ingress controller or gateway, such as [10.244.0.0/16]" -}}
+{{- end -}}
 {{- with .Values.url }}{{ $_ := set $all "fallback_url" . }}{{ end -}}
 {{- with .Values.ldap.base -}}
 {{- $_ := set $all "ldap_base" . -}}

@@ -53,7 +53,14 @@ initContainers:
 containers:
   {{- if .Values.apply.file }}
   - name: apply
-    args: [apply, /etc/apply/quorid.toml{{ if .Values.apply.prune }}, --prune{{ end }}]
+    args:
+      - platform
+      - apply
+      - /etc/apply/quorid.toml
+      - --secret={{ include "quorid.clientSecretsSecret" . }}
+      {{- if .Values.apply.prune }}
+      - --prune
+      {{- end }}
     {{- include "quorid.client" . | nindent 4 }}
       - {name: file, mountPath: /etc/apply/quorid.toml, subPath: quorid.toml, readOnly: true}
       {{- if .Values.apply.existingSecret }}
@@ -119,6 +126,16 @@ rules:
     resources: [statefulsets]
     resourceNames: [{{ include "quorid.name" . }}]
     verbs: [get]
+  {{- if .Values.apply.file }}
+  # Kubernetes cannot limit `create` to names.
+  - apiGroups: [""]
+    resources: [secrets]
+    verbs: [create]
+  - apiGroups: [""]
+    resources: [secrets]
+    resourceNames: [{{ include "quorid.clientSecretsSecret" . }}]
+    verbs: [get, patch]
+  {{- end }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding

@@ -81,9 +81,6 @@ spec:
             {{- with .Values.restore.cluster }}
             - --cluster={{ . }}
             {{- end }}
-            {{- if .Values.restore.endSessions }}
-            - --end-sessions
-            {{- end }}
             {{- if .Values.restore.drill }}
             - --drill
             {{- end }}
