@@ -28,7 +28,7 @@ import network  # noqa: E402
 import orders  # noqa: E402
 import recovery  # noqa: E402
 
-from testkit import TOP, environment, find_program  # noqa: E402
+from testkit import environment, find_program  # noqa: E402
 
 SCENARIOS: dict[str, Callable[[], None]] = {
     scenario.__name__: scenario
@@ -72,12 +72,6 @@ def run(name: str) -> bool:
     print(f"--- {name}", flush=True)
     variables = {key: value for key, value in os.environ.items() if not key.upper().endswith("_PROXY")}
     variables = {key: value for key, value in variables.items() if not key.startswith(("QUORID", "XDG_"))}
-    if name == "upgrade":
-        released = subprocess.run([TOP / "compatibility/released.sh"], stdout=subprocess.PIPE, text=True, check=False)
-        if released.returncode:
-            print(f"{'Skipped' if released.returncode == 77 else 'Failed'}: {name} (it needs the last release)")
-            return released.returncode == 77
-        variables["RELEASED"] = released.stdout.strip()
     folder = Path(tempfile.mkdtemp(prefix=f"quorid-{name}-"))
     here = Path(__file__).resolve()
     subprocess.run(["cc", "-shared", "-fPIC", "-o", folder / "clock.so", here.with_name("clock.c")], check=True)

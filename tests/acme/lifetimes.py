@@ -93,7 +93,8 @@ def warnings() -> None:
     ca = AcmeCa(shifted=True)
     network.dns[DOMAIN] = "127.0.0.9"
     old = Cluster(*acme_options(ca), *MAIL, first=Server(9))
-    saml = old.admin.run("app", "add", "crm", "--saml-entity", "urn:crm", "--redirect-uri", "https://crm.example.org/")
+    crm = ("--everybody", "--saml-entity", "urn:crm", "--redirect-uri", "https://crm.example.org/")
+    saml = old.admin.run("app", "add", "crm", *crm)
     saml_end = expiry(Browser(ca.root).open(saml.split("certificate URL")[1].split()[0]).text)
     backup = old.backup()
     old.admin.kill()
@@ -112,7 +113,8 @@ def warnings() -> None:
     ends = {"SAML": saml_end, "CA": expiry(admin.ca_file.read_text())}
     ends["admin"] = expiry((admin.admin / "admin.crt").read_text())
     for app, days in (("wiki", 200), ("forge", 202)):
-        first = admin.run_json("app", "add", app, "--redirect-uri", f"https://{app}.example.org/login")["client_secret"]
+        callback = f"https://{app}.example.org/login"
+        first = admin.run_json("app", "add", app, "--everybody", "--redirect-uri", callback)["client_secret"]
         admin.run("app", "secret", app, "--revoke", first.split("_")[1])
         secret = admin.run_json("app", "secret", app, "--expires", f"{days}d")
         ends[app] = datetime.fromisoformat(secret["expire_time"]).timestamp()

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import contextlib
-import os
 import re
 import shutil
 import ssl
@@ -17,7 +16,6 @@ from servers import Cluster, Server, acme_options, connect, pem_blocks
 
 from testkit import wait_for
 from testkit.checks import expect, report
-from testkit.paths import QUORID
 
 WRONG_KEY = "backup key"
 
@@ -258,45 +256,4 @@ def membership(server: Server) -> tuple[int, list[str]]:
     return status["term"], [member["name"] for member in status["servers"]]
 
 
-def upgrade() -> None:
-    """A cluster of the last release opts in with `cert manage`."""
-    cluster = Cluster("--url", URL, "--behind-proxy", first=Server(1, Path(os.environ["RELEASED"])), ldap=True)
-    cluster.add_user()
-    cluster.grow(2, 3)
-    s1, _, s3 = cluster.servers
-    ca_key = (s1.admin / "ca.key").read_text()
-    for server in cluster.servers:
-        server.kill()
-        server.program = QUORID
-        server.start()
-        s1.fails("level", "cert", "manage")
-        s1.fails("level", "acme", "set", "--agree-tos", "--directory", "https://localhost:14000/dir")
-        report(f"with {server.name} upgraded, cert manage and acme set ask for the feature level")
-        if server is not s3:
-            assert all(accepts_admin(member, ca_key, None) for member in cluster.servers)
-            (s1.admin / "ca.key").unlink()
-            expect_no_admin_keys(cluster)
-            (s1.admin / "ca.key").write_text(ca_key)
-    s1.run("cluster", "raise-level", "--yes")
-    s3.fails("cert manage", *s3.recover_command(cluster.key))
-    checks = ("certificates", "ca_recovery")
-    expect(
-        "doctor asks for cert manage", ["cert manage" in cluster.doctor(check)["fix"] for check in checks], [True] * 2
-    )
-    s1.run("cert", "manage")
-    wait_for(lambda: all(cluster.doctor(check)["status"] == "ok" for check in checks), "no findings")
-    report("cert manage satisfies it")
-    s1.run("cert", "manage", "--remove-ca-key", "--identity", cluster.key)
-    expect_no_admin_keys(cluster)
-    network.advance_to(expiry(renewed(s1)) + 100 * DAY)
-    for server in cluster.servers:
-        renewed(server)
-        server.kill()
-        server.start()
-    s3.recover_admin(cluster.key)
-    s3.run("cluster", "verify")
-    logins = [server.binds(server.ca_file, server.host) for server in cluster.servers]
-    expect("the servers renew their certificates, and admin recover works", logins, [True] * 3)
-
-
-SCENARIOS = [recover, revoked, replaced, from_backup, upgrade]
+SCENARIOS = [recover, revoked, replaced, from_backup]

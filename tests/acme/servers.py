@@ -216,7 +216,7 @@ class Cluster:
 
     def plain_backup(self) -> bytes:
         """Returns the uncompressed content of an unencrypted backup."""
-        self.admin.run("backup", "plain.backup", "--replace")
+        self.admin.run("backup", "plain.backup", "--replace", "--unencrypted")
         return subprocess.run(["zstd", "-dc", "plain.backup"], stdout=subprocess.PIPE, check=True).stdout
 
     def logs(self) -> str:

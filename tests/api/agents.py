@@ -193,7 +193,7 @@ class Agents:
         path = f"/{name}/client.json"
         url = self.origin + path
         self.documents.by_path[path] = {"client_id": url, **document}
-        self.cluster.run("app", "add", name, "--document", url, "--calls", NAME, *options)
+        self.cluster.run("app", "add", name, "--everybody", "--document", url, "--calls", NAME, *options)
         return Client(self.cluster, url, None, document["redirect_uris"][0])
 
     def add_signing(self, name: str, keys: Document | None = None) -> Client:

@@ -110,6 +110,8 @@ class Client:
             file = cluster.directory / f"{name}.pem"
             file.write_text(key.public)
             options += ("--client-key", str(file))
+        if "--redirect-uri" in options and "--group" not in options:
+            options += ("--everybody",)
         added = cluster.run_json("app", "add", name, *options)
         if group:
             cluster.run("group", "add", group, name)

@@ -32,7 +32,7 @@ from testkit.checks import expect, report
 
 HERE = Path(__file__).resolve().parent
 URL = f"https://{HOST}"
-RELEASED = "c52e359b"
+RELEASED = "b7ef95c5"
 USER_DATA_BYTES_MAX = 16_384
 UNSHARE = ["unshare", "--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc"]
 
@@ -307,8 +307,8 @@ def restore(deployment: Deployment) -> None:
 
 
 def upgrade(processes: Processes) -> None:
-    """Applies the configuration of 0.4, and then the current one with its variables, ACM and Route 53."""
-    old = processes.folder / "0.4"
+    """Applies the configuration of the last release, and then the current one with its variables, ACM and Route 53."""
+    old = processes.folder / "released"
     old.mkdir()
     run("sh", "-c", f"git -C {TOP} archive {RELEASED} deploy | tar -x -C {old}")
     variables = {"binary_url": "https://example.org/quorid", "binary_sha256": "0" * 64, "nat_gateway": True}
@@ -318,7 +318,7 @@ def upgrade(processes: Processes) -> None:
 
     terraform.use(TOP / "deploy")
     deleted = [address for address, change in terraform.plan().items() if "delete" in change["actions"]]
-    expect("the variables of 0.4 still work, and nothing is deleted or replaced", deleted, [])
+    expect("the released variables still work, and nothing is deleted or replaced", deleted, [])
 
     zone = json.loads(run("aws", "route53", "create-hosted-zone", "--name=example.org", "--caller-reference=test"))
     certificate = json.loads(run("aws", "acm", "request-certificate", f"--domain-name={HOST}"))

@@ -109,6 +109,7 @@ class Site:
     def audit(self, chromium):
         self.cluster.run("create", "audrey", "Audrey", "--password-stdin", typed=console.PASSWORD)
         self.cluster.run("group", "create", "auditors", "--set", "role=auditor", "--member", "audrey")
+        self.cluster.run("mfa", "waive", "--roles")
         audrey = console.Browser(chromium, self.cluster.issuer).log_in("audrey")
         page = audrey.page
         without_suggestions(page)

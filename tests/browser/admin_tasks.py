@@ -62,6 +62,7 @@ def fill(cluster, folder):
     cluster.run("sso", "init", cluster.issuer, "--name", "Example Ltd")
     cluster.run("create", "olga", "Olga Admin", "--set=mail=olga@example.org", "--password-stdin", typed=PASSWORD)
     cluster.run("group", "create", "admins", "--set=role=operator", "--member=olga")
+    cluster.run("mfa", "waive", "--roles")
     lines = ["login_name,real_name,mail,department,groups"]
     for number, (given, family) in enumerate(itertools.product(GIVEN.split(), FAMILY.split())):
         name = f"{given}.{family}".lower()

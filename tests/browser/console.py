@@ -88,6 +88,7 @@ def fill(cluster):
         cluster.run("group", "create", group, "--set", f"role={role}")
         cluster.run("group", "add", group, member)
     cluster.run("group", "create", "writers")
+    cluster.run("mfa", "waive", "--roles")
 
 
 def set_up_sso(cluster):
@@ -243,7 +244,7 @@ def check_own_account(chromium, cluster, scripts):
 
     elsewhere = Browser(chromium, there, java_script_enabled=scripts).log_in("ben")
     new = f"{PASSWORD} {scripts}"
-    for current, wanted, answer in [("wrong", new, "password is wrong"), (PASSWORD, "password", "most common"), (PASSWORD, new, "was changed")]:
+    for current, wanted, answer in [("wrong", new, "password is wrong"), (PASSWORD, "passwordpassword", "easy to guess"), (PASSWORD, new, "was changed")]:
         ben.open("/password")
         ben.page.get_by_label("Current password").fill(current)
         ben.page.get_by_label("New password").fill(wanted)
@@ -322,7 +323,7 @@ def check_password_links(chromium, cluster, scripts, pictures):
     if scripts:
         check_page(ruth, Axe(), "new-password", pictures)
     new = f"{PASSWORD}, and more {scripts}"
-    for again, answer in [("something else", "do not match"), (new, "was changed")]:
+    for again, answer in [("something else entirely", "do not match"), (new, "was changed")]:
         ruth.page.get_by_label("New password").fill(new)
         ruth.page.get_by_label("Confirm password").fill(again)
         ruth.press("Set password and log in")

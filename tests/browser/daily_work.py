@@ -366,15 +366,15 @@ def check_deletion(browser, directory, team):
 
 
 def check_new_account(browser, directory, team):
-    """a new account gets its groups, and an operator's password is held to the stricter rules"""
+    """a new account gets its groups, and a weak password is rejected"""
     name = f"{team}.olga"
     browser.open("/accounts/new")
     browser.enter("Username", name)
     browser.enter("Full name", "Olga")
-    browser.enter("New password", "blue tulip 7")
+    browser.enter("New password", "quorid 2026 quorid")
     browser.enter("Groups", "admins")
     browser.press("Create")
-    browser.shows("Stricter rules apply to admins")
+    browser.shows("is the name of this site")
     same(directory.names(name), [], "the accounts after a refusal")
     browser.enter("New password", "a blue tulip in the rain")
     if browser.has_scripts:

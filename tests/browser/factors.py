@@ -319,7 +319,7 @@ def check_authenticator_app(site, scripts):
 def check_app_that_needs_a_factor(site):
     cluster = site.cluster
     wiki = RelyingParty(cluster.issuer, cluster.issuer)
-    added = cluster.run_json("app", "add", "wiki", "--redirect-uri", f"{wiki.address}/callback")
+    added = cluster.run_json("app", "add", "wiki", "--everybody", "--redirect-uri", f"{wiki.address}/callback")
     wiki.client_id, wiki.client_secret = added["client_id"], added["client_secret"]
     cluster.run("modify", "wiki", "--set", "needs_second_factor=true")
     for name, scripts in [("ruth", False), ("olga", True)]:
@@ -355,6 +355,7 @@ def check_reset(site):
     ivo.add_app()
     helper = site.new_person("helper")
     site.cluster.run("group", "create", "desk", "--set", "role=help_desk")
+    site.cluster.run("mfa", "waive", "--roles")
     site.cluster.run("group", "add", "desk", "helper")
     helper.open("/accounts?q=ivo")
     helper.follow("ivo")

@@ -66,12 +66,14 @@ def set_up(cluster, mail_port):
     cluster.run("sso", "init", cluster.issuer, "--name", SITE)
     wiki = RelyingParty(cluster.issuer, cluster.issuer)
     callback = ["--redirect-uri", f"{wiki.address}/callback"]
-    added = cluster.run_json("app", "add", "wiki", *callback)
+    flows = [f"--flow={flow}" for flow in ("authorization_code", "refresh_token", "device_code")]
+    added = cluster.run_json("app", "add", "wiki", "--everybody", *callback, *flows)
     wiki.client_id, wiki.client_secret = added["client_id"], added["client_secret"]
     cluster.run("modify", "wiki", "--set", f"app_name={APP}", "--set", f"app_address={wiki.address}/")
-    cluster.run("app", "add", "closed", *callback)
+    cluster.run("app", "add", "closed", "--everybody", *callback)
     cluster.run("group", "create", "nobody", "--set", "opens_app=closed")
     cluster.run("group", "create", "helpers", "--set", "role=help_desk")
+    cluster.run("mfa", "waive", "--roles")
     return wiki
 
 
@@ -192,7 +194,7 @@ class Walk(console.Browser):
         self.open("/sessions")
         self.check("sessions", "table")
         self.open("/password")
-        self.send(password=PASSWORD, new_password="password123")
+        self.send(password=PASSWORD, new_password="password12345678")
         self.check("password-weak", ".error")
         self.send(password="wrong", new_password="four other words")
         self.page.locator("[name=new-password]").fill("some words")

@@ -57,7 +57,7 @@ def run(processes: Processes, minio: Minio) -> None:
         def observe(*options: str) -> Path:
             """Restores, starts and provokes the server. Returns the file with its system calls."""
             shutil.rmtree(cluster.directory / "s1")
-            cluster.run("restore", *source, "--end-sessions", *options)
+            cluster.run("restore", *source, *options)
             calls = processes.folder / f"calls{len(options)}"
             strace = ["strace", "-f", "--seccomp-bpf", "-e", "trace=connect,sendto,sendmsg,sendmmsg", "-o", str(calls)]
             tracer = processes.start("copy", [*strace, cluster.program, "serve", "--config", config])

@@ -156,7 +156,7 @@ def total_loss(processes: Processes, minio: Minio) -> None:
 
 def digests(processes: Processes, minio: Minio) -> None:
     """Restores random revisions from before and after an upgrade, a failover and a rekey."""
-    released = Path(subprocess.check_output([TOP / "compatibility/released.sh", "0.4.0"], text=True).strip())
+    released = Path(subprocess.check_output([TOP / "compatibility/released.sh"], text=True).strip())
     with Cluster(released, processes, "--timing", "busy") as cluster:
         site = Site(cluster, f"{minio.url}/backups/id", minio.options)
         samples: list[tuple[str, int, str]] = []
@@ -167,16 +167,14 @@ def digests(processes: Processes, minio: Minio) -> None:
                     write_for(acknowledged, random.uniform(0, 1))
                     samples.append((phase, *site.sample()))
 
-            take_samples("under 0.4")
+            take_samples("under the last release")
             cluster.program = find_program()
             for name in cluster.names:
                 cluster.kill(name)
                 cluster.start(name)
             take_samples("after the upgrade")
             cluster.run("cluster", "raise-level", "--yes")
-            take_samples("at level 15")
-            expect("segments before the site opts in", minio.names("backups", "id/log/"), [])
-            cluster.run("cluster", "settings", "--set", "log_archive=1")
+            take_samples("at the new feature level")
             site.wait_archived()
             with cluster.killed_leader():
                 take_samples("after a failover")
@@ -196,7 +194,7 @@ def digests(processes: Processes, minio: Minio) -> None:
         compare("from the nearest backup")
         for mark in marks:
             minio.request("DELETE", f"/backups/{mark}")
-        compare("from the backup of 0.4")
+        compare("from the backup of the last release")
 
 
 def outage(processes: Processes, minio: Minio) -> None:

@@ -27,6 +27,8 @@ PEOPLE = 8
 GROUPS = ["amber", "blue"]
 STEPS = 50
 FAILURE_RATE = 0.04
+# These apps hide nobody, so a search without a result must be true too.
+CLOSED = ("confirmed", "no_account_found", "manual_step")
 ROLES = [{"value": "editor"}]
 
 
@@ -230,7 +232,7 @@ class Trial:
         """Returns the apps that have confirmed."""
         _, output = self.sender.attempt(*command, person.login, "--wait", "--timeout", "1s", "--output", "json")
         receipt, _ = json.JSONDecoder().raw_decode(output)
-        confirmed = [line["app"] for line in receipt.get("receipt", []) if line["confirmed"]]
+        confirmed = [line["app"] for line in receipt.get("receipt", []) if line["status"] in CLOSED]
         for name in confirmed:
             if any(address(user) == person.mail for user in self.apps[name].active_users()):
                 raise AssertionError(f"{name} has confirmed, but {person.login} is active: {self.describe(name)}")

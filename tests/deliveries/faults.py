@@ -115,7 +115,7 @@ def one_refused_object(sender: Sender, proxy: Proxy) -> None:
 
 def secrets_stay_secret(sender: Sender) -> None:
     backup = sender.folder / "plain.backup"
-    sender.run("backup", str(backup))
+    sender.run("backup", str(backup), "--unencrypted")
     files = [backup, *(it for it in sender.cluster.directory.rglob("*") if it.is_file())]
     expect("servers write logs", any(b"cannot deliver to crashes" in it.read_bytes() for it in files), True)
     texts = [sender.run("changes", "--since", "0"), sender.run("lookup", "crashes"), str(sender.status("crashes"))]

@@ -25,6 +25,7 @@ USERS = 6
 STEPS = 40
 # Every user is in the first group, and may be in the second.
 STAFF, ADMINS = "staff", "admins"
+STATUSES = {"confirmed": "confirmed", "no_account_found": "none found", "manual_step": "none found"}
 
 
 class Trick(Enum):
@@ -222,7 +223,7 @@ class Trial:
         receipt, _ = json.JSONDecoder().raw_decode(self.sender.attempt(*command)[1])
         for line in receipt["receipt"]:
             app = self.apps[line["app"]]
-            status = "none found" if line.get("no_account_found") else "confirmed" if line["confirmed"] else "open"
+            status = STATUSES.get(line["status"], "open")
             active = app.active_accounts(user.number)
             if not user.is_enabled:
                 self.lines[status] += 1
@@ -230,7 +231,7 @@ class Trial:
                 is_known = user.number in app.conflicts or any(account["id"] not in app.local for account in active)
                 if active and (status == "confirmed" or (status == "none found" and is_known)):
                     self.fail(line["app"], f"{user} is {status}, but active: {active}")
-            elif line["confirmed"] and not user.is_admin and user.number in app.active_admins():
+            elif status != "open" and not user.is_admin and user.number in app.active_admins():
                 self.fail(line["app"], f"{user} is confirmed, but still in the group")
         for name, app in self.apps.items():
             if app.harm:

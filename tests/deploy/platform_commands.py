@@ -39,8 +39,8 @@ class Site:
         initial = [f"{name}=127.0.0.1:{self.ports[name][1]},127.0.0.1:{self.ports[name][0]}" for name in INITIAL]
         for name, (client, peer, http) in self.ports.items():
             settings: dict[str, object] = {"name": name, "data_dir": "data", "initial_servers": initial}
-            settings |= {"timing": "busy", "join_if_unlisted": True, "fallback.defaults": True, "fallback.url": URL}
-            settings |= {"http_listen": f"127.0.0.1:{http}", "http_public": True}
+            settings |= {"timing": "busy", "join_if_unlisted": True, "fallback.url": URL}
+            settings |= {"http_listen": f"127.0.0.1:{http}"}
             settings |= {f"client_{key}": f"127.0.0.1:{client}" for key in ("listen", "address")}
             settings |= {f"peer_{key}": f"127.0.0.1:{peer}" for key in ("listen", "address")}
             settings |= {"tls.ca": "ca.crt", "tls.cert": f"{name}.crt", "tls.key": f"{name}.key"}

@@ -21,7 +21,7 @@ from testkit.checks import expect, report
 
 # Oldest and newest version of Kubernetes whose schemas are checked.
 VERSIONS = ("1.27", "1.37")
-URL = {"url": "https://id.example.org"}
+URL: dict[str, Any] = {"url": "https://id.example.org", "trustedProxies": ["10.244.0.0/16"]}
 BUCKET = {"bucket": "https://s3.example.org/backups/quorid", "accessKey": "ID", "existingSecret": "bucket"}
 FILE = 'managed_by = "git"\r\n  # {{ "Größe" }}: $(HOME)\n'
 EVERYTHING = {
@@ -32,7 +32,7 @@ EVERYTHING = {
     "settings": {
         "timing": "wan",
         "cache_bytes": 134217728,
-        "password": {"nist": True},
+        "password": {"length_min": 20},
         "metrics_from": ["10.0.0.1", "::1"],
     },
     "extraEnv": [{"name": "HTTPS_PROXY", "value": "http://proxy:3128"}],
@@ -61,12 +61,13 @@ GATEWAY = {
     **URL,
     "httpRoute": {"enabled": True, "parentRefs": [{"name": "public"}]},
     "backup": {"bucket": BUCKET["bucket"], "role": "web-identity"},
-    "restore": {"from": BUCKET["bucket"], "endSessions": True, "until": "2027-01-04T09:30:00Z"},
+    "restore": {"from": BUCKET["bucket"], "until": "2027-01-04T09:30:00Z"},
 }
 DRILL = {**GATEWAY, "restore": {"from": BUCKET["bucket"], "drill": True}}
 INVALID: list[tuple[dict[str, Any], str]] = [
     ({"url": "http://id.example.org"}, "/url"),
     ({"url": "https://example.org/id"}, "/url"),
+    ({"url": URL["url"]}, "needs trustedProxies"),
     ({"replicas": 2}, "/replicas"),
     ({"replica": 5}, "replica"),
     ({"backup": BUCKET}, "need url"),
@@ -137,8 +138,16 @@ def main() -> None:
     objects = render(EVERYTHING)
     server = only(objects, "StatefulSet")["spec"]["template"]
     variables = {variable["name"]: variable.get("value") for variable in server["spec"]["containers"][0]["env"]}
-    wanted = {"QUORID_CACHE_BYTES": "134217728", "QUORID_PASSWORD_NIST": "true", "QUORID_METRICS_FROM": "10.0.0.1,::1"}
+    wanted = {
+        "QUORID_CACHE_BYTES": "134217728",
+        "QUORID_PASSWORD_LENGTH_MIN": "20",
+        "QUORID_METRICS_FROM": "10.0.0.1,::1",
+    }
     expect("numbers, tables and lists become variables", {name: variables[name] for name in wanted}, wanted)
+    expect("only the given proxies are trusted", variables["QUORID_HTTP_PROXIES"], "10.244.0.0/16")
+    expect("and none by default", "QUORID_HTTP_PROXIES" in str(render({})), False)
+    job = only(objects, "Job")["spec"]["template"]["spec"]["containers"][0]
+    expect("client secrets go to a Secret", "--secret=id-quorid-client-secrets" in job["args"], True)
     expect("the file to apply is unchanged", only(objects, "ConfigMap")["data"]["quorid.toml"], FILE)
     expect(
         "scaling restarts no pod",

@@ -1,8 +1,8 @@
 #!/usr/bin/env -S PYTHONPATH=tests python3
 """Operates the Helm chart on a real Kubernetes cluster, while clients write and log in.
 
-    sudo tests/kubernetes/operations.py [chart] [upgrade]     default: both
-    tests/kubernetes/operations.py --can                      exit code 77 if it cannot run here
+    sudo tests/kubernetes/operations.py
+    tests/kubernetes/operations.py --can     exit code 77 if it cannot run here
 
 lab.sh creates five nodes without a route out. Traefik is the ingress controller, and MinIO the bucket.
 """
@@ -22,14 +22,13 @@ from pathlib import Path
 
 from release import REPOSITORY, Release, lab, run, until
 
-from testkit import TOP, Processes, environment, find_program, load, object_store, oidc_client, programs
+from testkit import Processes, environment, find_program, load, object_store, oidc_client, programs
 from testkit.checks import expect
 
 HERE = Path(__file__).resolve().parent
 HOST = "id.example.org"
 URL = f"https://{HOST}"
 BUCKET = "https://s3.example.org/backups/quorid"
-RELEASED = "c52e359b"
 APPLIED = """managed_by = "git"
 
 [[group]]
@@ -41,45 +40,44 @@ name = "wiki"
 redirect_uris = ["https://wiki.example.org/callback"]
 groups = ["engineers"]
 secret_file = "secrets/wiki"
+
+[[app]]
+name = "notes"
+redirect_uris = ["https://notes.example.org/callback"]
+groups = ["engineers"]
 """
 
 
 def main() -> None:
-    scenarios = sys.argv[1:] or list(SCENARIOS)
     if "LAB" in os.environ:
-        return run_inside(scenarios)
+        return run_inside()
     if os.geteuid() != 0 or not Path("/sys/fs/cgroup/memory").is_dir():
         environment.fail("this needs root, and cgroup v1", code=77)
     programs.install()
     programs.install(HERE / "programs.txt", environment.target() / "programs-kubernetes")
     programs.require("helm", "kubelet", "kube-apiserver", "coredns", "traefik", "minio", "containerd", "runc")
     programs.require("iptables", "busybox", "/usr/lib/cni/ptp", "ldapwhoami")
-    if scenarios == ["--can"]:
+    if sys.argv[1:] == ["--can"]:
         return None
-    if not set(scenarios) <= set(SCENARIOS):
+    if sys.argv[1:]:
         sys.exit(__doc__)
-    images = {"0.5.0": find_program()}
-    if "upgrade" in scenarios:
-        images["0.4.0"] = Path(run(TOP / "compatibility/released.sh", "0.4.0").strip())
-        os.environ["RELEASED_DIR"] = str(images["0.4.0"].parent)
+    program = find_program()
     with tempfile.TemporaryDirectory() as folder:
         os.environ |= {"LAB": f"{folder}/lab", "HOME": folder, "AWS_EC2_METADATA_DISABLED": "true"}
         try:
             run(HERE / "lab.sh", "up")
-            for version, program in images.items():
-                run(HERE / "lab.sh", "image", program, f"{REPOSITORY}:{version}")
-            code = subprocess.call([HERE / "lab.sh", "in", sys.executable, "-B", __file__, *scenarios])
+            run(HERE / "lab.sh", "image", program, f"{REPOSITORY}:0.6.0")
+            code = subprocess.call([HERE / "lab.sh", "in", sys.executable, "-B", __file__])
         finally:
             run(HERE / "lab.sh", "down")
     sys.exit(code)
 
 
-def run_inside(scenarios: list[str]) -> None:
+def run_inside() -> None:
     with Processes(lab()) as processes:
         start_ingress(processes, object_store.Minio(processes))
         try:
-            for name in scenarios:
-                SCENARIOS[name]()
+            chart()
         except BaseException:
             print_diagnosis()
             raise
@@ -180,6 +178,10 @@ def configure(release: Release, clients: load.Load) -> None:
         release.settle()
     expect("it restarted every server", set(before.values()) & set(release.processes().values()), set())
     expect("the file was applied", "wiki" in release.quorid("app", "list"), True)
+    generated = release.secret("quorid-client-secrets")
+    expect("the Secret has the generated client secret", list(generated), ["notes"])
+    log = release.kubectl("logs", "--selector=app.kubernetes.io/name=quorid-configure", "--all-containers", "--tail=-1")
+    expect("the job's log has only the app's name", ["notes" in log, generated["notes"] in log], [True, False])
     authority = lab() / "identity.crt"
     authority.write_text(release.secret("quorid-certificates")["ca.crt"])
     bind = ["env", f"LDAPTLS_CACERT={authority}", "ldapwhoami", "-x", "-H", "ldaps://quorid-ldap.identity.svc"]
@@ -259,6 +261,7 @@ def scale(release: Release, clients: load.Load) -> None:
         release.helm("upgrade")
         release.settle(5)
     release.values["replicas"] = 3
+    certificate = release.secret("quorid-certificates")["quorid-4.crt"]
     refused = ""
     try:
         release.helm("upgrade", "--set=settings.language=de")
@@ -270,6 +273,7 @@ def scale(release: Release, clients: load.Load) -> None:
         release.settle()
     expect("the first three servers kept running", release.processes(), before)
     until(lambda: len(release.get("pvc")["items"]) == 3, "the volumes of removed servers are deleted")
+    until(lambda: release.secret("quorid-certificates")["quorid-4.crt"] != certificate, "a valid certificate")
 
 
 def await_archive(release: Release) -> str:
@@ -320,61 +324,6 @@ def restore(lost: Release, backup_key: str, clients: load.Load) -> None:
     until(lambda: "backup key is outdated" in release.kubectl("logs", "deploy/quorid-operator"), "a note about the key")
     run("kubectl", "delete", "namespace", release.namespace)
 
-
-def upgrade() -> None:
-    """Upgrades the plain manifests of 0.4, and then hands the installation over to Helm."""
-    release = Release("quorid")
-    old = lab() / "0.4"
-    old.mkdir()
-    run(
-        "sh", "-c", f"git -C {TOP} archive {RELEASED} deploy/kubernetes docs/operations/kubernetes.md | tar -x -C {old}"
-    )
-    page = (old / "docs/operations/kubernetes.md").read_text().partition("## Certificates")[2].partition("## Start")[0]
-    commands = [line for line in page.splitlines() if line.startswith("    ") and "create namespace" not in line]
-    run("sh", "-ec", "\n".join([f"cd {old}", "PATH=$RELEASED_DIR:$PATH", *commands]))
-    # The manual of 0.4 recommends the hook for restarts without failed requests.
-    apply_plain(release, old / "deploy/kubernetes", {"lifecycle": {"preStop": {"sleep": {"seconds": 5}}}})
-    release.settle()
-    release.quorid("sso", "init", URL)
-    tls = ssl.create_default_context(cafile=old / "certs/ca.crt")
-    target = load.Target(("quorid-clients.quorid.svc", 7400), tls, HOST, *load.prepare(release.quorid))
-    members, claims = release.members(), volumes(release)
-    with load.Load(target) as clients:
-        with clients.during("rolling upgrade from 0.4"):
-            apply_plain(release, TOP / "deploy/kubernetes", {})
-            release.settle()
-            release.kubectl("rollout", "status", "deploy/quorid-operator")
-            release.quorid("cluster", "raise-level", "--yes")
-        images = {pod["spec"]["containers"][0]["image"] for pod in release.servers().values()}
-        expect("all servers run the new version", images, {f"{REPOSITORY}:0.5.0"})
-        with clients.during("Helm takes over, and the operator gets the CA key"):
-            release.values |= {"url": URL, "email": {"host": "mail.example.org:587", "from": "id@example.org"}}
-            release.helm("install", "--take-ownership", "--force-conflicts", "--timeout=10m")
-            release.settle()
-            patch = {"stringData": {"ca.key": (old / "certs/ca.key").read_text()}}
-            release.kubectl("patch", "secret", "quorid-operator", "--patch", json.dumps(patch))
-            until(lambda: "quorid-4.crt" in release.secret("quorid-certificates"), "new certificates")
-    expect("members and volumes are the same", (release.members(), volumes(release)), (members, claims))
-    clients.check_kept(release.quorid)
-    release.check_doctor()
-
-
-def volumes(release: Release) -> list[str]:
-    return [claim["spec"]["volumeName"] for claim in release.get("pvc")["items"]]
-
-
-def apply_plain(release: Release, manifests: Path, container: dict[str, object]) -> None:
-    """Applies the manifests with a site's own patch, as an overlay."""
-    container = {"name": "quorid", "env": [{"name": "QUORID_TIMING", "value": "busy"}], **container}
-    patch = {"apiVersion": "apps/v1", "kind": "StatefulSet", "metadata": {"name": "quorid", "namespace": "quorid"}}
-    patch["spec"] = {"template": {"spec": {"containers": [container]}}}
-    with tempfile.TemporaryDirectory(dir=lab()) as overlay:
-        content = {"resources": [os.path.relpath(manifests, overlay)], "patches": [{"patch": json.dumps(patch)}]}
-        (Path(overlay) / "kustomization.yaml").write_text(json.dumps(content))
-        release.kubectl("apply", "--kustomize", overlay)
-
-
-SCENARIOS = {"chart": chart, "upgrade": upgrade}
 
 if __name__ == "__main__":
     main()

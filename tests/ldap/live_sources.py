@@ -109,6 +109,7 @@ def set_up(site: Site) -> None:
         site.cluster.run("create", name, "Local User")
         site.set_password(name)
     site.cluster.run("group", "create", "admins", "--set", "role=operator", "--member", "root-admin")
+    site.cluster.run("mfa", "waive", "--roles")
 
     site.configure("add", "corp", source.url, password="wrong", code=1, says="password is wrong")
     site.configure("add", "corp", source.url, DEAD_REPLICA, code=1, says=DEAD_REPLICA)

@@ -112,6 +112,7 @@ def lifecycle(migration: Migration) -> None:
     source.hire("jsmith", "mail: jsmith@corp.example")
     source.add_group("payroll", "jsmith")
     migration.run(code=7, says="has a different id")
+    expect("the leaver is locked out", migration.can_log_in("jsmith"), False)
     expect("the leaver does not get his successor's groups", "payroll" in migration.groups("jsmith"), False)
     migration.run("--delete", code=7, says="1 deleted")
     migration.cluster.run("purge", "jsmith", "--yes")

@@ -165,7 +165,7 @@ def presets(site: Site) -> None:
     expect("the warning's advice keeps both", sorted(sent[f"{prefix}/Role"]), [role, second_role])
     for name, attribute in [("github", "emails"), ("sentry", "email")]:
         for tenant in ("mistyped", "example"):
-            added = site.cluster.run_json("app", "add", name, "--preset", name, "--tenant", tenant)
+            added = site.cluster.run_json("app", "add", name, "--everybody", "--preset", name, "--tenant", tenant)
         expect("another tenant replaces the consumer", ["example" in it for it in added["redirect_uris"]], [True])
         sent = site.cluster.run_json("app", "preview", name, "ana")["assertion"]
         expect(f"{name} gets the address", sent[attribute], ["ana@example.org"])
@@ -173,6 +173,7 @@ def presets(site: Site) -> None:
 
 def console(site: Site) -> None:
     site.run("group", "create", "operators", "--set", "role=operator", "--member", "eve")
+    site.run("mfa", "waive", "--roles")
     eve = site.browser("eve")
     eve.open(f"{site.cluster.issuer}/console/apps/new?protocol=saml")
     metadata = (site.folder / "crm.xml").read_text(encoding="utf-16").replace("urn:example:crm", "urn:example:hr")

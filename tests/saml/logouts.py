@@ -88,6 +88,15 @@ def test(site: Site) -> None:
     arrival = ana.follow_until(mail.url, ana.filled("seal"))
     expect("a logout by OpenID Connect tells SAML apps", bool(arrival and "SAMLRequest=" in arrival.url), True)
 
+    ana = site.browser("ana")
+    mail.log_in(ana)
+    ana.open(f"{site.cluster.issuer}/console/account")
+    seal = {"seal": ana.page.form("seal").fields["seal"]}
+    logout = Navigation(f"{site.cluster.issuer}/console/logout", "POST", urlencode(seal), ana.page, is_form=True)
+    arrival = ana.follow_until(mail.url, logout)
+    expect("a logout in the console tells them too", bool(arrival and "SAMLRequest=" in arrival.url), True)
+
+    test_signed_requests(site)
     test_partial_logouts(site, mail, chat)
     test_post_binding(site)
     if Mellon.MODULE.exists():
@@ -115,12 +124,35 @@ def test_requests_that_end_nothing(site: Site, mail: Signing, chat: Signing) -> 
             f"a request with {what} ends no session", (ana.open(request).status, has_session(site, ana)), (status, True)
         )
     unsigned = url.split("&Signature=")[0]
-    site.browser().follow_until(mail.url, Navigation(unsigned))
+    answer = site.browser().follow_until(mail.url, Navigation(unsigned))
+    assert answer, "the app gets no response"
+    response = OneLogin_Saml2_Utils.decode_base64_and_inflate(
+        dict(parse_qsl(urlsplit(answer.url).query))["SAMLResponse"]
+    )
+    codes = [code.get("Value").split(":")[-1] for code in validate(response, "protocol").iterfind(".//{*}StatusCode")]
+    expect("the app learns that the session goes on", codes, ["Requester", "RequestDenied"])
     ana.open(f"{unsigned}&seal=guess")
     expect("nor does it in another browser, or with a guessed confirmation", has_session(site, ana), True)
     ana.open(unsigned)
     ana.follow_until(chat.url, ana.filled("seal"))
     expect("the user can confirm it", has_session(site, ana), False)
+
+
+def test_signed_requests(site: Site) -> None:
+    """Each request comes without the session's cookie, so only its signature can end the session."""
+    app = Signing(site, "desk")
+    endpoint = app.settings["idp"]["singleLogoutService"]
+    for algorithm, path in [("sha512", "/saml/slo"), ("sha384", "/saml/slo"), ("sha256", "/saml/sso")]:
+        app.settings["security"]["signatureAlgorithm"] = f"http://www.w3.org/2001/04/xmldsig-more#rsa-{algorithm}"
+        endpoint["url"] = site.cluster.issuer + path
+        ana = site.browser("ana")
+        app.log_in(ana)
+        url = app.logout_url()
+        elsewhere = url.replace(path, "/saml/sso" if path == "/saml/slo" else "/saml/slo", 1)
+        rejected = site.browser().open(elsewhere).status
+        expect("a request for another URL is rejected", (rejected, has_session(site, ana)), (400, True))
+        app.receive(site.browser(), url)
+        expect(f"a request with RSA-{algorithm.upper()} at {path} ends the session", has_session(site, ana), False)
 
 
 def is_partial(library: Any) -> bool:

@@ -54,7 +54,7 @@ def test(site: Site, crm: PythonSaml) -> None:
     query = {"client_id": "crm", "response_type": "code", "scope": "openid"}
     ana.open(f"{issuer}/oauth2/authorize?{urlencode(query)}")
     expect_page("a SAML app gets no code", ana, 400, "client id")
-    site.run("app", "add", "wiki", "--redirect-uri", "https://wiki.example.org/callback")
+    site.run("app", "add", "wiki", "--everybody", "--redirect-uri", "https://wiki.example.org/callback")
     ana.open(f"{issuer}/saml/start?app=wiki")
     expect_page("nor another app an assertion", ana, 400, "")
     site.run("app", "remove", "wiki")

@@ -111,9 +111,9 @@ def large_metadata(site: Site, lab: Lab) -> None:
         file.write_text(metadata.replace("<md:SPSSODescriptor", f"{ROLE.format(claims=claims)}<md:SPSSODescriptor"))
 
     write(1024)
-    refused = site.attempt("app", "add", "fs", "--metadata", str(file))
+    refused = site.attempt("app", "add", "fs", "--everybody", "--metadata", str(file))
     expect("huge metadata is refused with the limit", (refused.returncode, "1024 KiB" in refused.stderr), (2, True))
     write(80)
-    added = site.cluster.run_json("app", "add", "fs", "--metadata", str(file))
+    added = site.cluster.run_json("app", "add", "fs", "--everybody", "--metadata", str(file))
     found = file.stat().st_size > 80 * 1024, added["redirect_uris"]
     expect("indented metadata as large as that of AD FS is read", found, (True, [f"{lab.url}/acs"]))

@@ -114,7 +114,7 @@ class Shibboleth(App):
     def add(self, metadata: Path) -> str:
         if not self.has_scope:
             return super().add(metadata)
-        values = {"create wiki": f"{self.verb} {self.name} --group sales", "wiki.xml": str(metadata)}
+        values = {"create wiki": f"{self.verb} {self.name}", "wiki.xml": str(metadata)}
         return self.site.follow("quorid app create wiki --metadata", values)
 
     def begin(self, browser: Browser) -> None:

@@ -6,6 +6,7 @@ import csv
 import http.client
 import itertools
 import json
+import re
 import secrets
 import ssl
 import threading
@@ -15,6 +16,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from testkit import Browser, oidc_client
+from testkit.authenticator_app import AuthenticatorApp
 from testkit.checks import expect, report
 from testkit.processes import wait_for
 
@@ -42,7 +44,8 @@ class Target:
 def prepare(quorid: Callable[..., str]) -> tuple[str, str]:
     """Creates the user `ana`, an app and a SCIM client with the admin command `quorid`. Returns their secrets."""
     quorid("create", "ana", "Ana Lima", "--password-stdin", typed=oidc_client.PASSWORD)
-    app = json.loads(quorid("app", "add", "load", "--redirect-uri", oidc_client.REDIRECT_URI, "--output=json"))
+    app_options = ("--everybody", "--redirect-uri", oidc_client.REDIRECT_URI, "--output=json")
+    app = json.loads(quorid("app", "add", "load", *app_options))
     quorid("service", "create", "writer")
     quorid("group", "create", "writers", "--set", "role=operator")
     quorid("group", "add", "writers", "writer")
@@ -149,10 +152,15 @@ class Load:
 
 
 def create_first_admin(link: str, authority: Path) -> None:
-    """Opens the link for the first admin, and checks that it leads to the console, and only once."""
+    """Opens the link for the first admin, and checks that it leads through MFA to the console, and only once."""
     password = "a long password of the first admin"
     browser = Browser(authority)
     browser.open(link)
     page = browser.submit(login_name="olga", real_name="Olga", again=password, **{"new-password": password})
+    expect("the password alone is not enough", "/console/cluster" in page.text, False)
+    site = page.url.split("/console")[0]
+    key = re.findall(r'data-copy="Key">([^<]+)', browser.open(f"{site}/console/factors/totp").text)[0]
+    browser.submit("code", code=AuthenticatorApp(key).next_code())
+    page = browser.open(f"{site}/console")
     expect("the first admin is logged in", (page.status, "/console/cluster" in page.text), (200, True))
     expect("the link works only once", Browser(authority).open(link).has_form("again"), False)

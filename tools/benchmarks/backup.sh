@@ -70,7 +70,7 @@ creates 30 'beside the backup' &
 busy=$!
 (
     while read -r line; do export "${line?}"; done <cluster/environment
-    timed 'backup, written and checked' "$program" backup a.backup --output json
+    timed 'backup, written and checked' "$program" backup a.backup --unencrypted --output json
 )
 kill -0 "$busy" || echo 'the backup took longer than the creates beside it'
 wait "$busy"

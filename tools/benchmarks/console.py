@@ -70,6 +70,7 @@ def fill(program, said, accounts):
     run("create", "ana", "Ana Lima", "--password-stdin", typed=PASSWORD)
     run("group", "create", "admins", "--set", "role=operator")
     run("group", "add", "admins", "ana")
+    run("mfa", "waive", "--roles")
     people = [account(number) for number in range(accounts)]
     names = [person["login_name"] for person in people]
     run("import", "-", typed=to_csv(people))

@@ -81,6 +81,8 @@ def main() -> None:
 
 
 def add_app(cluster: Cluster, provider: Provider, name: str, *options: str) -> LoginClient:
+    if "--group" not in options:
+        options += ("--everybody",)
     app = cluster.run_json("app", "add", name, "--redirect-uri", REDIRECT_URI, "--signing-algorithm", "ES256", *options)
     return LoginClient(replace(provider, client_id=app["client_id"], client_secret=app["client_secret"]), 0)
 

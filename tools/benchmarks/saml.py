@@ -48,7 +48,7 @@ def main() -> None:
         ProcessPoolExecutor(CLIENTS, get_context("spawn")) as pool,
     ):
         provider, sessions = set_up(cluster), []
-        cluster.run("app", "add", "crm", "--saml-entity", "urn:bench", "--redirect-uri", REDIRECT_URI)
+        cluster.run("app", "add", "crm", "--everybody", "--saml-entity", "urn:bench", "--redirect-uri", REDIRECT_URI)
         for number in range(CLIENTS):
             cluster.run("create", f"person{number}", "Person", "--password-stdin", typed=PASSWORD)
             sessions.append(LoginClient(provider, number).log_in(f"person{number}"))

@@ -71,7 +71,7 @@ def steps(cluster: Cluster, folder: Path) -> list[tuple[str, Callable[[], object
 
     return [
         (f"{LOGINS} logins at once", lambda: at_once(LOGINS, log_in)),
-        ("a backup", lambda: cluster.run("backup", str(folder / "backup"))),
+        ("a backup", lambda: cluster.run("backup", str(folder / "backup"), "--unencrypted")),
         ("5 reads of the group by SCIM at once", lambda: at_once(5, lambda _: ScimClient(cluster).get("/Groups"))),
         ("delete the group of all accounts", lambda: cluster.run("group", "delete", "all")),
         ("restore it", lambda: cluster.run("restore", "group:all")),

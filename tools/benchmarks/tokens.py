@@ -47,7 +47,7 @@ KINDS = ["healthz", "client-credentials", "dpop", "refresh", "introspection", "f
 CONNECTIONS = 32
 GROUPS = ["staff", "engineers", "accounting", "berlin", "on-call"]
 SCOPES = "openid profile email groups"
-APP_OPTIONS = ("--redirect-uri", REDIRECT_URI, "--signing-algorithm", "ES256")
+APP_OPTIONS = ("--redirect-uri", REDIRECT_URI, "--everybody", "--signing-algorithm", "ES256")
 MACHINE_FORM = {"grant_type": "client_credentials", "scope": "billing:read"}
 WARM_UP_S = 1
 # Length of a turn with --keep.
@@ -268,7 +268,7 @@ class Server:
     @cached_property
     def proxy_headers(self) -> Fields:
         """Headers with which a proxy asks about the person, after her login to the app behind it."""
-        self.add("wiki", "--preset", "caddy", "--url", "https://wiki.example.org")
+        self.add("wiki", "--everybody", "--preset", "caddy", "--url", "https://wiki.example.org")
         client = LoginClient(self.provider, 0)
         page = {"X-Forwarded-Proto": "https", "X-Forwarded-Host": "wiki.example.org", "X-Forwarded-Uri": "/"}
         begun = client.send("GET", "/forward-auth?app=wiki", headers=page)

@@ -54,6 +54,7 @@ def fill(cluster, password_file):
     for name in [ADMIN, *VISITORS]:
         cluster.run("modify", name, "--new-password-stdin", typed=PASSWORD)
     cluster.run("group", "create", "Admins", "--set=role=operator", f"--member={ADMIN}")
+    cluster.run("mfa", "waive", "--roles")
     password_file.write_text(PASSWORD)
     login = ["--user=nora.jensen", f"--user-password-file={password_file}"]
     cluster.run("group", "request", "Analytics", "--reason=Quarterly review", *login)

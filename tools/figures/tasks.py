@@ -55,6 +55,7 @@ def fill(cluster: Cluster, password_file: Path) -> None:
     for name, real_name in [("olga", "Olga Berg"), ("ana", "Ana Lima"), ("ben", "Ben Okri")]:
         cluster.run("create", name, real_name, f"--set=mail={name}@example.org", "--password-stdin", typed=PASSWORD)
     cluster.run("group", "create", "admins", "--set=role=operator", "--member=olga")
+    cluster.run("mfa", "waive", "--roles")
     cluster.run("group", "create", "sales", "--member=ben")
     cluster.run("group", "create", "staff", "--member=ana", "--member=group:sales")
     cluster.run("group", "create", "payroll", "--set=owned_by=olga", "--set=takes_requests=true")

@@ -47,6 +47,7 @@ def fill(cluster: Cluster) -> None:
     cluster.run("import", "-", "--format", "csv", typed=text.getvalue())
     cluster.run("create", "olga", "Olga Berg", "--password-stdin", typed=PASSWORD)
     cluster.run("group", "create", "admins", "--set", "role=operator")
+    cluster.run("mfa", "waive", "--roles")
     cluster.run("group", "add", "admins", "olga")
 
 
