@@ -92,18 +92,26 @@ class Month:
         app = AuthenticatorApp(ben.page.locator("[data-copy='Key']").inner_text())
         ben.page.locator("input[name=code]").fill(app.next_code())
         ben.press("Add the app")
+        tokens = self.refresh(self.authorize(ben)["refresh_token"])
+        return app, tokens["refresh_token"]
+
+    def authorize(self, browser):
+        """Logs in to the app `notes` with the browser's session. Returns the token response."""
         query = {
             "client_id": self.notes["client_id"],
             "response_type": "code",
             "scope": "openid",
             "redirect_uri": CALLBACK,
         }
-        cookies = "; ".join(f"{cookie['name']}={cookie['value']}" for cookie in ben.context.cookies())
+        cookies = "; ".join(f"{cookie['name']}={cookie['value']}" for cookie in browser.context.cookies())
         location = self.curl(
             f"/oauth2/authorize?{urllib.parse.urlencode(query)}", f"-b '{cookies}' -w '%{{redirect_url}}'"
         )
         code = re.search(r"code=([^&\s]+)", location)[1]
-        return app, self.token(f"grant_type=authorization_code&code={code}&redirect_uri={CALLBACK}")["refresh_token"]
+        return self.token(f"grant_type=authorization_code&code={code}&redirect_uri={CALLBACK}")
+
+    def refresh(self, refresh_token):
+        return self.token(f"grant_type=refresh_token&refresh_token={refresh_token}")
 
     def curl(self, path, options):
         return self.shell(f"curl -sS {options} 'https://{NAME}{path}'")
@@ -116,7 +124,7 @@ class Month:
         reader = self.reader
         reader.follow("Make backups")
         # What the page leaves to the reader: a copy of the newest backup, and the printed key.
-        backup = self.shell("base64 $(ls -t /var/lib/quorid/backups/* | head -1)")
+        backup = self.shell("base64 $(ls -t /var/lib/quorid/backups/*.backup | head -1)")
         key = re.search(r"AGE-SECRET-KEY-\w+", installed)[0]
         reader.destroy("s1")
 
@@ -129,9 +137,11 @@ class Month:
         report("a new machine has the site after one command")
 
     def check_old_credentials(self, app, refresh_token):
-        self.ana.context.clear_cookies()
-        self.ana.open("")
-        self.ana.click("button", "Log in with a passkey")
+        refreshed = self.refresh(refresh_token)
+        expect(refreshed.get("error") == "invalid_grant", f"a refresh token survives the restore: {refreshed}")
+        for browser in [self.ana, self.operator]:
+            browser.open("")
+            browser.click("button", "Log in with a passkey")
         self.ana.shows("wiki")
         ben = self.reader.browser("ben again")
         ben.log_in("ben", PASSWORD)
@@ -139,9 +149,9 @@ class Month:
             ben.page.locator("input[name=code]").fill(code)
             ben.press("Continue")
             ben.shows(text)
-        expect("access_token" in self.token(f"grant_type=refresh_token&refresh_token={refresh_token}"), "no refresh")
+        expect("access_token" in self.refresh(self.authorize(ben)["refresh_token"]), "no refresh after a new login")
         self.shell("quorid email test you@example.org")
-        report("a passkey, a one-time code, a refresh token and mail work as before")
+        report("the restore revokes all logins; passkeys, one-time codes, client secrets and email work as before")
 
     def mailed_link(self, address, count):
         def links():
