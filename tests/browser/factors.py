@@ -427,9 +427,9 @@ def try_passkey_in_demo(chromium, link, app):
     for label in ["New password", "Confirm password"]:
         page.get_by_label(label, exact=True).fill(PASSWORD)
     VirtualAuthenticator(page, LAPTOP)
+    page.get_by_role("button", name="Set password and log in").click()
+    page.get_by_text("Your account requires multi-factor authentication").wait_for()
     for role, name in [
-        ("button", "Set password and log in"),
-        ("link", "Set up MFA"),
         ("link", "Add a passkey"),
         ("button", "Add the passkey"),
         ("link", "I have saved them"),
