@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import os
 import shutil
-import socket
 from pathlib import Path
 from urllib.parse import urlencode
 from xml.etree import ElementTree
@@ -50,6 +49,8 @@ SSLCertificateKeyFile {key}
 MODULES = ("mpm_event", "authn_core", "authz_core", "include", "ssl")
 # The variables of Apache that each page shows.
 VARIABLES = ("eppn", "subject-id", "persistent-id", "REMOTE_USER")
+# The flags of a listening socket in /proc/net/unix.
+LISTENING = "00010000"
 
 
 def missing_package() -> str | None:
@@ -106,9 +107,10 @@ class Shibboleth(App):
         # Each side needs the metadata of the other, so Shibboleth first runs without that of Quorid.
         with Processes(site.folder) as processes:
             self.start(processes, None)
-            metadata = site.read(f"{self.url}/Shibboleth.sso/Metadata")
+            metadata = site.browser().open(f"{self.url}/Shibboleth.sso/Metadata")
+        expect(f"{name} serves its metadata", metadata.status, 200)
         trusted = self.folder / "quorid.xml"
-        trusted.write_text(self.register(metadata))
+        trusted.write_text(self.register(metadata.text))
         self.start(site.cluster.processes, trusted)
 
     def add(self, metadata: Path) -> str:
@@ -140,8 +142,9 @@ class Shibboleth(App):
         environment = {**os.environ, "SHIBSP_LOGGING": str(SHIPPED / "console.logger")}
 
         def listens() -> bool:
-            with socket.socket(socket.AF_UNIX) as client:
-                return client.connect_ex(str(listener)) == 0
+            # A connection that closes at once can crash shibd, so ask the kernel instead.
+            sockets = (line.split() for line in Path("/proc/net/unix").read_text().splitlines())
+            return any(fields[3] == LISTENING and fields[-1] == str(listener) for fields in sockets)
 
         shibd: list[str | Path] = ["shibd", "-F", "-f", "-c", config, "-p", self.folder / "shibd.pid"]
         processes.start(f"{self.name}-shibd", shibd, environment).wait_for(listens, "its socket")
