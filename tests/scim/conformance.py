@@ -35,7 +35,7 @@ EXPLAINED = {
     **{f"scim2-tester: check_{verb}_attribute[Group][urn:ietf:params:scim:schemas:extension:quorid:2.0:Group:follows_claim]":
         "its group has a role, and so must not follow a claim" for verb in ("add", "replace")},
     **{f"scim2-tester: check_{verb}_attribute[Group][urn:ietf:params:scim:schemas:extension:quorid:2.0:Group:member_rule]":
-        "a random text is no rule" for verb in ("add", "replace")},
+        "its group has attributes that exclude a rule" for verb in ("add", "replace")},
     "scim-sanity: PATCH /Groups/{id} add member": "it adds somebody who does not exist",
 }
 
