@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import contextlib
-import re
 import shutil
 import ssl
 from pathlib import Path
@@ -208,34 +207,26 @@ def from_backup() -> None:
     assert accepts(s1, s1.client_port, Path("lost/.config/quorid/admin.crt"), Path("lost/.config/quorid/admin.key"))
     before = membership(s1)
 
-    def expect_locked_out(state: str, event: str) -> None:
-        for server in (s2, s3):
-            server.log.write_text("")
-            server.launch()
-        # With their data, the two elect a leader, which calls s1.
-        wait_for(lambda: re.search(event, s2.log.read_text() + s3.log.read_text()), f"`{event}` in a log")
-        wait_for(lambda: "was revoked" in s1.log.read_text() and "listening" in s2.log.read_text(), "a rejection")
-        s1.fails(
-            "revoked",
-            "cluster",
-            "add",
-            "s2",
-            "--client-address",
-            f"{s2.host}:{s2.client_port}",
-            "--peer-address",
-            f"{s2.host}:{s2.peer_port}",
-            "--timeout",
-            "5s",
-        )
-        s1.run("account", "create", f"after-{state}")
-        expect(f"old servers with {state} data cannot join, and change no term", membership(s1), before)
-        for server in (s2, s3):
-            server.kill()
+    s2.launch()
+    s3.launch()
+    wait_for(lambda: not s2.is_running() and not s3.is_running(), "the end of the old servers")
+    assert "its certificate was revoked" in s1.log.read_text()
+    reasons = ["error: this server's certificate was revoked" in server.log.read_text() for server in (s2, s3)]
+    expect("old servers with their data stop as revoked", reasons, [True, True])
+    s1.run("account", "create", "after-old-data")
+    expect("they change no term and no member", membership(s1), before)
 
-    expect_locked_out("old", "elected")
     for server in (s2, s3):
         shutil.rmtree(server.data)
-    expect_locked_out("no", "waiting")
+        server.log.write_text("")
+        server.launch()
+    wait_for(lambda: all("waiting" in server.log.read_text() for server in (s2, s3)), "two empty servers")
+    addresses = (f"--client-address={s2.host}:{s2.client_port}", f"--peer-address={s2.host}:{s2.peer_port}")
+    s1.fails("revoked", "cluster", "add", "s2", *addresses, "--timeout=5s")
+    s1.run("account", "create", "after-no-data")
+    expect("old servers without data cannot join, and change no term", membership(s1), before)
+    s2.kill()
+    s3.kill()
 
     new.grow(4)
     s1.recover_admin(old_key)
