@@ -87,7 +87,7 @@ async fn begin(request: &SsoHttpRequest) -> Result<BrowserReply, ServiceError> {
     }
     let (sso, caller) = (service.sso(), &request.caller);
     let url = keys.issuer.url(request.uri.path());
-    let verified = match sso.sessions_to_end(&url, &app, &asked, signature.as_ref())? {
+    let verified = match sso.sessions_to_end(keys, &url, &app, &asked, signature.as_ref())? {
         Ok(sessions) => sessions,
         Err(why) => return reject(&app.login_name, &why),
     };
@@ -117,7 +117,7 @@ async fn begin(request: &SsoHttpRequest) -> Result<BrowserReply, ServiceError> {
         .await?;
     // Without a `SessionIndex`, only the cookie says which session is meant.
     let is_unidentified = asked.sessions.is_empty() && cookie.is_none();
-    logout.is_denied = is_unidentified || sso.names_active_session(&asked)?;
+    logout.is_denied = is_unidentified || sso.names_active_session(keys, &app, &asked)?;
     if logout.is_denied {
         let why = "it is not signed or names no session of this app, and the browser does not \
             have the session";

@@ -2,6 +2,7 @@
 
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use quorid_api::proto::{ChangeSsoRequest, sso_client::SsoClient};
+use quorid_directory::DirectoryLimit;
 
 use super::{
     browser::{SsoTestBrowser, TestBrowserRedirectEnd, between},
@@ -124,4 +125,17 @@ async fn an_app_gets_success_only_if_the_session_that_it_means_has_ended() {
         assert!(!has_session(&testbed, &copy).await);
         assert_eq!(status(testbed.browser().open(&named).await), "Success");
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_index_names_its_session_after_many_newer_logins_to_the_app() {
+    let testbed = start().await;
+    let (mut browser, index) = log_in(&testbed).await;
+    for _ in 0..=DirectoryLimit::Tokens.max() {
+        testbed.pass_s(1);
+        message(browser.open("/saml/start?app=crm").await, "SAMLResponse");
+    }
+    let named = request("/saml/slo", Some(&index));
+    assert_eq!(status(testbed.browser().open(&named).await), "Requester");
+    assert!(has_session(&testbed, &browser).await);
 }

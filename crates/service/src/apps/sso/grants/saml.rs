@@ -190,7 +190,7 @@ impl Sso<'_> {
                 let amr = self.authentication_methods(app, active.token.login, &account);
                 authn_context(amr.contains(&"mfa"))
             }),
-            session: &format!("_{id}"),
+            session: &logout::session_index(sso, app.id, id, user.session),
             authenticated_at_ms: user.logged_in.0,
             issued_at_ms: now_ms,
             session_ends_ms: limit_ms

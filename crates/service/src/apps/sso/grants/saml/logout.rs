@@ -2,7 +2,7 @@
 //!
 //! No server stores a logout in progress. The browser carries it, encrypted, from app to app.
 
-use std::collections::BTreeMap;
+use std::{array, collections::BTreeMap};
 
 use quorid_directory::{
     AccountToken, ObjectId, ObjectSelector, ObjectView as _, SAML_APP_KEY, SAML_ENTITY, SAML_KEY,
@@ -50,6 +50,7 @@ pub struct SamlLogout {
 struct Participant {
     app: String,
     grant: String,
+    session: String,
     /// The `NameID`; `None` for a transient one.
     name: Option<String>,
 }
@@ -101,9 +102,10 @@ impl Sso<'_> {
     /// can be checked. `url` has received the request. The inner error says why a signed request
     /// is rejected.
     ///
-    /// A session is named only by the app's own grant, which ends with it. So a replay ends nothing.
+    /// A replay ends nothing, because the sessions that it names have ended.
     pub fn sessions_to_end(
         self,
+        sso: &CurrentIssuer,
         url: &str,
         app: &SsoApp,
         request: &LogoutRequest,
@@ -128,15 +130,20 @@ impl Sso<'_> {
         if let Err(why) = request.check(url, self.service.clock.now().0) {
             return Ok(Err(why));
         }
-        let named = named_sessions(&self.service.node.read()?, request)?.into_iter();
+        let named = named_sessions(&self.service.node.read()?, sso, app, request)?.into_iter();
         let own = named.filter_map(|(owner, session)| (owner == app.id).then_some(session));
         Ok(Ok(own.collect()))
     }
 
     /// Whether a session that a request names is active, whoever has sent the request.
-    pub fn names_active_session(self, request: &LogoutRequest) -> Result<bool, ServiceError> {
+    pub fn names_active_session(
+        self,
+        sso: &CurrentIssuer,
+        app: &SsoApp,
+        request: &LogoutRequest,
+    ) -> Result<bool, ServiceError> {
         let view = self.service.node.read()?;
-        for (_, session) in named_sessions(&view, request)? {
+        for (_, session) in named_sessions(&view, sso, app, request)? {
             if !session.has_ended(&view, self.service.clock.now())? {
                 return Ok(true);
             }
@@ -195,6 +202,7 @@ impl Sso<'_> {
             logout.apps.push(Participant {
                 app: app_id,
                 grant: id.to_string(),
+                session: session.id.to_string(),
                 name: name.filter(|_| !grant.is_transient),
             });
             if logout.to_json().len() > BYTES_MAX {
@@ -212,16 +220,20 @@ impl Sso<'_> {
         sso: &CurrentIssuer,
         logout: &mut SamlLogout,
     ) -> Result<Option<Signed>, ServiceError> {
-        while let Some(Participant { app, grant, name }) = logout.apps.pop() {
-            let (Some(app), Ok(id)) = (self.saml_app_by_id(&app)?, grant.parse::<TokenId>()) else {
+        while let Some(participant) = logout.apps.pop() {
+            let (Some(app), Ok(id), Ok(session)) = (
+                self.saml_app_by_id(&participant.app)?,
+                participant.grant.parse(),
+                participant.session.parse(),
+            ) else {
                 logout.is_partial = true;
                 continue;
             };
-            let name = match name {
+            let name = match participant.name {
                 Some(name) => (app.saml().format, name),
                 None => (NameFormat::Transient, transient_name(sso, id)),
             };
-            let session = format!("_{id}");
+            let session = session_index(sso, app.id, id, session);
             let content = Content::Request { name, session };
             if let Some(signed) = self.sign_logout(caller, sso, &app, content).await? {
                 return Ok(Some(signed));
@@ -310,18 +322,49 @@ impl Sso<'_> {
     }
 }
 
-/// The stored sessions that a request names, each after the app that got its `SessionIndex`.
+/// The `SessionIndex` of a grant. It names the session too, which can outlast the stored grant.
+pub(super) fn session_index(
+    sso: &CurrentIssuer,
+    app: ObjectId,
+    grant: TokenId,
+    session: TokenId,
+) -> String {
+    format!("_{grant}_{}", mask(sso, app, grant, session))
+}
+
+/// Hides or reveals the id of a session, so that apps cannot use it to correlate their users.
+fn mask(sso: &CurrentIssuer, app: ObjectId, grant: TokenId, session: TokenId) -> TokenId {
+    let key = sso
+        .secret
+        .derive("SessionIndex", format!("{app} {grant}").as_bytes());
+    TokenId::from_bytes(array::from_fn(|at| session.as_bytes()[at] ^ key[at]))
+}
+
+/// The stored sessions that a request of `app` names, each after the app that got its index.
 fn named_sessions(
     view: &ReadView,
+    sso: &CurrentIssuer,
+    app: &SsoApp,
     request: &LogoutRequest,
 ) -> Result<Vec<(ObjectId, AccountToken)>, Fault> {
     let mut sessions = Vec::new();
     for index in &request.sessions {
-        if let Some(id) = index.strip_prefix('_').and_then(|id| id.parse().ok())
-            && let Some(grant) = view.token(&id)?.and_then(|token| token.grant)
-            && let Some(session) = view.token(&grant.session)?
+        let mut ids = index.split('_').skip(1).map_while(|id| id.parse().ok());
+        let Some(id) = ids.next() else {
+            continue;
+        };
+        if let Some(grant) = view.token(&id)?.and_then(|token| token.grant) {
+            let session = view.token(&grant.session)?;
+            sessions.extend(session.map(|session| (grant.app, session)));
+        } else if let Some(masked) = ids.next()
+            && let Some(session) = view.token(&mask(sso, app.id, id, masked))?
         {
-            sessions.push((grant.app, session));
+            // The mask does not authenticate the index. A session keeps one grant of each app.
+            let tokens = view.tokens_of(&session.account)?;
+            let mut grants = tokens.iter().filter_map(|token| token.grant.as_ref());
+            if grants.any(|grant| grant.app == app.id && grant.session == session.id) {
+                sessions.push((app.id, session));
+            }
         }
     }
     Ok(sessions)
