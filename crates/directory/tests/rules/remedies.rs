@@ -133,8 +133,8 @@ fn a_password_only_token_gains_no_role_even_where_mfa_is_not_required() {
     let acts = [OWN, FROM_ADMIN, 14].map(|number| site.acts_as_admin(number));
     assert_eq!(
         acts,
-        [false, true, true],
-        "an admin has created the last two"
+        [false, true, false],
+        "an admin's own password is not enough either"
     );
 }
 

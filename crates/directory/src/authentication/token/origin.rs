@@ -12,7 +12,6 @@ use crate::{
         id::ObjectId,
         object::{AccountBar, DirectoryObject, ObjectKind},
     },
-    permissions::{Role, roles_of},
     providers::links,
     site::settings::DirectorySetting,
 };
@@ -120,8 +119,7 @@ pub(super) fn record_origin<V: StateView>(
             !is_own
                 || session.is_some_and(|session| session.login.is_multi_factor())
                 || has_second_factor(account)
-                || LoginRequirement::SecondFactor.applies_to(view, &account.id)?
-                || roles_of(view, &account.id)?.contains(&Role::Operator),
+                || LoginRequirement::SecondFactor.applies_to(view, &account.id)?,
         );
     } else if token.purpose == TokenPurpose::Grant {
         token.provider = inherited;
