@@ -275,7 +275,7 @@ async fn metrics(State(web): State<Arc<Web>>, request: Request) -> Response {
 }
 
 fn may_read_metrics(remote: &Remote, networks: &[IpNetwork]) -> bool {
-    matches!(remote.holder, Holder::Operator(_))
+    matches!(remote.holder, Holder::Operator(_)) && !remote.is_revoked()
         || networks
             .iter()
             .any(|network| network.contains(remote.address.ip()))
