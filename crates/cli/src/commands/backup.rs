@@ -108,11 +108,15 @@ pub(crate) struct CreateBackupArgs {
     /// appears only once the backup is complete and verified
     #[arg(value_name = "FILE", required = true)]
     file: Option<PathBuf>,
-    /// Encrypt the backup to this age public key; can be repeated [default: the cluster's backup key]
+    // Without this, clap would blame the word after a mistyped subcommand.
+    #[arg(hide = true)]
+    surplus: Vec<String>,
+    /// Encrypt the backup to this age public key; can be repeated [default: the cluster's backup
+    /// key]
     #[arg(long = "recipient", value_name = "AGE1...")]
     recipients: Vec<BackupPublicKey>,
-    /// Write the backup, including all password hashes, without encryption. It cannot restore signing
-    /// keys or authenticator apps
+    /// Write the backup, including all password hashes, without encryption. It cannot restore
+    /// signing keys or authenticator apps
     #[arg(long, conflicts_with = "recipients")]
     unencrypted: bool,
     /// Omit the cluster secret from an encrypted backup. Without this option, the backup fails if
@@ -182,6 +186,10 @@ pub(crate) async fn run(args: CreateBackupArgs, context: &Context) -> CommandRes
     let file = args.file.filter(|file| file != Path::new("-"));
     if let Some(file) = &file {
         reject_bare_word(file)?;
+    }
+    if let Some(word) = args.surplus.first() {
+        let why = format!("unexpected argument `{}`", escape(word));
+        return Err(CommandFailure::usage(why).hint("quorid backup --help"));
     }
     let read = args.read.read(context)?;
     let recipients = if args.recipients.is_empty() && !args.unencrypted {
@@ -286,7 +294,7 @@ fn reject_bare_word(file: &Path) -> CommandResult {
             .hint("quorid backup --help")
     };
     Err(failure.hint(format!(
-        "./{}, to write a backup to a file of that name",
+        "quorid backup ./{}, to write a backup to a file of that name",
         escape(&word)
     )))
 }

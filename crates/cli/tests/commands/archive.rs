@@ -303,6 +303,13 @@ async fn a_subcommand_is_never_the_name_of_a_backup_file() {
         );
         assert!(!site.0.file(name).exists());
     }
+    for (words, why) in [
+        ("verfy a.backup", "`verfy` is not a subcommand"),
+        ("a.backup b.backup", "unexpected argument `b.backup`"),
+    ] {
+        assert!(site.error(&format!("backup {words}")).contains(why));
+        assert!(!site.0.file("a.backup").exists());
+    }
     site.json("backup ./list");
     site.json("backup verify list --identity key.txt");
 }
@@ -315,7 +322,11 @@ async fn a_restore_keeps_later_revocations_and_names_the_users_who_were_disabled
         .map(|label| site.json(&format!("token create script --label {label}"))["token"].take());
     let [leaked, kept] = [&leaked, &kept].map(|token| token.as_str().expect("a token"));
     site.create("ana");
+    site.create("dan");
+    let dans = site.json("token create dan")["token"].take();
     let point = site.create("ben");
+    site.json("disable dan");
+    site.json("delete dan");
     site.json(&format!("token revoke {leaked}"));
     site.json("cluster revoke admin mallory --yes");
     site.json("disable ben");
@@ -327,7 +338,10 @@ async fn a_restore_keeps_later_revocations_and_names_the_users_who_were_disabled
         "restore backups --until {point} --identity key.txt --server-config s1.toml"
     ));
     assert!(output.is_some(), "{notes}");
-    assert!(notes.contains("can log in again: ben, script;"), "{notes}");
+    assert!(
+        notes.contains("can log in again: ben, dan, script;"),
+        "{notes}"
+    );
     site.0.cluster.start(0).await.expect("started");
     site.0.cluster.wait_ready(PATIENCE).await.expect("ready");
     site.error("lookup cleo");
@@ -336,6 +350,14 @@ async fn a_restore_keeps_later_revocations_and_names_the_users_who_were_disabled
         output.status.success()
     };
     assert_eq!([leaked, kept].map(works), [false, true]);
+    let dans = dans.as_str().expect("a token");
+    assert!(
+        !site
+            .0
+            .run_as("dan", dans, &["lookup", "ana"])
+            .status
+            .success()
+    );
     let revoked = site.0.succeed(&words("cluster revoke"));
     assert!(revoked.contains("mallory"), "{revoked}");
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use quorid_directory::{
-    HolderRevocation, ObjectView as _, StateChangeEvent, Time, TokenId, TokenPurpose,
+    HolderRevocation, ObjectKind, ObjectView as _, StateChangeEvent, Time, TokenId, TokenPurpose,
 };
 use quorid_state::{DirectoryStore, ReadView};
 use quorid_storage::Fault;
@@ -43,7 +43,7 @@ impl LaterRevocations {
         Ok(found)
     }
 
-    /// The tokens of a deleted account come back with it, unless they were revoked before that.
+    /// The tokens of a deleted service account come back with it, unless they were revoked before.
     fn add_tokens(&mut self, restored: &ReadView, later: &ReadView) -> Result<(), Fault> {
         let mut revoked = BTreeSet::new();
         later.changes(restored.revision()?, |_, record| {
@@ -62,8 +62,10 @@ impl LaterRevocations {
             })?;
             for token in tokens {
                 if later.token(&token.id)?.is_none()
-                    && (revoked.contains(&token.id) || later.object(&token.account)?.is_some())
                     && let Some(account) = restored.object(&token.account)?
+                    && (account.kind == ObjectKind::Person
+                        || revoked.contains(&token.id)
+                        || later.object(&token.account)?.is_some())
                 {
                     self.tokens.push((token.id, account.name().to_owned()));
                 }
