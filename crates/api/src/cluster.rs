@@ -131,6 +131,12 @@ impl Client {
         })
     }
 
+    /// Returns the status of the leader.
+    pub async fn leader_status(&self) -> Result<ServerStatus, Error> {
+        self.read(Read::Linearizable, GetServerRequest::default())
+            .await
+    }
+
     /// Returns the status of the server at this address, once the server has applied
     /// `min_revision`. With `digest`, the server also computes the digest of its state. Fails at
     /// once if the server cannot be reached.

@@ -129,6 +129,7 @@ pub fn seeds() -> Vec<Vec<u8>> {
         advised_timing: "busy".to_owned(),
         read_lease_ms: 2_000,
         holds_read_lease: true,
+        denies_anonymous_writes: true,
         disk_free_bytes: 1 << 20,
         disk_reserve_bytes: 256 << 20,
         disk_is_low: true,

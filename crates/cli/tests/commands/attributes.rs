@@ -819,6 +819,16 @@ async fn an_import_leaves_out_weak_passwords_and_digests() {
     directory.succeed(&["modify", "mia", "--new-password-file", &short]);
     let refused = directory.refuse(&["modify", "ana", "--new-password-file", &short]);
     assert_eq!(refused, (Some(1), "WEAK_PASSWORD".to_owned()));
+
+    directory.succeed(&["service", "create", "hr"]);
+    directory.succeed(&["group", "create", "managers", "--set", "role=user_manager"]);
+    directory.succeed(&["group", "add", "managers", "hr"]);
+    let token = directory.succeed(&["token", "create", "hr", "--scope", "write"]);
+    let users = directory.write_file("new.csv", "login_name,password\nnina,short\n");
+    let output = directory.run_as("hr", token.trim(), &["import", &users]);
+    let text = String::from_utf8_lossy(&output.stderr);
+    assert!(text.contains("password was left out"), "{text}");
+    assert_eq!(directory.lookup("nina")["has_password"], false);
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -65,6 +65,7 @@ impl Frontend {
             clock_is_wrong: status.clock_is_wrong,
             read_lease_ms: status.read_lease.as_millis() as u64,
             holds_read_lease: status.holds_read_lease,
+            denies_anonymous_writes: !self.shared.access.anonymous_can_write(),
             round_trip_ms: status.round_trip_ms,
             advised_timing: status.advised_timing.map_or("", |it| it.name()).to_owned(),
             disk_free_bytes: status.disk.free_bytes,

@@ -166,7 +166,8 @@ impl AccountImporter {
                 result => return result,
             }
         };
-        if self.may_be_open().await? {
+        // In an open directory, anyone could take over an account without a password.
+        if !self.client.leader_status().await?.denies_anonymous_writes {
             let why = format!("the password is not accepted: {why}");
             return Err(Error::new(ErrorKind::Refused(Reason::WeakPassword), why));
         }
@@ -182,15 +183,6 @@ impl AccountImporter {
             ));
         }
         Ok((effect, fields, account))
-    }
-
-    /// Whether anybody might take over an account without a password. Only admins can find out.
-    async fn may_be_open(&self) -> Result<bool> {
-        match self.client.sso().await.map_err(Error::from) {
-            Ok(sso) => Ok(sso.open_access),
-            Err(error) if error.is_denied() => Ok(true),
-            Err(error) => Err(error),
-        }
     }
 
     async fn write_whole(&self, line: &ParsedAccount) -> Result<AccountImportResult> {
