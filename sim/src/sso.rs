@@ -149,6 +149,7 @@ impl SimSsoWorkload {
             attributes: vec![
                 attribute("redirect_uri", REDIRECT_URI[0]),
                 attribute("public_client", "true"),
+                attribute("open_to", "everybody"),
                 attribute(
                     "logout_notice_address",
                     &format!("http://{APP_HOST}/logout"),

@@ -46,7 +46,8 @@ async def test_operators_see_the_claims_of_a_person_or_the_refusal(cluster: Clus
 def test_a_machine_is_previewed_for_the_api_that_the_resource_names(cluster: Cluster) -> None:
     with quorid.SyncClient(cluster.operator()) as client:
         for name in ("stock", "prices"):
-            client.create_account(name, service=True, attributes={"api_address": f"https://{name}.example.org"})
+            api = {"api_address": f"https://{name}.example.org", "open_to": "everybody"}
+            client.create_account(name, service=True, attributes=api)
         machine = client.create_account("counter", service=True, attributes={"calls_api": ["stock", "prices"]})
         preview = client.preview_claims("counter", "counter", resource="https://prices.example.org")
         claims = json.loads(preview.access_token_json)

@@ -2,7 +2,6 @@
 
 pub mod attribute;
 pub mod batch;
-pub mod edits;
 pub(crate) mod export;
 pub mod groups;
 pub mod keys;

@@ -5,8 +5,8 @@ use std::iter;
 
 use quorid_directory::{
     ApiAccess, AttributeEdit, AttributeNumber, AttributeValue, CommonName, HashChange,
-    LOGOUT_NOTICE_ADDRESS, LoginName, LoginPageAppearance, NewTokenSpec, OauthAppGrant, ObjectId,
-    ObjectKind, ObjectSelector, Operation, Principal, REAL_NAME, REDIRECT_URI, Revision,
+    LOGOUT_NOTICE_ADDRESS, LoginName, LoginPageAppearance, NewTokenSpec, OPEN_TO, OauthAppGrant,
+    ObjectId, ObjectKind, ObjectSelector, Operation, Principal, REAL_NAME, REDIRECT_URI, Revision,
     SsoConfiguration, SsoSigningKey, StoredHash, Time, TokenId, TokenLabel, TokenPurpose,
     TokenScope, TokenSecretDigest, TokenSelector,
 };
@@ -61,6 +61,7 @@ impl RandomSsoCommandGenerator {
                 let attributes = [
                     (REDIRECT_URI, "https://wiki.example.org/callback"),
                     (LOGOUT_NOTICE_ADDRESS, "https://wiki.example.org/logout"),
+                    (OPEN_TO, "everybody"),
                 ];
                 create(APP, ObjectKind::Service, "wiki", &attributes)
             }

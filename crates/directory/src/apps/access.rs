@@ -36,8 +36,10 @@ use crate::{
 
 pub use applicant::{Applicant, Memberships};
 pub use names::{NameCheck, check_name, identifies_by_name};
-pub use opening::{EVERYBODY, GROUPS, OpenTo, open_to};
-pub(crate) use opening::{check_apps_of_deleted, keep_apps_closed, opening_groups};
+pub use opening::{EVERYBODY, GROUPS, OpenTo, is_unrestricted, open_to};
+pub(crate) use opening::{
+    check_apps_of_deleted, keep_apps_closed, keep_edited_app_closed, opening_groups,
+};
 
 /// Stands for a login whose strength is checked later.
 pub const STRONGEST_LOGIN: LoginMethod = LoginMethod::Passkey;

@@ -8,7 +8,10 @@ use crate::{
         name_confirmation::{check_ssh_keys, confirm_rename},
     },
     apps::{
-        access::check_apps_of_deleted, claim::check_former_subject, client, grant::check_new_grant,
+        access::{check_apps_of_deleted, keep_edited_app_closed},
+        claim::check_former_subject,
+        client,
+        grant::check_new_grant,
         sso::logout_notices,
     },
     authentication::{
@@ -665,7 +668,10 @@ pub(crate) fn change<V: StateView>(
     }
     let now = after.changed.time;
     let keeps_sessions = is_another && is_own_session(view, *password_by, &id)?;
-    let loses_address = before.values(MAIL).iter().any(|it| !after.has_address(it));
+    let loses_address = before
+        .values(MAIL)
+        .iter()
+        .any(|email| !after.has_address(email));
     if is_another && !keeps_sessions {
         events.extend(Remedy::PasswordChanged.apply(view, now, &id, None)?);
     } else if !after.may_log_in(now) {
@@ -730,6 +736,7 @@ fn edit<V: StateView>(
     delegation::check_cycle(view, object, &edits)?;
     if let Some(before) = &former_service {
         client::check_change(view, Some(before), object)?;
+        keep_edited_app_closed(view, before, object)?;
     }
     check_former_subject(view, object, &edits)?;
     check_limit(DirectoryLimit::ObjectBytes, object.attribute_bytes())

@@ -130,8 +130,54 @@ fn no_way_of_losing_the_last_group_opens_an_app() {
 }
 
 #[test]
+fn no_edit_of_a_service_opens_it_to_everybody_unless_it_says_so() {
+    let clear = |attribute| {
+        let (attribute, action) = (number(attribute), EditAction::Clear);
+        change(by_login("wiki"), vec![AttributeEdit { attribute, action }])
+    };
+    let wiki = |attributes: &[_]| service(WIKI, "wiki", attributes);
+    let scoped_api = [("api_address", "urn:wiki"), ("api_scope", "read")];
+    for (steps, is_open_at_16) in [
+        (vec![wiki(&[APP])], false),
+        (vec![wiki(&[]), edit("wiki", APP)], false),
+        (vec![wiki(&scoped_api), edit("wiki", APP)], false),
+        (vec![wiki(&scoped_api), clear("api_scope")], false),
+        (
+            vec![wiki(&[APP, ("open_to", "groups")]), clear("open_to")],
+            false,
+        ),
+        (vec![wiki(&[APP, ("open_to", "everybody")])], true),
+    ] {
+        for (level, is_open) in [(15, true), (16, is_open_at_16)] {
+            let mut log = log_at(FeatureLevel(level));
+            run_all(&mut log, steps.clone());
+            let open_to = access::open_to(&log.directory, &object(&log, WIKI));
+            let is_everybody = open_to == Ok(access::OpenTo::Everybody);
+            assert_eq!(is_everybody, is_open, "level {level}: {steps:?}");
+        }
+    }
+}
+
+#[test]
+fn an_app_that_was_open_before_level_16_stays_open_when_it_is_edited() {
+    let mut log = log_at(FeatureLevel(15));
+    run_all(
+        &mut log,
+        [
+            create_with_password(ANA, "ana", "x"),
+            service(WIKI, "wiki", &[APP]),
+            Operation::RaiseLevel {
+                to: FeatureLevel(16),
+            },
+            edit("wiki", ("redirect_uri", "https://wiki.example.org/")),
+        ],
+    );
+    assert!(ana_at_wiki(&log, 0).is_ok());
+}
+
+#[test]
 fn the_history_of_an_app_leads_through_its_closing() {
-    let mut log = site(FeatureLevel::SUPPORTED);
+    let mut log = site(FeatureLevel(15));
     let before = object(&log, WIKI);
     run_all(&mut log, [opens_nothing("staff")]);
     let after = object(&log, WIKI);

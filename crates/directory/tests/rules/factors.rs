@@ -187,6 +187,7 @@ fn create_app() -> Operation {
         edits: vec![
             set("login_name", "gitea"),
             set("redirect_uri", "https://git.example.org/"),
+            set("open_to", "everybody"),
         ],
         verifier: None,
         members: Vec::new(),

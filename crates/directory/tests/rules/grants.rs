@@ -531,6 +531,7 @@ fn create_app(number: u8) -> Operation {
     let mut edits = vec![
         set("login_name", &format!("app{number}")),
         set("redirect_uri", "https://app.example.org/"),
+        set("open_to", "everybody"),
         AttributeEdit {
             attribute: CLIENT_FLOW,
             action: EditAction::Replace(flows.map(|flow| value("client_flow", flow)).into()),

@@ -55,7 +55,11 @@ impl Site {
                 &[("api_address", "urn:billing"), ("api_scope", "read")],
             ),
             service(22, "wiki", &[app, ("calls_api", "billing")]),
-            service(23, "crm", &[app, ("role_filter", "*")]),
+            service(
+                23,
+                "crm",
+                &[app, ("role_filter", "*"), ("open_to", "everybody")],
+            ),
             change(
                 by_group_name("staff"),
                 vec![set("opens_app", "wiki"), set("grants", "billing:read")],

@@ -30,6 +30,7 @@ pub(crate) fn log() -> CommandExecutingTestDirectory {
         edits: vec![
             set("login_name", "gitea"),
             set("redirect_uri", "https://git.example.org/"),
+            set("open_to", "everybody"),
         ],
         verifier: None,
         members: Vec::new(),

@@ -52,6 +52,8 @@ pub struct Client {
     pub restrictions: Vec<String>,
     /// A digest of the flows and policies behind the restrictions. If it changes, they count as new.
     pub rules: String,
+    /// Whether users log in to it.
+    pub has_logins: bool,
     /// Whether it gets tokens for itself.
     pub(super) is_machine: bool,
 }
@@ -112,6 +114,7 @@ impl Client {
             is_disabled: !source.flag("enabled", true),
             restrictions: context.restrictions.clone(),
             rules: context.rules.clone(),
+            has_logins: false,
             is_machine: false,
         };
         client.record.put(TOKEN_FORMAT, KEYCLOAK);
@@ -122,14 +125,14 @@ impl Client {
         client
             .record
             .put_flag(ASKS_CONSENT, source.flag("consentRequired", false));
-        let has_logins = if source.protocol() == SAML {
+        client.has_logins = if source.protocol() == SAML {
             saml::translate(source, &mut client.record);
             // Without its entity id, it would be a client of OAuth.
             !client.record.values(SAML_ENTITY).is_empty()
         } else {
             client.translate_oidc(context, source)
         };
-        addresses::translate(source, has_logins, &mut client.record);
+        addresses::translate(source, client.has_logins, &mut client.record);
         let uses_plain_http = [REDIRECT_URI, REDIRECT_PATTERN]
             .into_iter()
             .flat_map(|attribute| client.record.values(attribute))
@@ -140,7 +143,7 @@ impl Client {
                 .record
                 .note("has redirect URIs without TLS, as in Keycloak");
         }
-        if has_logins {
+        if client.has_logins {
             client.translate_flow(realm, source);
         }
         scopes::translate(context, source, &mut client);
@@ -188,7 +191,8 @@ impl Client {
                         .eq_ignore_ascii_case("false"),
             ),
             (Flow::ClientCredentials, self.is_machine),
-            // A client without a list has the default flows. This one needs an API and `calls_api`, which only an operator sets.
+            // A client without a list has the default flows. This one needs an API and `calls_api`,
+            // which only an operator sets.
             (Flow::TokenExchange, !has_logins && !self.is_machine),
         ];
         let record = &mut self.record;

@@ -98,6 +98,7 @@ impl DemoSsoWebApp {
                         // valid when a later demonstration uses another port.
                         attribute("redirect_uri", format!("{address}/callback")),
                         attribute("app_name", "Demo app".to_owned()),
+                        attribute("open_to", "everybody".to_owned()),
                     ],
                     ..NewAccount::default()
                 })

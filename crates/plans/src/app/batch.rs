@@ -53,7 +53,7 @@ impl Batch {
         }
         Ok(Self {
             plans,
-            restored: planned.restored,
+            restored: planned.restored.into_keys().collect(),
         })
     }
 

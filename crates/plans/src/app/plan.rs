@@ -68,8 +68,8 @@ pub struct Planned {
     pub attributes: BTreeSet<String>,
     /// Ids of the groups that get these names, in lower case.
     pub renamed: BTreeMap<String, String>,
-    /// Names of deleted services that are restored.
-    pub restored: BTreeSet<String>,
+    /// The deleted services that are restored, by name.
+    pub restored: BTreeMap<String, Account>,
 }
 
 /// The changes of the directory that register or change an app.
@@ -203,8 +203,17 @@ impl Plan {
         let redirect_uris = stored.after(&spec, REDIRECT_URI);
         let app = App::parse(&after);
         let kind = app.kind;
-        if !planned.restored.contains(&spec.name) {
-            access::settle(&mut spec, stored, &app, access)?;
+        if let Some(mut account) = planned.restored.get(&spec.name).cloned() {
+            // The app must not return with its former access, only for its entry to be rejected.
+            names.normalize(&mut account.attributes);
+            let restored = Stored {
+                account: &account,
+                mode,
+            };
+            let after = restored.service_after(&spec, &names);
+            access::settle(&mut spec, restored, &after, access)?;
+        } else {
+            access::settle(&mut spec, stored, &after, access)?;
         }
         let hosts = spec.document.as_ref();
         let group_changes = GroupChanges::new(&spec, stored, &app, access, planned, client).await?;
@@ -447,8 +456,8 @@ impl Plan {
         self.present.as_ref().is_some_and(is_client) && !self.changes.is_empty()
     }
 
-    /// Whether creating the app would take over a service account. An interrupted creation leaves an
-    /// account without credentials, groups or attributes of its own, which does not count.
+    /// Whether creating the app would take over a service account. An interrupted creation leaves
+    /// an account without credentials, groups or attributes of its own, which does not count.
     pub async fn adopts_service(&self, client: &Client) -> Result<bool> {
         let Some(account) = self.present.as_ref().filter(|account| !is_client(account)) else {
             return Ok(false);

@@ -10,7 +10,9 @@ mod rules;
 
 use std::{collections::BTreeSet, time::SystemTime};
 
-use quorid_api::{Attribute, Client, Error as ApiError, MemberChanges, MemberName, Reason};
+use quorid_api::{
+    Account, Attribute, Client, Error as ApiError, MemberChanges, MemberName, Reason,
+};
 use quorid_directory::{Schema, provisioning::Protocol};
 
 use self::{entries::Wanted, identities::Identity, leftovers::Leftovers};
@@ -571,16 +573,23 @@ fn planned(
         let all = identities
             .iter()
             .filter(move |identity| identity.kind == kind && identity.difference.action == action);
-        all.map(|identity| (key(&identity.difference.name), identity.id.clone()))
+        all.map(|identity| (key(&identity.difference.name), identity))
+    };
+    let service = |identity: &Identity| Account {
+        id: identity.id.clone(),
+        attributes: identity.attributes.clone(),
+        ..Account::default()
     };
     Planned {
         apis: BTreeSet::new(),
         groups: new("group"),
         providers: new("provider"),
         attributes: site::added_attributes(first),
-        renamed: of(Kind::Group, Action::Change).collect(),
+        renamed: of(Kind::Group, Action::Change)
+            .map(|(name, group)| (name, group.id.clone()))
+            .collect(),
         restored: of(Kind::Service, Action::Restore)
-            .map(|(name, _)| name)
+            .map(|(name, identity)| (name, service(identity)))
             .collect(),
     }
 }

@@ -248,22 +248,22 @@ pub(crate) async fn fill(operator: &Channel) {
 
 /// Adds an app, and a person with an open line for it.
 async fn add_leaver(operator: &Channel) {
-    for (name, kind, attribute, value) in [
-        (
-            "forum",
-            "service",
-            "redirect_uri",
-            "https://forum.example.org/",
-        ),
-        ("left", "person", "disabled", "true"),
+    let app = [
+        ("redirect_uri", "https://forum.example.org/"),
+        ("open_to", "everybody"),
+    ];
+    for (name, kind, attributes) in [
+        ("forum", "service", &app[..]),
+        ("left", "person", &[("disabled", "true")]),
     ] {
         let mut request = person(name, "");
         if let Some(account) = &mut request.account {
             kind.clone_into(&mut account.kind);
-            account.attributes = vec![Attribute {
-                name: attribute.to_owned(),
+            let attributes = attributes.iter().map(|&(name, value)| Attribute {
+                name: name.to_owned(),
                 values: vec![value.to_owned()],
-            }];
+            });
+            account.attributes = attributes.collect();
             if kind == "service" {
                 account.real_name.clear();
             }

@@ -33,6 +33,7 @@ pub(super) fn commands() -> Vec<Command> {
     let app = [
         ("login_name", "portal"),
         ("redirect_uri", "https://portal.example.org/callback"),
+        ("open_to", "everybody"),
         ("calls_api", "billing"),
         ("client_alias", "Portal"),
         ("client_key", CLIENT_KEY),

@@ -1,8 +1,8 @@
 //! `quorid create`: creates an account.
 
 use clap::Args;
-use quorid_api::{AccountName, AttributeEdit, NewAccount};
-use quorid_plans::{app::edits::check_access, names::values};
+use quorid_api::{AccountName, NewAccount};
+use quorid_plans::names::values;
 
 use crate::{
     commands::{
@@ -93,13 +93,6 @@ pub(crate) async fn run(args: CreateAccountArgs, context: &Context) -> CommandRe
             return Err(failure.hint("--set email=ADDRESS"));
         }
         invitation::check_possible(context).await?;
-    }
-    if args.service {
-        let edits: Vec<_> = attributes
-            .iter()
-            .map(|attribute| AttributeEdit::replace(&attribute.name, attribute.values.clone()))
-            .collect();
-        check_access(None, &edits, &context.client).await?;
     }
     let prompt = PasswordPrompt {
         text: &format!(

@@ -3,7 +3,7 @@
 use clap::Args;
 use quorid_api::{Error, Password, PasswordChange, Reason, UpdateAccount};
 use quorid_plans::{
-    app::{edits::check_access, warnings::after_renaming},
+    app::warnings::after_renaming,
     requirement::{Scope, Warnings},
 };
 
@@ -82,7 +82,6 @@ pub(crate) async fn run(args: ModifyAccountArgs, context: &Context) -> CommandRe
     change.edits = edits;
     change.password = password;
     change.etag = args.etag;
-    check_access(Some(&change.account), &change.edits, &context.client).await?;
     let scope = Scope::App(change.account.clone());
     let warnings = Warnings::of_edits(&context.client, &change.edits, scope).await;
     let client = context.client(args.dry_run);

@@ -127,6 +127,23 @@ async fn settings_that_are_rarely_meant_get_a_warning() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_file_with_an_empty_list_does_not_restore_an_open_app() {
+    let directory = CliTestCluster::with_groups().await;
+    let applies = |keys: &str| {
+        let wiki = "name = 'wiki'\nredirect_uris = ['https://wiki.example.org/callback']";
+        let file = format!("managed_by = 'git'\n[[app]]\n{wiki}\n{keys}");
+        let file = directory.write_file("site.toml", &file);
+        directory.run(&["apply", &file]).status.success()
+    };
+    assert!(applies("everybody = true"));
+    directory.printed("app delete wiki");
+    assert!(!applies("groups = []"));
+    assert!(!directory.run(&["app", "show", "wiki"]).status.success());
+    assert!(applies("everybody = false"));
+    assert_eq!(directory.admitted(), [false, false]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn an_empty_list_opens_nothing() {
     let directory = CliTestCluster::with_groups().await;
     let wiki = "[[app]]\nname = 'wiki'\nredirect_uris = ['https://wiki.example.org/callback']";
@@ -138,15 +155,15 @@ async fn an_empty_list_opens_nothing() {
     assert!(!applies(""));
     directory.printed("service create shop");
     let callback = "--set redirect_uri=https://shop.example.org/callback";
-    for command in ["service create other", "modify shop"] {
-        let (_, errors) = directory.errors(&format!("{command} {callback}"));
-        assert!(errors.contains("open_to"), "{command}: {errors}");
-        directory.printed(&format!("{command} {callback} --set open_to=groups"));
-    }
-    for edit in ["--clear open_to", "--remove open_to=groups"] {
-        let (_, errors) = directory.errors(&format!("modify shop {edit}"));
-        assert!(errors.contains("who has access"), "{edit}: {errors}");
-        assert_eq!(directory.object("app show shop")["everybody"], false);
+    for (command, app) in [
+        (&*format!("service create other {callback}"), "other"),
+        (&format!("modify shop {callback}"), "shop"),
+        ("modify shop --clear open_to", "shop"),
+        ("modify shop --remove open_to=groups", "shop"),
+    ] {
+        directory.printed(command);
+        let shown = directory.object(&format!("app show {app}"));
+        assert_eq!(shown["everybody"], false, "{command}");
     }
     for (keys, is_accepted, admitted) in [
         ("groups = []", true, [false, false]),

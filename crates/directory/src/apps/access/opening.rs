@@ -1,12 +1,13 @@
 //! Whether an app or an API is open to everybody, or to its groups.
 //!
-//! **Invariant:** no change of a group opens a service to everybody. The command that takes its last group also
-//! sets `open_to=groups`, which only operators change.
+//! **Invariant:** only `open_to=everybody` opens a service. Any other command that would open it,
+//! such as one that takes its last group or gives it its first redirect URI, also sets
+//! `open_to=groups`, which only operators change.
 
 use std::collections::BTreeSet;
 
 use crate::{
-    apps::app::{is_api, is_app},
+    apps::app::{App, is_api, is_app},
     engine::{
         event::{ObjectChangeKind, StateChangeEvent},
         execute::{ExecutionError, reject},
@@ -76,6 +77,29 @@ pub(crate) fn opening_groups<O: ObjectView>(
         OPENS_APP,
         &AttributeValue::Text(service.to_string()),
     ))
+}
+
+/// Whether a service has no `open_to` and needs no scope, so that only a group that lists it can
+/// restrict it.
+pub fn is_unrestricted(service: &DirectoryObject) -> bool {
+    let app = App::parse(service);
+    app.is_audience() && !app.needs_scope() && service.values(OPEN_TO).is_empty()
+}
+
+/// Sets `open_to=groups` if an edit of the service would otherwise open it to everybody.
+pub(crate) fn keep_edited_app_closed<V: StateView>(
+    view: &V,
+    before: &DirectoryObject,
+    after: &mut DirectoryObject,
+) -> Result<(), V::Error> {
+    if is_unrestricted(after)
+        && !is_unrestricted(before)
+        && view.level()? >= FeatureLevel::SAFE_DEFAULTS
+        && opening_groups(view, &after.id)?.is_empty()
+    {
+        close(after, "");
+    }
+    Ok(())
 }
 
 /// Sets `open_to=groups` at the services that would otherwise be open to everybody after a group has begun or ceased to

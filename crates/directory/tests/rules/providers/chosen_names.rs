@@ -147,7 +147,11 @@ const WIKI: u8 = 8;
 const FORWARD_AUTH: &str = "https://wiki.example.org/.quorid/callback";
 
 fn create_app(log: &mut Log, id: u8, name: &str, attributes: &[(&str, &str)]) {
-    let attributes = [&[("login_name", name)], attributes].concat();
+    let attributes = [
+        &[("login_name", name), ("open_to", "everybody")],
+        attributes,
+    ]
+    .concat();
     let create = Operation::Create {
         id: account_id(id),
         kind: ObjectKind::Service,

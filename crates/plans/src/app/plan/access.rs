@@ -1,65 +1,54 @@
 //! Ensures that only `everybody` opens an app or an API to all users.
 
 use quorid_directory::{
-    access::{GROUPS, OpenTo},
+    DirectoryObject,
+    access::{EVERYBODY, GROUPS, OpenTo, is_unrestricted},
     app::{App, Kind},
 };
 
 use super::{Mode, attributes::Stored};
 use crate::{
     Error, Result,
-    app::{
-        attribute::OPEN_TO,
-        edits::needs_no_grant,
-        groups::AppGroups,
-        spec::CheckedSpec,
-        stored::{to_service, values},
-    },
+    app::{attribute::OPEN_TO, groups::AppGroups, spec::CheckedSpec, stored::to_service},
 };
 
 const FILE_HINT: &str = "everybody = true, or groups = [\"NAME\"], or everybody = false for nobody";
 
-/// Closes an app whose list of groups is empty, and rejects a request that would open an app
-/// without saying so.
+/// States `open_to` where the request implies it, and rejects a request that makes an app without
+/// saying who has access.
 pub(super) fn settle(
     spec: &mut CheckedSpec,
     stored: Stored<'_>,
-    after: &App<'_>,
+    after: &DirectoryObject,
     access: &AppGroups,
 ) -> Result {
-    if !after.is_audience() || spec.everybody || spec.has_groups() {
+    let app = App::parse(after);
+    if !app.is_audience() || spec.has_groups() && !spec.everybody {
         return Ok(());
     }
     let name = &spec.name;
-    let service = to_service(stored.account);
-    let before = App::parse(&service);
+    let before = to_service(stored.account);
     let is_open = access.open_to(stored.account) == OpenTo::Everybody;
-    if spec.groups.is_none() && stored.mode == Mode::Whole && after.kind != Kind::Machine {
+    let has_groups = access.groups_of(&stored.account.id).next().is_some();
+    let starts_closed = is_unrestricted(after) && !is_unrestricted(&before) && !has_groups;
+    let is_stated = spec
+        .requested(OPEN_TO)
+        .is_some_and(|values| !values.is_empty());
+    spec.everybody |= spec.is_legacy_export && spec.groups.is_some() && is_open && !is_stated;
+    if spec.everybody {
+        if starts_closed {
+            spec.set(OPEN_TO, vec![EVERYBODY.to_owned()]);
+        }
+    } else if spec.groups.is_none() && stored.mode == Mode::Whole && app.kind != Kind::Machine {
         let why = "a file with `whole` set must specify who has access";
         return Err(Error::input(why).hint(FILE_HINT));
-    }
-    match spec.requested(OPEN_TO) {
-        // A form has cleared the attribute.
-        Some([]) if !is_open && access.groups_of(&stored.account.id).next().is_none() => {
-            let why = format!("specify who has access to `{name}`: groups, or everyone");
-            return Err(Error::invalid(why));
-        }
-        Some([_, ..]) => return Ok(()),
-        Some([]) | None => {}
-    }
-    if spec.groups.is_some() {
-        if is_open && spec.is_legacy_export {
-            spec.everybody = true;
-        } else if is_open && before.kind != Kind::Machine {
+    } else if spec.groups.is_some() && !is_stated {
+        if is_open && App::parse(&before).kind != Kind::Machine {
             let why = format!("`{name}` is open to everyone, and `groups = []` would close it");
             return Err(Error::input(why).hint(FILE_HINT));
-        } else {
-            spec.set(OPEN_TO, vec![GROUPS.to_owned()]);
         }
-        return Ok(());
-    }
-    let is_stated = !values(stored.account, OPEN_TO).is_empty();
-    if is_open && !is_stated && needs_no_grant(after) && !needs_no_grant(&before) {
+        spec.set(OPEN_TO, vec![GROUPS.to_owned()]);
+    } else if starts_closed {
         let hint = if stored.mode == Mode::Add {
             "--group GROUP, or --everybody"
         } else {

@@ -91,7 +91,7 @@ impl GroupChanges {
         }
         let is_new = after.is_audience()
             && !App::parse(&to_service(stored.account)).is_audience()
-            && !planned.restored.contains(&spec.name);
+            && !planned.restored.contains_key(&spec.name);
         changes.compare_grants(spec, stored, is_new, access, &named);
         Ok(changes)
     }

@@ -3,7 +3,9 @@
 use std::time::UNIX_EPOCH;
 
 use quorid_api::{Client, Password};
-use quorid_directory::{CLIENT_ALIAS, DISABLED, PresentedToken, REDIRECT_URI};
+use quorid_directory::{
+    CLIENT_ALIAS, DISABLED, FeatureLevel, OPEN_TO, PresentedToken, REDIRECT_URI, access::EVERYBODY,
+};
 use quorid_formats::keycloak::{self, Provider, Secret};
 
 use super::{Migration, NAME, baseline::Baseline, matching::Match, values::Wanted};
@@ -83,7 +85,18 @@ impl Migration<'_> {
             name,
             warnings,
         );
-        let object = self.merged(wanted, stored, &last)?;
+        let mut object = self.merged(wanted, stored, &last)?;
+        // Keycloak admits every user of the realm. Later runs leave the access to the admins.
+        if stored.is_none()
+            && source.has_logins
+            && self.options.level >= FeatureLevel::SAFE_DEFAULTS
+        {
+            let open_to = self.directory.schema.by_number(OPEN_TO);
+            object.set(
+                open_to.expect("the attribute is built in"),
+                &[EVERYBODY.to_owned()],
+            )?;
+        }
         // A revocation changes the etag.
         let after: Directory;
         let mut stored = stored;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use quorid_api::{AttributeEdit, Client, GroupName, Read, UpdateGroup};
+use quorid_api::{Attribute, AttributeEdit, Client, GroupName, Read, UpdateGroup};
 
 use crate::{
     Change, Error, Result,
@@ -22,6 +22,8 @@ pub(super) struct Identity {
     pub(super) difference: Difference,
     pub(super) kind: Kind,
     pub(super) id: String,
+    /// The attributes with which a deleted object returns.
+    pub(super) attributes: Vec<Attribute>,
 }
 
 impl Identity {
@@ -102,6 +104,7 @@ pub(super) async fn renamed(
             difference,
             kind: Kind::Group,
             id: stored.id.clone(),
+            attributes: Vec::new(),
         });
         directory.rename_group(&old, new);
     }
@@ -137,10 +140,14 @@ pub(super) async fn restored(
             sources: vec![kind.history(&stored.id)],
             ..Difference::of(Action::Restore, wanted.label, &wanted.object.name)
         };
+        let attributes = stored.attributes.clone().into_iter();
         Some(Identity {
             difference,
             kind: *kind,
             id: stored.id.clone(),
+            attributes: attributes
+                .map(|(name, values)| Attribute { name, values })
+                .collect(),
         })
     });
     Ok(identities.collect())

@@ -11,8 +11,10 @@ use http_body_util::BodyExt as _;
 use hyper::client::conn::http2::SendRequest;
 use quorid_api::proto::{
     Account, Attribute, ChangeSsoRequest, CreateAccountRequest, CreateTokenRequest,
-    groups_client::GroupsClient, sso_client::SsoClient, tokens_client::TokensClient,
+    GetServerRequest, groups_client::GroupsClient, sso_client::SsoClient,
+    tokens_client::TokensClient,
 };
+use quorid_directory::FeatureLevel;
 use quorid_runtime::{
     access::AccessMode,
     seams::{Executor, SystemThreadExecutor},
@@ -27,7 +29,7 @@ use tonic::transport::Channel;
 use super::browser::SsoTestBrowser;
 use crate::{
     rights::{group, join},
-    support::{TestServer, accounts, basic, change_setting},
+    support::{TestServer, accounts, basic, change_setting, cluster},
 };
 
 pub(super) const ISSUER: &str = "https://id.example.org";
@@ -370,16 +372,32 @@ pub(super) async fn create_secret(operator: &Channel, login_name: &str) -> Strin
     secret.expect("created").into_inner().text
 }
 
+/// Creates an account. An app or API without scopes is open to everybody, unless `open_to` is
+/// given.
 pub(super) async fn create(
     operator: &Channel,
     kind: &str,
     login_name: &str,
     attributes: &[(&str, &str)],
 ) {
-    let attributes = attributes.iter().map(|(name, value)| Attribute {
-        name: (*name).to_owned(),
-        values: vec![(*value).to_owned()],
-    });
+    let has = |name| attributes.iter().any(|(given, _)| *given == name);
+    let needs_no_scope = has("redirect_uri") || has("api_address") && !has("api_scope");
+    let mut open = None;
+    if needs_no_scope && !has("open_to") {
+        let status = cluster(operator)
+            .get_server(GetServerRequest::default())
+            .await;
+        if status.expect("a status").get_ref().level >= FeatureLevel::SAFE_DEFAULTS.0 {
+            open = Some(("open_to", "everybody"));
+        }
+    }
+    let attributes = attributes
+        .iter()
+        .chain(&open)
+        .map(|(name, value)| Attribute {
+            name: (*name).to_owned(),
+            values: vec![(*value).to_owned()],
+        });
     let is_person = kind == "person";
     let text = |text: &str| {
         if is_person {
