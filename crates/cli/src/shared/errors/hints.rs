@@ -61,8 +61,8 @@ pub(crate) fn of_refusal(rejected: &Rejected) -> Option<String> {
         Reason::TokenNotFound => "quorid token list",
         Reason::WrongToken => "quorid token create, for a new token",
         Reason::SecondFactorNeeded => {
-            "again with one of the account's tokens as the password (from the web console, or from an admin's \
-             `quorid token create`), or with an admin's --cert and --key; users manage their own MFA methods in the \
+            "again with a token that was created in the web console after an MFA login, or by an admin's \
+             `quorid token create`; or with an admin's --cert and --key; users manage their own MFA methods in the \
              web console"
         }
         Reason::OutOfScope if detail("scope").is_some() => {
