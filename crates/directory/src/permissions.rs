@@ -43,10 +43,11 @@
 //! itself refuses what needs an open directory, and what the last column allows, because
 //! the state does not contain that configuration.
 //!
-//! A client with a token has the rights of the token's account, as far as the token's scope allows. An API token
-//! that a password alone has created carries no role. No token can change
-//! the password of its own account, create other tokens or delete its own account, because the effect would outlive the
-//! token. But a person without a password sets one, and creates tokens, in a session that has just begun.
+//! A client with a token has the rights of the token's account, as far as the token's scope allows.
+//! An API token that a password alone has created carries no role. No token can change the password
+//! of its own account, create other tokens or delete its own account, because the effect would
+//! outlive the token. But a person without a password sets one, and creates tokens, in a session
+//! that has just begun.
 
 mod admins;
 mod by_token;
@@ -252,7 +253,8 @@ pub fn roles_in_use<O: ObjectView>(
     Ok(roles)
 }
 
-/// Whether an account has any role. Every login asks this, so it reads none of the account's groups.
+/// Whether an account has any role. Every login asks this, so it reads none of the account's
+/// groups.
 pub(crate) fn has_role<O: ObjectView>(objects: &O, account: &ObjectId) -> Result<bool, O::Error> {
     let mut groups = Vec::new();
     for role in Role::ALL {

@@ -97,8 +97,8 @@ pub enum Step {
         /// The provider, which may have been deleted.
         provider: ObjectId,
     },
-    /// A provider no longer admits a linked person, which ends their logins and tokens. A bound account
-    /// also loses its SSH keys.
+    /// A provider no longer admits a linked person, which ends their logins and tokens. A bound
+    /// account also loses its SSH keys.
     Revoke(Link),
 }
 

@@ -106,7 +106,8 @@ pub struct SourceRun {
     pub error: String,
     /// One line with the numbers of created, updated and unchanged objects.
     pub summary: String,
-    /// Number of users who lose access or regain a role, which `approved` must reach above the threshold.
+    /// Number of users who lose access or regain a role, which `approved` must reach above the
+    /// threshold.
     pub losses: u32,
     /// Number of rejected records.
     pub rejected: u32,

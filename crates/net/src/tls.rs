@@ -251,8 +251,9 @@ pub struct PeerTlsClientConfig {
 }
 
 impl PeerTlsClientConfig {
-    /// Records it if an authenticated peer has closed a connection because this server's certificate
-    /// is revoked. The log cannot tell it so, because no server replicates to it any more.
+    /// Records it if an authenticated peer has closed a connection because this server's
+    /// certificate is revoked. The log cannot tell it so, because no server replicates to it any
+    /// more.
     pub fn note_failure(&self, config: &Arc<ClientConfig>, error: &std::io::Error) {
         let revoked = rustls::Error::AlertReceived(rustls::AlertDescription::CertificateRevoked);
         if error.get_ref().and_then(|cause| cause.downcast_ref()) == Some(&revoked) {

@@ -199,7 +199,8 @@ impl ScimRequest {
             }
             let has_password = matches!(changes.password, PasswordChange::Set(_));
             let mut changed = self.apply_changes(&reading, of, &object, changes).await;
-            // Nor may a weak password, or an attribute that the client cannot change, keep a leaver in.
+            // Nor may a weak password, or an attribute that the client cannot change, keep a leaver
+            // in.
             if let (Err(refusal), Some(hold), Some(false)) = (&changed, &hold, is_active)
                 && (refusal.status == StatusCode::FORBIDDEN
                     || has_password && refusal.status == StatusCode::BAD_REQUEST)

@@ -121,7 +121,8 @@ impl From<Page> for Reply {
 }
 
 impl Reply {
-    /// A CSV file of which a spreadsheet runs no value as a formula. All records must have the same length.
+    /// A CSV file of which a spreadsheet runs no value as a formula. All records must have the same
+    /// length.
     fn csv(name: &'static str, records: impl IntoIterator<Item = Vec<String>>) -> Self {
         const MEMORY: &str = "a vector accepts records of equal length";
         // Without a byte order mark, Excel does not read the file as UTF-8.

@@ -46,7 +46,8 @@ impl CliTestCluster {
         }
     }
 
-    /// Starts a server without data, which only the others can tell that its certificate is revoked.
+    /// Starts a server without data, which only the others can tell that its certificate is
+    /// revoked.
     async fn is_denied_at_start(&mut self, server: usize) {
         let log = self.cluster.log(server).to_owned();
         fs::write(&log, "").expect("emptied");

@@ -126,8 +126,8 @@ impl Flow {
             .ok_or(FlowRefusal::NotAllowed(self))
     }
 
-    /// Like [`check`](Self::check), at the directory's level. A lower level allows no less, so only a
-    /// refusal has to read it.
+    /// Like [`check`](Self::check), at the directory's level. A lower level allows no less, so only
+    /// a refusal has to read it.
     pub fn check_in<O: ObjectView>(
         self,
         view: &O,

@@ -77,7 +77,8 @@ settings! {
     /// The [`VisibleAttributes`]: the data of other persons that a person without a role sees.
     VisibleAttributes: "visible_attributes", "what users without a role can see about other users, besides names",
         unit: Categories, default: VisibleAttributes::NONE.0, range: 0..=VisibleAttributes::ALL.0, level: PRIVACY;
-    /// Has no effect, and is not [offered](Self::offered). Stored rows, log entries and exports contain it.
+    /// Has no effect, and is not [offered](Self::offered). Stored rows, log entries and exports
+    /// contain it.
     Confirmations: "confirmations", "no longer used",
         unit: Count, default: 0, range: 0..=1, level: PRIVACY;
     /// 1 if every person needs a second factor, otherwise 0.
@@ -261,7 +262,8 @@ impl SettingChange {
         Self::kept_behavior(from, to).chain(archive)
     }
 
-    /// For settings that appear between these levels, the values that equal the behavior without them.
+    /// For settings that appear between these levels, the values that equal the behavior without
+    /// them.
     fn kept_behavior(from: FeatureLevel, to: FeatureLevel) -> impl Iterator<Item = Self> {
         let kept = [
             (

@@ -359,7 +359,8 @@ impl RaftNode {
         Ok((to, reply.outcome))
     }
 
-    /// Checks that all servers support the level `to`. Without one, returns the highest that they do.
+    /// Checks that all servers support the level `to`. Without one, returns the highest that they
+    /// do.
     pub async fn common_level(
         &self,
         to: Option<FeatureLevel>,

@@ -228,7 +228,8 @@ pub struct AppSpec {
     #[arg(skip)]
     #[serde(skip)]
     pub secret: Option<Password>,
-    /// Whether the entry is from an export of version 0.3, which wrote `groups = []` for an open app.
+    /// Whether the entry is from an export of version 0.3, which wrote `groups = []` for an open
+    /// app.
     #[arg(skip)]
     #[serde(skip)]
     pub is_legacy_export: bool,

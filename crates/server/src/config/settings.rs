@@ -346,7 +346,8 @@ settings! {
         /// [default: 64]
         #[arg(long, in_table("password"), value_name = "N")]
         pub queue: Option<usize>,
-        /// Minimum length of every new password, in characters [default: 15, or 8 for users with MFA]
+        /// Minimum length of every new password, in characters [default: 15, or 8 for users with
+        /// MFA]
         #[arg(long, in_table("password"), value_name = "N")]
         pub length_min: Option<usize>,
         /// Networks where many users log in from the same IP address, such as proxies and web apps.

@@ -153,8 +153,8 @@ fn has(whole: &Json, expected: &Json) -> bool {
     }
 }
 
-/// Creates the service account `okta` with the role to manage users. Its password is `open millet`. Returns a token
-/// of the account.
+/// Creates the service account `okta` with the role to manage users. Its password is `open millet`.
+/// Returns a token of the account.
 async fn with_program(servers: &[TestServer]) -> String {
     let channel = servers[0].connect_as_operator().await;
     let program = CreateAccountRequest {

@@ -1,6 +1,7 @@
 //! The objects whose deprovisioning status may have changed in the latest revisions.
 //!
-//! The history has no record of a checklist or of a SCIM target's answer, so this list is in memory.
+//! The history has no record of a checklist or of a SCIM target's answer, so this list is in
+//! memory.
 
 use std::collections::{BTreeSet, VecDeque};
 

@@ -26,7 +26,8 @@ pub(crate) struct SyncArgs {
     /// Change nothing, and print what would be done
     #[arg(long)]
     dry_run: bool,
-    /// Allow up to this many users to lose access beyond the deletion threshold, or to regain a role
+    /// Allow up to this many users to lose access beyond the deletion threshold, or to regain a
+    /// role
     #[arg(long, value_name = "N")]
     approve: Option<u32>,
     /// Let the source take over existing accounts that can already log in

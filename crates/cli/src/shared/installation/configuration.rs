@@ -241,7 +241,8 @@ fn quoted(text: &str) -> String {
     toml::Value::from(text).to_string()
 }
 
-/// Table of the server's configuration file with the cluster's minimum password length, if it has set one.
+/// Table of the server's configuration file with the cluster's minimum password length, if it has
+/// set one.
 fn password_table(shared: &SharedSettings) -> String {
     match shared.password_length_min {
         0 | 8 if !shared.has_password_length_min => String::new(),

@@ -162,7 +162,8 @@ pub(crate) fn continues_session<V: StateView>(
 }
 
 impl<V: StateView> OperationExecution<'_, V> {
-    /// Events that store a new token, and remove the account's expired tokens and those that the new one replaces.
+    /// Events that store a new token, and remove the account's expired tokens and those that the
+    /// new one replaces.
     pub(crate) fn new_token_events(
         &self,
         account: &DirectoryObject,

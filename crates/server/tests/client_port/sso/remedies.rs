@@ -77,7 +77,8 @@ struct Holder {
 }
 
 impl Holder {
-    /// The session begins at the provider if the remedy concerns it. `desk` is the help desk's login.
+    /// The session begins at the provider if the remedy concerns it. `desk` is the help desk's
+    /// login.
     async fn new(site: &Site, remedy: Remedy, setup: Setup, desk: &str) -> Self {
         let name = format!("{remedy:?}-{setup:?}").to_lowercase();
         site.create_person(&name).await;

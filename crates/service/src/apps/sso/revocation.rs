@@ -38,7 +38,8 @@ impl Sso<'_> {
         Ok(())
     }
 
-    /// Like [`log_out`](Self::log_out) for all sessions of the user, whose tokens and links end too.
+    /// Like [`log_out`](Self::log_out) for all sessions of the user, whose tokens and links end
+    /// too.
     pub async fn log_out_everywhere(
         self,
         caller: &Caller,

@@ -12,7 +12,8 @@ use crate::html::{
 
 const NAME: &str = "new-password";
 
-/// Creates the form field in which the visitor enters a new password for this account, or for a new one.
+/// Creates the form field in which the visitor enters a new password for this account, or for a new
+/// one.
 pub(crate) fn field(
     service: &DirectoryService,
     language: Language,

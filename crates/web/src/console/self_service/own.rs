@@ -24,8 +24,8 @@ pub(crate) fn password_set(is_first: bool) -> String {
     Url::Console.done(if is_first { "welcome" } else { "password" })
 }
 
-/// Ends the browser's session, or `everywhere` all sessions and tokens of its user. The browser then
-/// visits its session's SAML apps.
+/// Ends the browser's session, or `everywhere` all sessions and tokens of its user. The browser
+/// then visits its session's SAML apps.
 pub(crate) async fn log_out(
     web: &Web,
     caller: &Caller,

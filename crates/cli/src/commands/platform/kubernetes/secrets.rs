@@ -123,7 +123,8 @@ impl Secrets<'_> {
     }
 
     /// Returns the files that the servers' Secret needs. Pods beyond the replicas get theirs in advance, because the
-    /// kubelet takes a minute to notice a change. Scaling down revokes certificates, so those are reissued.
+    /// kubelet takes a minute to notice a change. Scaling down revokes certificates, so those are
+    /// reissued.
     fn issue_servers(&self, present: &Files, revoked: &[Revocation]) -> CommandResult<Files> {
         let mut issued = Files::new();
         let ca = credentials::read(&self.dir.join(CA_CERT))?;

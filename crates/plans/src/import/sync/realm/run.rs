@@ -25,8 +25,8 @@ use crate::{
 };
 
 impl RealmPlan {
-    /// Disables the users whom Keycloak has disabled, and deletes or disables the missing ones. Then
-    /// it restores those who are back. They stay disabled until [`write`](Self::write).
+    /// Disables the users whom Keycloak has disabled, and deletes or disables the missing ones.
+    /// Then it restores those who are back. They stay disabled until [`write`](Self::write).
     pub async fn restrict<R: Report>(
         &mut self,
         import: &Import,

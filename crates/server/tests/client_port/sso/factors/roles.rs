@@ -13,7 +13,8 @@ use crate::{
     support::{TestServer, cluster, refusal, with_login},
 };
 
-/// Makes ana an admin. Returns a token that she has created with her password, and one from an admin.
+/// Makes ana an admin. Returns a token that she has created with her password, and one from an
+/// admin.
 async fn make_admin(bed: &SsoTestbed) -> [String; 2] {
     let request = || CreateTokenRequest {
         account: "accounts/login:ana".to_owned(),
