@@ -41,7 +41,8 @@ def main():
     demo = subprocess.Popen([arguments.program, "demo", "--output", "json"], stdout=subprocess.PIPE)
     try:
         said = json.loads(demo.stdout.readline())
-        fill(arguments.program, said, arguments.accounts)
+        issuer = "https://" + said["servers"][0]["client_address"]
+        fill(arguments.program, {**os.environ, **said["environment"]}, issuer, arguments.accounts)
         follower = next(it for it in said["servers"] if it["name"] != said["leader"])
         console = Console(follower["client_address"], said["environment"]["QUORID_CA"])
         found = [measure(console, name, path, arguments.requests) for name, path in console.pages()]
@@ -61,9 +62,7 @@ def main():
             print(f"above the goal of {P99_MS} ms and {BYTES // 1000} KB: {it['page']}", file=sys.stderr)
 
 
-def fill(program, said, accounts):
-    environment = {**os.environ, **said["environment"]}
-
+def fill(program, environment, issuer, accounts):
     def run(*command, typed=None):
         subprocess.run([program, *command], env=environment, input=typed, text=True, check=True, stdout=subprocess.DEVNULL)
 
@@ -77,7 +76,7 @@ def fill(program, said, accounts):
     run("group", "create", "all")
     for start in range(0, accounts, 1_000):
         run("group", "add", "all", *names[start : start + 1_000])
-    run("sso", "init", "https://" + said["servers"][0]["client_address"])
+    run("sso", "init", issuer)
     run("app", "create", "wiki", "--redirect-uri", "https://wiki.example.org/callback", "--group=all", "--group=admins")
 
 

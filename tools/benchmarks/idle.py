@@ -34,7 +34,7 @@ def main() -> None:
             Processes(Path(folder)) as processes,
             Cluster(program.resolve(), processes) as cluster,
         ):
-            fill(cluster.program, {"environment": cluster.environment}, 10_000)
+            fill(cluster.program, cluster.environment, cluster.issuer, 10_000)
             leader = cluster.leader()
             follower = next(server for server in cluster.pids if server != leader)
             print(f"\n{program}\n\n| server | wake-ups per second | % of a core |\n| --- | --- | --- |")
