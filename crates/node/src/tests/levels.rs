@@ -130,7 +130,8 @@ async fn a_server_stops_when_the_feature_level_exceeds_its_own() {
     cluster.supports_of(1, FeatureLevel::BASE);
     cluster.start(&[0, 1, 2]).await;
     let (_, leader) = cluster.leader().await;
-    cluster.write(0..5).await;
+    // An empty state has no level of its own.
+    cluster.all_at(cluster.write(0..5).await).await;
     // The test proposes the new feature level without asking all members, as if server 1 had been
     // replaced by an older version after it was asked.
     leader.propose(raise(FeatureLevel::SUPPORTED)).await.ok();
