@@ -91,6 +91,8 @@ pub struct OauthAppGrant {
     pub acr: String,
     /// Whether a SAML app has got a transient `NameID`.
     pub is_transient: bool,
+    /// Whether the `SessionIndex` that a SAML app has got also names the session.
+    pub indexes_session: bool,
 }
 
 impl OauthAppGrant {
@@ -116,6 +118,7 @@ impl OauthAppGrant {
             further_apis: Vec::new(),
             acr: String::new(),
             is_transient: false,
+            indexes_session: false,
         }
     }
 

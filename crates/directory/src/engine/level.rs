@@ -311,6 +311,14 @@ impl Operation {
                 if token
                     .grant
                     .as_ref()
+                    .is_some_and(|grant| grant.indexes_session) =>
+            {
+                FeatureLevel::SAFE_DEFAULTS
+            }
+            Operation::CreateToken { account: _, token }
+                if token
+                    .grant
+                    .as_ref()
                     .is_some_and(|grant| !grant.acr.is_empty() || grant.is_transient) =>
             {
                 FeatureLevel::STEP_UP

@@ -165,7 +165,7 @@ stored_struct! {
 stored_struct! {
     OauthAppGrant as AppGrant {
         app, session, scopes, logged_in as logged_in_ms, previous, state, changed as changed_ms, device, subject,
-        further_apis, acr, is_transient,
+        further_apis, acr, is_transient, indexes_session,
     }
 }
 

@@ -375,6 +375,9 @@ impl RequestFieldHasher {
             if !grant.acr.is_empty() || grant.is_transient {
                 hash.text(&grant.acr).flag(grant.is_transient);
             }
+            if grant.indexes_session {
+                hash.flag(true);
+            }
             hash.text(&grant.scopes).number(grant.logged_in.0)
         });
         let further = grant.iter().flat_map(|grant| &grant.further_apis);

@@ -5,7 +5,7 @@ pub(in crate::apps::sso) mod logout;
 
 use data_encoding::HEXLOWER;
 use quorid_directory::{
-    DirectoryObject, ID_TOKEN_LIFETIME, OauthAppGrant, ObjectSelector, Principal,
+    DirectoryObject, FeatureLevel, ID_TOKEN_LIFETIME, OauthAppGrant, ObjectSelector, Principal,
     SAML_CONSUMER_INDEX, SAML_ENTITY, SAML_KEY, SAML_RELAY_STATE, SAML_SCOPE, SAML_STRICT, SUBJECT,
     Subject, TokenId, is_app, levels::Level,
 };
@@ -139,6 +139,15 @@ impl Sso<'_> {
             user.logged_in,
         );
         grant.is_transient = saml.is_transient && self.has_step_up().map_err(ServiceError::from)?;
+        let directory_level = self.service.node.read().and_then(|view| view.level());
+        grant.indexes_session =
+            directory_level.map_err(ServiceError::from)? >= FeatureLevel::SAFE_DEFAULTS;
+        let session_index = logout::session_index(
+            sso,
+            app.id,
+            id,
+            grant.indexes_session.then_some(user.session),
+        );
         // Nobody gets the secret, so the grant gives no tokens.
         let operation = create_grant(
             account,
@@ -190,7 +199,7 @@ impl Sso<'_> {
                 let amr = self.authentication_methods(app, active.token.login, &account);
                 authn_context(amr.contains(&"mfa"))
             }),
-            session: &logout::session_index(sso, app.id, id, user.session),
+            session: &session_index,
             authenticated_at_ms: user.logged_in.0,
             issued_at_ms: now_ms,
             session_ends_ms: limit_ms

@@ -50,7 +50,8 @@ pub struct SamlLogout {
 struct Participant {
     app: String,
     grant: String,
-    session: String,
+    /// The session, if the app's `SessionIndex` names it.
+    session: Option<String>,
     /// The `NameID`; `None` for a transient one.
     name: Option<String>,
 }
@@ -202,7 +203,7 @@ impl Sso<'_> {
             logout.apps.push(Participant {
                 app: app_id,
                 grant: id.to_string(),
-                session: session.id.to_string(),
+                session: grant.indexes_session.then(|| session.id.to_string()),
                 name: name.filter(|_| !grant.is_transient),
             });
             if logout.to_json().len() > BYTES_MAX {
@@ -224,7 +225,7 @@ impl Sso<'_> {
             let (Some(app), Ok(id), Ok(session)) = (
                 self.saml_app_by_id(&participant.app)?,
                 participant.grant.parse(),
-                participant.session.parse(),
+                participant.session.map(|id| id.parse()).transpose(),
             ) else {
                 logout.is_partial = true;
                 continue;
@@ -322,14 +323,18 @@ impl Sso<'_> {
     }
 }
 
-/// The `SessionIndex` of a grant. It names the session too, which can outlast the stored grant.
+/// The `SessionIndex` of a grant. From feature level 16, it names the session too, which can outlast
+/// the stored grant.
 pub(super) fn session_index(
     sso: &CurrentIssuer,
     app: ObjectId,
     grant: TokenId,
-    session: TokenId,
+    session: Option<TokenId>,
 ) -> String {
-    format!("_{grant}_{}", mask(sso, app, grant, session))
+    match session {
+        Some(session) => format!("_{grant}_{}", mask(sso, app, grant, session)),
+        None => format!("_{grant}"),
+    }
 }
 
 /// Hides or reveals the id of a session, so that apps cannot use it to correlate their users.
