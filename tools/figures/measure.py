@@ -186,7 +186,7 @@ def of_bench(result: Result) -> Figures:
     rates = {what: it["per_second"] for what, it in loads if (it["clients"], it["connections"]) == (64, 4)}
     yield "stale_lookups", beside(rates["lookups, stale, any server"], {"linearizable": rates["lookups, linearizable"]})
     server = next(it for it in result["servers"] if it["leads"])
-    yield "disk_mib", {"value": server["disk_bytes"] / MIB * 100_000 / server["accounts"]}
+    yield "disk_mib", {"value": server["disk_bytes"] / MIB}
     yield "restart_ms", {"value": result["serves_after_kill_of_all_ms"]}
     yield "caught_up_kill_ms", median_and_worst(result["failover_ms"])
     yield "loaded_kill_ms", median_and_worst(result["failover_behind_ms"])

@@ -28,6 +28,8 @@ pub(super) struct StateDatabase {
     pub(super) filters: Mutex<KeyFilters>,
     disk_error: LastDiskError,
     pub(super) damage: DamageReporter,
+    /// Each read view has a clone.
+    pub(super) readers: Arc<()>,
 }
 
 /// The last disk error. It is the cause of all later refusals of `redb`: if `redb` recovers from an error, it refuses
@@ -81,6 +83,7 @@ impl StateDatabase {
             filters: Mutex::default(),
             disk_error,
             damage,
+            readers: Arc::default(),
         })
     }
 

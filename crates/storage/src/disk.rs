@@ -615,7 +615,8 @@ impl Disk for DataDirectory {
             .filter_map(Result::ok)
             .filter(|entry| entry.file_name().as_encoded_bytes().ends_with(b".redb"))
             .filter_map(|entry| entry.metadata().ok())
-            .map(|metadata| metadata.len())
+            // The file is sparse, and its length doubles as it grows.
+            .map(|metadata| metadata.blocks() * 512)
             .sum()
     }
 

@@ -78,6 +78,8 @@ pub struct StateStore {
     damage: DamageReporter,
     /// The open database of the state. Installing a snapshot replaces it.
     database: RwLock<Arc<StateDatabase>>,
+    /// States that snapshots have replaced. They stay open as long as they have readers.
+    replaced: Mutex<Vec<Arc<StateDatabase>>>,
     /// A read view of the current state, which all readers share until the next change.
     view: Mutex<Option<Arc<StateReadView>>>,
     /// Lock for async tasks that will write to the state. They wait for it without blocking their thread.
@@ -170,6 +172,7 @@ impl StateStore {
             options,
             damage,
             database: RwLock::new(Arc::new(database)),
+            replaced: Mutex::default(),
             view: Mutex::new(None),
             writer_lock: Arc::default(),
             checkpoint_lock: Arc::default(),
@@ -374,6 +377,7 @@ impl StateStore {
         PendingCheckpoint { database, position }: PendingCheckpoint,
     ) -> Result<StatePosition, Fault> {
         self.drain(&database)?;
+        self.close_replaced();
         let mut last = self.durable.lock();
         // A snapshot that was installed meanwhile has a later log position, and is on disk too.
         if position.applied > last.applied {
@@ -516,7 +520,15 @@ impl StateStore {
         drop(writing);
         self.forget_view();
         self.durable.lock().clone_from(&durable);
+        self.replaced.lock().push(old);
+        self.close_replaced();
         Ok(durable)
+    }
+
+    /// Closing writes to the disk, so it is not left to the thread of the last reader.
+    fn close_replaced(&self) {
+        let mut replaced = self.replaced.lock();
+        replaced.retain(|old| Arc::strong_count(&old.readers) > 1);
     }
 
     pub(super) fn tables(&self) -> StateTableDefinitions {

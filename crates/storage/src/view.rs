@@ -1,6 +1,9 @@
 //! Read views of the state.
 
-use std::{io, sync::OnceLock};
+use std::{
+    io,
+    sync::{Arc, OnceLock},
+};
 
 use redb::{Database, ReadTransaction, ReadableDatabase as _};
 use sha2::{Digest as _, Sha256};
@@ -28,6 +31,8 @@ pub struct StateReadView {
     opened: Vec<OnceLock<RedbReadTable>>,
     /// Most requests ask for it several times.
     applied: OnceLock<Option<RaftLogPosition>>,
+    /// Keeps a state open that a snapshot has replaced.
+    _reader: Option<Arc<()>>,
 }
 
 impl StateReadView {
@@ -42,7 +47,10 @@ impl StateReadView {
         tables: StateTableDefinitions,
     ) -> Result<Self, Fault> {
         let deferred = database.deferred.lock();
-        Self::with_deferred(database, deferred.map.clone(), tables)
+        Ok(Self {
+            _reader: Some(Arc::clone(&database.readers)),
+            ..Self::with_deferred(database, deferred.map.clone(), tables)?
+        })
     }
 
     pub(super) fn with_deferred(
@@ -58,6 +66,7 @@ impl StateReadView {
             rows_read: RowCounter::default(),
             opened: tables.iter().map(|_| OnceLock::new()).collect(),
             applied: OnceLock::new(),
+            _reader: None,
         })
     }
 

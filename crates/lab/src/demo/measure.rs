@@ -98,6 +98,8 @@ pub(super) async fn run(
     out.note(&format!("creating {accounts} accounts"));
     let count = format!("--count {accounts}");
     let mut runs = vec![bench.load(USUAL_CREATES, &count).await?];
+    // At a fixed size: the other runs add as many accounts as the machine manages.
+    let servers = footprint(&cluster).await?;
     for row @ ((what, _), clients, connections) in ROWS {
         out.note(&format!(
             "{what}, clients: {clients}, connections: {connections}"
@@ -105,7 +107,6 @@ pub(super) async fn run(
         let more = format!("--seconds {SECONDS} --names {accounts}");
         runs.push(bench.load(row, &more).await?);
     }
-    let servers = footprint(&cluster).await?;
     out.note("restarting the servers");
     cluster.stop_all().await?;
     let after_stop = restart(&mut cluster).await?;

@@ -174,6 +174,28 @@ fn damage_in_another_file_is_not_reported_for_the_state() {
 }
 
 #[test]
+fn a_reader_outlasts_the_installation_of_a_snapshot() {
+    let folder = TempDir::new().expect("folder");
+    let store = open(&folder);
+    put(&store, 1);
+    store.checkpoint().expect("a checkpoint");
+    drop(store);
+    // Nothing is cached now, so the reader needs the file.
+    let store = open(&folder);
+    let mut reader = store.snapshot().expect("a snapshot");
+    let empty = store.loader().expect("a loader");
+    let empty = empty.finish(SnapshotTotals::default()).expect("whole");
+    store.install(empty).expect("installed");
+    while reader.next_chunk().expect("the old state").is_some() {}
+    assert!(reader.totals().rows > 0);
+
+    assert_eq!(store.replaced.lock().len(), 1);
+    drop(reader);
+    store.checkpoint().expect("a checkpoint");
+    assert_eq!(store.replaced.lock().len(), 0);
+}
+
+#[test]
 fn opening_the_state_on_a_nearly_full_disk_returns_unused_space() {
     const ROWS_MADE: u64 = 2000;
     const KEPT: u64 = 10;
