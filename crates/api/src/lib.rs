@@ -101,7 +101,7 @@ pub use backup::Backup;
 pub use changes::{ChangesBatch, HistoryOf, Since};
 pub use client::Client;
 pub use config::{ClientConfig, OnDelay};
-pub use connect::{BoxedIo, Connector, Io, TcpConnector};
+pub use connect::{BoxedIo, Connector, Io, TcpConnector, connect_tcp, race_addresses};
 #[allow(deprecated, reason = "for programs that still use these names")]
 pub use deprecated::{TlsFiles, TlsSettings};
 pub use endpoint::Endpoint;

@@ -10,7 +10,7 @@ use std::{
     any::Any,
     future::Future,
     io,
-    net::{IpAddr, SocketAddr},
+    net::{IpAddr, Ipv4Addr, SocketAddr},
     pin::Pin,
     sync::Arc,
     time::{SystemTime, UNIX_EPOCH},
@@ -169,11 +169,7 @@ impl Network for TcpNetwork {
     }
 
     fn connect<'a>(&'a self, address: &'a str) -> BoxFuture<'a, io::Result<BoxedIo>> {
-        Box::pin(async move {
-            let stream = TcpStream::connect(address).await?;
-            stream.set_nodelay(true)?;
-            Ok(Box::new(stream) as BoxedIo)
-        })
+        Box::pin(async move { Ok(Box::new(quorid_api::connect_tcp(address).await?) as BoxedIo) })
     }
 
     fn bind<'a>(
@@ -201,7 +197,13 @@ impl Network for TcpNetwork {
 fn listen(address: SocketAddr) -> io::Result<TcpListener> {
     let socket = match address {
         SocketAddr::V4(_) => TcpSocket::new_v4()?,
-        SocketAddr::V6(_) => TcpSocket::new_v6()?,
+        SocketAddr::V6(_) => match TcpSocket::new_v6() {
+            // `[::]` means all addresses, also on a host without IPv6.
+            Err(_) if address.ip().is_unspecified() => {
+                return listen((Ipv4Addr::UNSPECIFIED, address.port()).into());
+            }
+            socket => socket?,
+        },
     };
     // This option lets a restarted server bind its port while old connections are still in
     // TIME_WAIT.

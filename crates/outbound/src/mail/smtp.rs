@@ -18,6 +18,7 @@ use lettre::{
         response::{Response, Severity},
     },
 };
+use quorid_api::race_addresses;
 use quorid_runtime::{http_client::Client, timeout::AdaptiveTimeout};
 use tokio::{
     sync::Mutex,
@@ -32,6 +33,9 @@ use crate::oauth::{self, TokenSource};
 const MAIL_TIMEOUT: Duration = Duration::from_secs(60);
 /// Time-out for connecting, and for finding out whether a kept connection still works.
 const PATIENCE: Duration = Duration::from_secs(20);
+/// Head start of one of the server's addresses. It is long, because the mail library connects,
+/// negotiates TLS and waits for the greeting in one step.
+const ATTEMPT_DELAY: Duration = Duration::from_secs(2);
 /// Time for which a connection is kept for the next mail.
 const IDLE: Duration = Duration::from_secs(10);
 const KEPT_MAX: usize = 3;
@@ -209,18 +213,19 @@ impl Transport {
     }
 
     async fn connect(&self) -> Result<Connection, MailError> {
-        let allowed = self.http.network().check_egress();
-        allowed.map_err(|error| MailError::Server {
+        let unreachable = |error: std::io::Error| MailError::Server {
             step: Step::Connection,
             status: None,
             text: error.to_string(),
-        })?;
+        };
+        self.http.network().check_egress().map_err(unreachable)?;
         let failed = |error| failure(Step::Connection, &error);
-        let address = (self.host.as_str(), self.port);
-        let tls = self.implicit_tls.clone();
-        let connection =
-            Connection::connect_tokio1(address, Some(PATIENCE), &self.hello, tls, None);
-        let mut connection = connection.await.map_err(failed)?;
+        let connect = |address| {
+            let tls = self.implicit_tls.clone();
+            Connection::connect_tokio1(address, Some(PATIENCE), &self.hello, tls, None)
+        };
+        let raced = race_addresses((self.host.as_str(), self.port), ATTEMPT_DELAY, connect);
+        let mut connection = raced.await.map_err(unreachable)?.map_err(failed)?;
         if let Some(tls) = self.starttls.clone() {
             connection
                 .starttls(tls, &self.hello)

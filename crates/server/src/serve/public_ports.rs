@@ -173,14 +173,8 @@ impl PublicPortTask {
             "acme.http_listen"
         };
         let network = &*self.opener.network;
-        let (listener, address) = match setting {
-            Some(address) => bind(network, key, address).await?,
-            // On Linux, the first accepts IPv4 too. It fails on a host without IPv6.
-            None => match bind(network, key, &format!("[::]:{number}")).await {
-                Ok(bound) => bound,
-                Err(_) => bind(network, key, &format!("0.0.0.0:{number}")).await?,
-            },
-        };
+        let address = setting.clone().unwrap_or_else(|| format!("[::]:{number}"));
+        let (listener, address) = bind(network, key, &address).await?;
         info!(event = "listening", port = name, %address, "listening for browsers on {address}");
         let (phase, phases) = watch::channel(ShutdownPhase::Serving);
         let opener = ClientPortOpener {

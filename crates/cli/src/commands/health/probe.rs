@@ -83,7 +83,7 @@ async fn ask(
         .await?
         .next()
         .ok_or_else(|| io::Error::other("its address has no host"))?;
-    let stream = TcpStream::connect(reachable(address)).await?;
+    let stream = TcpStream::connect(&reachable(address)[..]).await?;
     // Every server's certificate has this DNS name, which contains the server's name, in addition to its host names.
     let name = peer_server_name(&config.own.name);
     let stream = tls
@@ -110,15 +110,15 @@ async fn ask(
     }
 }
 
-/// Address at which a server can be reached from its own machine: loopback, if it listens on all addresses.
-fn reachable(mut address: SocketAddr) -> SocketAddr {
-    if address.ip().is_unspecified() {
-        address.set_ip(match address {
-            SocketAddr::V4(_) => Ipv4Addr::LOCALHOST.into(),
-            SocketAddr::V6(_) => std::net::Ipv6Addr::LOCALHOST.into(),
-        });
+/// Addresses at which a server can be reached from its own machine: loopback, if it listens on all
+/// addresses. A server that listens on `[::]` may be on a host without IPv6.
+fn reachable(address: SocketAddr) -> Vec<SocketAddr> {
+    let ipv4 = (Ipv4Addr::LOCALHOST, address.port()).into();
+    match address {
+        _ if !address.ip().is_unspecified() => vec![address],
+        SocketAddr::V4(_) => vec![ipv4],
+        SocketAddr::V6(_) => vec![(std::net::Ipv6Addr::LOCALHOST, address.port()).into(), ipv4],
     }
-    address
 }
 
 #[cfg(test)]
@@ -133,7 +133,7 @@ mod tests {
             ("10.0.0.1:7400", "10.0.0.1:7400"),
         ] {
             let listens: SocketAddr = listens.parse().expect("an address");
-            assert_eq!(reachable(listens).to_string(), asked);
+            assert_eq!(reachable(listens)[0].to_string(), asked);
         }
     }
 }
