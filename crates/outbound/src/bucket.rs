@@ -1,4 +1,5 @@
-//! Client of an S3 bucket. `rusty-s3` signs the requests and parses the responses.
+//! Client of an S3 bucket. `rusty-s3` signs the requests. Responses are parsed by the local
+//! names of their elements, because providers use different XML namespaces.
 
 mod address;
 mod role;
@@ -19,13 +20,14 @@ use base64::{Engine as _, engine::general_purpose::STANDARD};
 use bytes::Bytes;
 use http::{Request, StatusCode, header};
 use md5::{Digest as _, Md5};
+use percent_encoding::percent_decode_str;
 use quorid_directory::BucketRole;
 use quorid_runtime::{
     http_client::{self, Answer, Session},
     seams::Clock,
 };
 pub use rusty_s3::Credentials;
-use rusty_s3::{Method, actions::ListObjectsV2, signing};
+use rusty_s3::{Method, signing};
 use tokio::{sync::Mutex, task::yield_now, time::sleep};
 
 pub use self::upload::Upload;
@@ -104,6 +106,14 @@ pub struct Client {
     clock: Arc<dyn Clock>,
 }
 
+/// One page of a listing.
+struct Page {
+    /// Key and size of each object.
+    objects: Vec<(String, u64)>,
+    /// The token of the next page.
+    next: Option<String>,
+}
+
 /// A request before it is signed.
 struct Call<'a> {
     method: Method,
@@ -154,12 +164,13 @@ impl Client {
 
     /// Writes, reads and lists a small object. Also deletes it, if the key is allowed to.
     pub async fn test(&self) -> Result<(), Error> {
-        const NAME: &str = "quorid-test";
         const CONTENT: &[u8] = b"Quorid has tried this bucket.\n";
-        self.put(NAME, CONTENT.into()).await?;
-        let is_same = self.range(NAME, 0).await? == CONTENT;
-        let is_listed = !self.list(NAME, "").await?.is_empty();
-        self.delete(NAME).await?;
+        // At some providers, a key that cannot delete cannot overwrite either.
+        let name = format!("quorid-test-{}", self.clock.now().0);
+        self.put(&name, CONTENT.into()).await?;
+        let is_same = self.range(&name, 0).await? == CONTENT;
+        let is_listed = !self.list(&name, "").await?.is_empty();
+        self.delete(&name).await?;
         if is_same && is_listed {
             Ok(())
         } else {
@@ -183,12 +194,10 @@ impl Client {
             ]);
             query.extend((!after.is_empty()).then_some(("start-after", start.as_str())));
             let answer = self.send(Call::new(Method::Get, "").query(&query)).await?;
-            let page = ListObjectsV2::parse_response(&text(answer)?).map_err(|_| Error::Foreign)?;
-            found.extend(page.contents.iter().filter_map(|object| {
-                let name = object.key.strip_prefix(&self.folder)?;
-                Some((name.to_owned(), object.size.unwrap_or_default()))
+            let Page { objects, next } = parse_listing(&text(answer)?).ok_or(Error::Foreign)?;
+            found.extend(objects.into_iter().filter_map(|(key, bytes)| {
+                Some((key.strip_prefix(&self.folder)?.to_owned(), bytes))
             }));
-            let next = page.next_continuation_token.filter(|next| !next.is_empty());
             if next.is_none() || next == token {
                 return Ok(found);
             }
@@ -382,7 +391,15 @@ impl Error {
         matches!(self, Self::Refused { code, .. } if CODES.contains(&code.as_str()))
     }
 
-    fn is_transient(&self) -> bool {
+    /// Whether the object does not exist.
+    #[must_use]
+    pub fn is_missing(&self) -> bool {
+        matches!(self, Self::Refused { code, .. } if code == "NoSuchKey")
+    }
+
+    /// Whether the same request may succeed later.
+    #[must_use]
+    pub fn is_transient(&self) -> bool {
         use http_client::Error::{Connect, Http, TimedOut};
         const CODES: [&str; 5] = [
             "BadDigest",
@@ -437,6 +454,35 @@ fn child_text<'a>(parent: roxmltree::Node<'a, '_>, name: &str) -> Option<&'a str
         .descendants()
         .find(|node| node.tag_name().name() == name)?
         .text()
+}
+
+fn parse_listing(text: &str) -> Option<Page> {
+    let document = roxmltree::Document::parse(text).ok()?;
+    let page = document.root_element();
+    if page.tag_name().name() != "ListBucketResult" {
+        return None;
+    }
+    let is_encoded = child_text(page, "EncodingType") == Some("url");
+    let objects = page
+        .children()
+        .filter(|node| node.tag_name().name() == "Contents")
+        .map(|object| {
+            let mut key = child_text(object, "Key")?.to_owned();
+            if is_encoded {
+                let spaced = key.replace('+', " ");
+                key = percent_decode_str(&spaced).decode_utf8_lossy().into_owned();
+            }
+            Some((key, child_text(object, "Size").unwrap_or("0").parse().ok()?))
+        });
+    let token = child_text(page, "NextContinuationToken").map(str::to_owned);
+    let next = match child_text(page, "IsTruncated") {
+        Some("false") => None,
+        // Without a token, the listing would silently end early.
+        Some(_) => Some(token?),
+        None => token,
+    };
+    let objects = objects.collect::<Option<_>>()?;
+    Some(Page { objects, next })
 }
 
 fn refusal(status: StatusCode, body: &str) -> Error {

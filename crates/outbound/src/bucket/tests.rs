@@ -125,6 +125,29 @@ async fn a_key_without_permission_to_delete_is_no_error() {
 }
 
 #[test]
+fn a_listing_is_read_in_any_namespace_and_never_ends_early() {
+    let parse = |namespace: &str, rest: &str| {
+        let object = "<Contents><Key>id/a+b%2Bc</Key><Size>7</Size></Contents>";
+        let page = parse_listing(&format!(
+            "<ListBucketResult xmlns='{namespace}'>{object}{rest}</ListBucketResult>"
+        ))?;
+        Some((page.objects, page.next))
+    };
+    let page =
+        |key: &str, next: Option<&str>| Some((vec![(key.to_owned(), 7)], next.map(str::to_owned)));
+    let token = "<NextContinuationToken>t</NextContinuationToken>";
+    let amazon = "http://s3.amazonaws.com/doc/2006-03-01/";
+    for namespace in [amazon, "http://doc.s3.amazonaws.com/2006-03-01", ""] {
+        let encoded = format!("<EncodingType>url</EncodingType>{token}");
+        assert_eq!(parse(namespace, &encoded), page("id/a b+c", Some("t")));
+    }
+    let last = format!("<IsTruncated>false</IsTruncated>{token}");
+    assert_eq!(parse(amazon, &last), page("id/a+b%2Bc", None));
+    assert_eq!(parse(amazon, "<IsTruncated>true</IsTruncated>"), None);
+    assert!(parse_listing("<html/>").is_none());
+}
+
+#[test]
 fn a_refusal_has_the_code_and_the_message_on_one_line() {
     let body = "<Error><Code>QuotaExceeded</Code><Message>It is\nfull</Message><StringToSign>x</StringToSign></Error>";
     let error = refusal(StatusCode::FORBIDDEN, body);

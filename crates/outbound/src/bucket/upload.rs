@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use http::header;
-use rusty_s3::{Method, actions::CreateMultipartUpload};
+use rusty_s3::Method;
 
 use super::{Call, Client, Error, child_text, text};
 
@@ -21,12 +21,13 @@ impl Client {
         let answer = self
             .send(Call::new(Method::Post, &key).query(&[("uploads", "")]))
             .await?;
-        let begun =
-            CreateMultipartUpload::parse_response(&text(answer)?).map_err(|_| Error::Foreign)?;
+        let answer = text(answer)?;
+        let begun = roxmltree::Document::parse(&answer).map_err(|_| Error::Foreign)?;
+        let id = child_text(begun.root(), "UploadId").ok_or(Error::Foreign)?;
         Ok(Upload {
             client: self,
             key,
-            id: begun.upload_id().to_owned(),
+            id: id.to_owned(),
             etags: Vec::new(),
         })
     }
