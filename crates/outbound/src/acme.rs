@@ -57,9 +57,13 @@ pub async fn attempt(service: &DirectoryService, http: &Client) {
         transport: Transport::new(http, &acme.settings.root),
         settings: acme.settings.clone(),
         acme,
+        validated_port: None,
     };
     let result = timeout(ATTEMPT_TIMEOUT, attempt.run()).await;
-    match result.unwrap_or(Err(Failure::TimedOut)) {
+    let unvalidated = attempt
+        .validated_port
+        .map(|port| Failure::Unvalidated { port });
+    match result.unwrap_or(Err(unvalidated.unwrap_or(Failure::TimedOut))) {
         Ok(()) | Err(Failure::Superseded) => {}
         Err(failure) => attempt.record(&failure).await,
     }
@@ -73,6 +77,8 @@ struct Attempt<'a> {
     settings: AcmeSettings,
     /// The state after the last stored step.
     acme: Acme,
+    /// The port of the challenge, while the CA is validating it.
+    validated_port: Option<u16>,
 }
 
 impl Attempt<'_> {
@@ -197,6 +203,9 @@ impl Attempt<'_> {
         }
         let mut pause = POLL_MIN;
         loop {
+            if order.state().status != OrderStatus::Pending {
+                self.validated_port = None;
+            }
             match order.state().status {
                 OrderStatus::Pending | OrderStatus::Processing => {}
                 OrderStatus::Ready => {
@@ -220,9 +229,9 @@ impl Attempt<'_> {
         };
         // An earlier leader may have asked already.
         let mut challenges = authorization.challenges.iter();
-        if authorization.status != AuthorizationStatus::Pending
-            || challenges.any(|challenge| challenge.status != ChallengeStatus::Pending)
-        {
+        let asked = challenges.find(|challenge| challenge.status != ChallengeStatus::Pending);
+        self.validated_port = asked.map(|challenge| port_of(&challenge.r#type));
+        if authorization.status != AuthorizationStatus::Pending || asked.is_some() {
             return Ok(());
         }
         // Alternating gets past one blocked port.
@@ -243,6 +252,7 @@ impl Attempt<'_> {
         .await?;
         // Some CAs validate before they respond.
         let port = port_of(&challenge.r#type);
+        self.validated_port = Some(port);
         let validated = challenge.set_ready().await;
         validated.map_err(|error| Failure::of_challenge(error, port))
     }

@@ -79,7 +79,7 @@ pub(crate) struct AcmeOptions {
     /// Accept the CA's terms of service
     #[arg(long)]
     pub(crate) agree_tos: bool,
-    /// Email address at which the CA can contact you, including for expiry warnings; '' for none
+    /// Email address at which the CA can contact you; '' for none
     #[arg(long, value_name = "ADDRESS")]
     pub(crate) email: Option<String>,
     /// Directory URL of the CA [default: Let's Encrypt]

@@ -186,10 +186,15 @@ impl Acme {
         self.order = None;
     }
 
-    /// Makes an order due now, whatever the back-off.
+    /// Makes an order due now, whatever the back-off. One that has failed is replaced.
     pub fn renew_now(&mut self) {
+        if !self.is_interrupted() {
+            self.order = None;
+        }
         self.attempts = AcmeAttempts {
             host: std::mem::take(&mut self.attempts.host),
+            // It chooses the challenge, and the one that has just failed must not come first again.
+            failed_validations: self.attempts.failed_validations,
             ..AcmeAttempts::default()
         };
         if let Some(certificate) = &mut self.certificate {
@@ -238,6 +243,25 @@ mod tests {
             is_outdated: false,
         });
         acme
+    }
+
+    #[test]
+    fn a_renewal_replaces_a_failed_order_and_keeps_a_running_one() {
+        for error in ["", "it timed out"] {
+            let mut acme = Acme::default();
+            acme.begin(HOST, SECRET, Time(0));
+            acme.order = Some(AcmeOrder {
+                url: String::new(),
+                key: Vec::new(),
+                secret: SECRET.to_vec(),
+                key_authorization: String::new(),
+            });
+            acme.attempts.failed_validations = 1;
+            acme.attempts.error = error.to_owned();
+            acme.renew_now();
+            assert_eq!(acme.order.is_some(), error.is_empty());
+            assert_eq!(acme.attempts.failed_validations, 1);
+        }
     }
 
     #[test]

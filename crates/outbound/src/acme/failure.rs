@@ -3,6 +3,7 @@
 use instant_acme::{Error, Problem};
 use quorid_directory::Acme;
 use quorid_net::tls::TlsSetupError;
+use quorid_runtime::http_client;
 
 use crate::one_line;
 
@@ -21,6 +22,10 @@ pub(super) enum Failure {
     Validation {
         port: u16,
         problem: Problem,
+    },
+    /// The CA neither accepts nor rejects the challenge, as some do if the port drops packets.
+    Unvalidated {
+        port: u16,
     },
     InvalidOrder(Option<Problem>),
     NoChallenge,
@@ -56,6 +61,11 @@ impl Failure {
 
     /// Converts an error of asking the CA to validate a challenge.
     pub(super) fn of_challenge(error: Error, port: u16) -> Self {
+        if let Error::Other(cause) = &error
+            && matches!(cause.downcast_ref(), Some(http_client::Error::TimedOut(_)))
+        {
+            return Self::Unvalidated { port };
+        }
         lasting(error).map_or_else(Self::from, |problem| Self::Validation { port, problem })
     }
 
@@ -88,6 +98,9 @@ impl Failure {
                 "the CA could not validate {host} on port {port}: {}; check that DNS points to the servers, and that the port is open",
                 detail(problem)
             ),
+            Self::Unvalidated { port } => format!(
+                "the CA did not validate {host} on port {port} in time; check that DNS points to the servers, and that the port is open"
+            ),
             Self::InvalidOrder(None) => "the order has expired at the CA".to_owned(),
             Self::NoChallenge => "the CA offers neither TLS-ALPN-01 nor HTTP-01".to_owned(),
             Self::NoProfile(name) => {
@@ -117,7 +130,9 @@ impl Failure {
                 }
             }
             Self::Account(_) => acme.account = None,
-            Self::Validation { .. } => acme.attempts.failed_validations += 1,
+            Self::Validation { .. } | Self::Unvalidated { .. } => {
+                acme.attempts.failed_validations += 1;
+            }
             Self::InvalidOrder(_)
             | Self::NoChallenge
             | Self::NoProfile(_)

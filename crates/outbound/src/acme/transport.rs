@@ -4,7 +4,7 @@ use std::{error::Error, sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
-use http::{HeaderMap, Request, Response, header};
+use http::{HeaderMap, Method, Request, Response, header};
 use http_body_util::{BodyExt as _, Full};
 use instant_acme::{BodyWrapper, BytesResponse, HttpClient};
 use jiff::fmt::rfc2822::DateTimeParser;
@@ -40,6 +40,8 @@ impl Transport {
         request: Request<BodyWrapper<Bytes>>,
     ) -> Result<BytesResponse, Box<dyn Error + Send + Sync>> {
         let (parts, body) = request.into_parts();
+        // Only the directory is fetched with GET, and `instant-acme` ignores its status.
+        let is_directory = parts.method == Method::GET;
         let mut head = Request::builder().method(parts.method).uri(parts.uri);
         for (name, value) in &parts.headers {
             head = head.header(name, value);
@@ -48,7 +50,7 @@ impl Transport {
         let answer = self.client.session().send(head, body).await?;
         *self.retry_after.lock() = retry_after(&answer.headers).unwrap_or_default();
         let body = answer.body?;
-        if answer.status.is_server_error() && !body.starts_with(b"{") {
+        if answer.status.is_server_error() && (is_directory || !body.starts_with(b"{")) {
             return Err(format!("it returned {}", answer.status).into());
         }
         let mut response = Response::new(Full::new(Bytes::from(body)));

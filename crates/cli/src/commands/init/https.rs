@@ -35,7 +35,7 @@ pub(super) struct HttpsOptions {
     /// Accept the terms of service of the ACME CA
     #[arg(long, requires = "acme")]
     agree_tos: bool,
-    /// Contact email address to give to the ACME CA; expiry warnings are also sent to this address
+    /// Contact email address to give to the ACME CA
     #[arg(long, value_name = "ADDRESS", requires = "acme")]
     acme_email: Option<String>,
     /// Directory URL of another ACME CA
