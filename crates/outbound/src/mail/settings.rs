@@ -123,6 +123,8 @@ impl MailSettings {
             oauth: OauthSettings::parse(mail)?,
             authorities: None,
             invitations_per_minute: match mail.invitations_per_minute {
+                // Exchange Online accepts no more from one mailbox.
+                0 if host.eq_ignore_ascii_case("smtp.office365.com") => 30,
                 0 => 600,
                 rate @ ..=INVITATIONS_PER_MINUTE_MAX => rate,
                 _ => {

@@ -447,7 +447,8 @@ settings! {
         /// CA certificates to trust for the SMTP server (PEM) [default: the system's trusted CAs]
         #[arg(long, in_table("mail"), value_name = "FILE")]
         pub authorities: Option<PathBuf>,
-        /// Maximum number of invitation emails sent per minute [default: 600]
+        /// Maximum number of invitation emails sent per minute [default: 600, or 30 at
+        /// smtp.office365.com]
         #[arg(long, in_table("mail"), value_name = "NUMBER")]
         pub invitations_per_minute: Option<u32>,
     }
