@@ -17,10 +17,7 @@ use quorid_frontend::{
     envelope::{EnvelopeError, RequestEnvelope},
     metrics::MethodLabel,
 };
-use quorid_net::{
-    ports::{MaybeTlsStream, Remote, ShutdownPhase},
-    tls::Holder,
-};
+use quorid_net::ports::{MaybeTlsStream, Remote, ShutdownPhase};
 use quorid_runtime::{
     seams::BoxedIo,
     source::SourceAddress,
@@ -434,11 +431,11 @@ impl LdapServerSession {
                 self.identity = LdapBindIdentity::Account(account, login);
             }
             LdapBindCred::SASL(asked) if asked.mechanism.eq_ignore_ascii_case("EXTERNAL") => {
-                let Holder::Operator(name) = &self.remote.holder else {
+                // TLS resumes a session without checking for a revocation, but `caller` checks.
+                let Some(name) = caller(&self.remote, Interface::Ldap)?.operator else {
                     let why = "EXTERNAL requires an admin certificate on the connection";
                     return Err(LdapError::new(LdapResultCode::InvalidCredentials, why).into());
                 };
-                let name = CommonName::of_certificate(name);
                 if !self.names_operator(&asked.credentials, &name) {
                     let why = "EXTERNAL can only authenticate you as the admin named in the \
                         certificate: do not send a different authorization identity";

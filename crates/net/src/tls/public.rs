@@ -1,5 +1,5 @@
-//! A server's publicly trusted certificate. The server presents it to browsers that request one of
-//! its host names.
+//! A server's publicly trusted certificate. The server presents it to browsers and LDAP clients
+//! that request one of its host names.
 
 use std::{
     fmt,
@@ -152,13 +152,13 @@ impl SniCertificateResolver {
         let is_grpc = hello
             .alpn()
             .is_some_and(|mut offered| offered.all(|protocol| protocol != ALPN_HTTP1));
-        let (public, prefers_own) = match self.clients {
+        let prefers_own = match self.clients {
             Clients::Browsers => return acme.or_else(|| self.public.clone()),
-            Clients::Any => (self.public.clone(), is_grpc),
-            Clients::Ldap => (None, true),
+            Clients::Any => is_grpc,
+            Clients::Ldap => true,
         };
         let host = hello.server_name()?;
-        let mut candidates = public.into_iter().chain(acme);
+        let mut candidates = self.public.clone().into_iter().chain(acme);
         let found = candidates.find(|candidate| has_host(&candidate.cert[0], host));
         found.filter(|_| !(prefers_own && has_host(&self.own, host)))
     }
