@@ -60,8 +60,8 @@ impl RaftNode {
     }
 
     /// Hands leadership of the cluster to another server. Repeats the request until another server
-    /// leads, or a time-out is over. Returns true if another server leads.
-    pub(crate) async fn hand_over(&self, target: &ClusterMember) -> bool {
+    /// leads, or a time-out is over. Returns the new leader, which need not be the target.
+    pub(crate) async fn hand_over(&self, target: &ClusterMember) -> Option<u64> {
         info!(
             event = "handing_over",
             to = target.server.name,
@@ -88,11 +88,11 @@ impl RaftNode {
         };
         let handed_over = async {
             tokio::select! {
-                gone = gone => gone.is_ok(),
-                () = said => false,
+                gone = gone => gone.ok()?.leader,
+                () = said => None,
             }
         };
-        timeout(TRANSFER_TIMEOUT, handed_over).await == Ok(true)
+        timeout(TRANSFER_TIMEOUT, handed_over).await.ok()?
     }
 
     /// Prefers the longest log among current voters, and otherwise the most applied entries.

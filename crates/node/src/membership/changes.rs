@@ -335,14 +335,15 @@ impl RaftNode {
         }
         self.read_barrier().await?;
         // If the leader handed leadership to itself, the cluster would have no leader for a while.
-        if target.id == self.state().this || self.hand_over(&target).await {
-            Ok(())
-        } else {
-            Err(not_ready(
-                &target.server.name,
-                "it did not become the leader in time; see its log",
-            ))
+        if target.id == self.state().this {
+            return Ok(());
         }
+        let why = match self.hand_over(&target).await {
+            Some(leader) if leader == target.id || to.is_none() => return Ok(()),
+            Some(_) => "another server won the election; try again",
+            None => "it did not become the leader in time; see its log",
+        };
+        Err(not_ready(&target.server.name, why))
     }
 
     /// Raises the feature level of the directory by proposing the command that `command` creates.

@@ -37,7 +37,7 @@ use crate::{
     replication::{
         disk_space::FreeDiskSpaceMonitor, divergence::DivergenceDetector, lag::LagTracker,
     },
-    start::own_identity::OwnServerIdentityStore,
+    start::own_identity::{FormedCluster, OwnServerIdentityStore},
     types::{RaftEngine, current_members},
 };
 
@@ -235,12 +235,26 @@ impl PeerService {
         &self.inner.room
     }
 
+    /// A member that calls an empty server by a server ID proves that a cluster exists, and that
+    /// this server has lost its data. Only members introduce themselves.
+    fn note_caller(&self, metadata: &MetadataMap) {
+        let identity = &self.inner.identity;
+        let is_empty = identity.known().is_none();
+        if is_empty && let Ok(who) = introduction(metadata) {
+            identity.note_formed(FormedCluster {
+                cluster_id: who.cluster_id,
+                former_id: Some(who.to),
+            });
+        }
+    }
+
     /// Returns the Raft engine and the server id of the caller. Returns an error if the caller is
     /// no member of the cluster, or if the message is meant for another server.
     fn engine<T>(&self, request: &Request<T>) -> Result<(&RunningRaftEngine, u64), Status> {
-        let running = self.inner.running.get();
-        let running =
-            running.ok_or_else(|| Status::unavailable("this server is still starting"))?;
+        let Some(running) = self.inner.running.get() else {
+            self.note_caller(request.metadata());
+            return Err(Status::unavailable("this server is still starting"));
+        };
         let who = introduction(request.metadata())?;
         let PeerCertificateName(name) = request
             .extensions()

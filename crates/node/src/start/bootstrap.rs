@@ -1,9 +1,10 @@
 //! Makes a server with an empty data directory a member of a cluster.
 //!
 //! The initial servers contact each other. When all of them answer, have no data and have the same
-//! list, the first server of the list creates the cluster id and enlists the others. Each of them
-//! writes its cluster id and server id to disk before it answers. Only then does the first server
-//! start the log. After a crash in between, the servers continue from what is on their disks.
+//! list, and no member of an existing cluster calls them, the first server of the list creates the
+//! cluster id and enlists the others. Each of them writes its cluster id and server id to disk
+//! before it answers. Only then does the first server start the log. After a crash in between, the
+//! servers continue from what is on their disks.
 //!
 //! **Invariant:** an empty server that finds the cluster formed waits to be added, and gets a new
 //! id. Under its old one it could undo votes and changes that it acknowledged.
@@ -41,6 +42,11 @@ const ROUND: Duration = Duration::from_millis(100);
 /// Time-out for one greeting message to an initial server. The server is asked again in the next
 /// round.
 const HELLO_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// Number of election time-outs for which the initial servers wait for calls from the members of an
+/// existing cluster. Members also greet each other every second, so a longer wait is pointless.
+const LISTEN_TIMEOUTS: u64 = 3;
+const LISTEN_MAX: Duration = Duration::from_secs(3);
 
 /// Interval of the log lines that name the initial servers which do not answer yet.
 const REPORT: Duration = Duration::from_secs(5);
@@ -108,7 +114,7 @@ pub(crate) async fn find_cluster(
         // would be mistaken for lost data.
         biased;
         identity = own.enlisted() => Ok(Enlistment { identity, initial_members: None }),
-        agreed = agree(config, dialer) => {
+        agreed = agree(own, config, dialer) => {
             if let Some(formed) = agreed? {
                 log_formed(&config.own, &formed);
                 own.note_formed(formed);
@@ -196,14 +202,21 @@ pub fn new_cluster_id(entropy: &dyn RandomByteSource) -> String {
 }
 
 /// Contacts all other initial servers until each one answers, has no data and has the same list of
-/// initial servers. Returns early if one of them belongs to a cluster.
+/// initial servers, and then for a while longer. Returns early if one of them belongs to a cluster,
+/// or if a member calls. That may be a server that was added after the initial ones.
 async fn agree(
+    own: &OwnServerIdentityStore,
     config: &ClusterNodeConfig,
     dialer: &PeerDialer,
 ) -> Result<Option<FormedCluster>, StartRefusal> {
     let mut reported = Instant::now();
     let mut first = true;
+    let listen = Duration::from_millis(LISTEN_TIMEOUTS * config.timing.election_max_ms);
+    let mut complete_since = None;
     loop {
+        if let Some(formed) = own.formed() {
+            return Ok(Some(formed.clone()));
+        }
         let mut missing = Vec::new();
         // A disagreement does not matter if a later server has the cluster.
         let mut refusal = None;
@@ -227,11 +240,16 @@ async fn agree(
             return Err(refusal);
         }
         if missing.is_empty() {
-            return Ok(None);
-        }
-        if first || reported.elapsed() >= REPORT {
-            info!("waiting for {}", missing.join(", "));
-            (first, reported) = (false, Instant::now());
+            let since = complete_since.get_or_insert_with(Instant::now);
+            if config.others().next().is_none() || since.elapsed() >= listen.min(LISTEN_MAX) {
+                return Ok(own.formed().cloned());
+            }
+        } else {
+            complete_since = None;
+            if first || reported.elapsed() >= REPORT {
+                info!("waiting for {}", missing.join(", "));
+                (first, reported) = (false, Instant::now());
+            }
         }
         sleep(ROUND).await;
     }

@@ -53,6 +53,10 @@ impl OwnServerIdentityStore {
         self.formed.get_or_init(|| cluster);
     }
 
+    pub(crate) fn formed(&self) -> Option<&FormedCluster> {
+        self.formed.get()
+    }
+
     pub(crate) fn has_found_formed(&self) -> bool {
         self.formed.get().is_some()
     }

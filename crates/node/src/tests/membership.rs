@@ -174,6 +174,29 @@ async fn an_emptied_initial_server_waits_for_a_new_id_and_rejects_its_old_one() 
     }
 }
 
+#[tokio::test(flavor = "multi_thread", worker_threads = 4)]
+async fn emptied_initial_servers_form_no_cluster_while_a_later_member_calls_them() {
+    let (mut cluster, survivor, _runtime) = with_a_learner().await;
+    applies(&survivor, cluster.write(0..5).await).await;
+    for lost in 0..3 {
+        cluster.kill(lost);
+    }
+    let mut starts = Vec::new();
+    for lost in 0..3 {
+        cluster.empty_disk(lost).await;
+    }
+    for lost in 0..3 {
+        starts.push(cluster.starting(cluster.config(lost)).await);
+    }
+    for (lost, (_, start)) in cluster.servers.iter().zip(&starts) {
+        let hello = || bootstrap::hello(survivor.config(), survivor.dialer(), lost);
+        let waits = async { while !hello().await.is_ok_and(|hello| hello.found_formed) {} };
+        timeout(DEADLINE, waits).await.expect("it hears the member");
+        assert_eq!(hello().await.expect("an answer").cluster_id, "");
+        assert!(!start.is_finished());
+    }
+}
+
 /// Starts three voters and the learner `s4`. The learner runs until the returned runtime is dropped.
 async fn with_a_learner() -> (TestCluster, RaftNode, KillableTestRuntime) {
     let mut cluster = TestCluster::new(4).await;

@@ -68,6 +68,7 @@ impl Peer for PeerService {
                 self.inner.name, hello.to
             )));
         }
+        self.note_caller(&metadata);
         // A greeting message is answered even if its sender is no member, so the result of `admit`
         // is ignored. The call only records a member's progress, or logs why the sender is refused.
         if let (Ok(who), Some(PeerCertificateName(name))) = (introduction(&metadata), &peer) {
