@@ -18,13 +18,14 @@ metadata:
     app.kubernetes.io/name: quorid
     app.kubernetes.io/instance: "quorid"
   annotations:
-    checksum/values: "b145615c91bfa086"
+    checksum/values: "dc574725e19754fb"
 spec:
   replicas: 3
   serviceName: quorid
   # Start all pods at once, because a server is only ready after the cluster has formed.
   podManagementPolicy: Parallel
-  # Pause in an upgrade, before the next server is restarted.
+  # Pause in an upgrade, before the next server is restarted. Older versions of Kubernetes skip it with `Parallel`, which
+  # is safe: a server is only ready once it has caught up.
   minReadySeconds: 15
   selector:
     matchLabels: {app.kubernetes.io/name: quorid}
@@ -74,10 +75,12 @@ spec:
                 fieldRef: {fieldPath: metadata.name}
             - name: QUORID_CLIENT_ADDRESS
               value: "$(QUORID_NAME).quorid.quorid.svc:7400"
+            - name: QUORID_CLIENT_LISTEN
+              value: "[::]:7400"
             - name: QUORID_DATA_DIR
               value: "/var/lib/quorid/data"
             - name: QUORID_HTTP_LISTEN
-              value: "0.0.0.0:7480"
+              value: "[::]:7480"
             - name: QUORID_INITIAL_SERVERS
               value: "quorid-0=quorid-0.quorid.quorid.svc:7401,quorid-0.quorid.quorid.svc:7400;quorid-1=quorid-1.quorid.quorid.svc:7401,quorid-1.quorid.quorid.svc:7400;quorid-2=quorid-2.quorid.quorid.svc:7401,quorid-2.quorid.quorid.svc:7400"
             - name: QUORID_JOIN_IF_UNLISTED
@@ -86,6 +89,8 @@ spec:
               value: "json"
             - name: QUORID_PEER_ADDRESS
               value: "$(QUORID_NAME).quorid.quorid.svc:7401"
+            - name: QUORID_PEER_LISTEN
+              value: "[::]:7401"
             - name: QUORID_SHUTDOWN_DELAY_MS
               value: "5000"
             - name: QUORID_TLS_CA
@@ -103,8 +108,9 @@ spec:
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 6
+          # GKE's ingress copies this probe only if it has the port and scheme of the Ingress.
           readinessProbe:
-            httpGet: {path: /readyz, port: clients, scheme: HTTPS}
+            httpGet: {path: /readyz, port: http}
             periodSeconds: 5
             timeoutSeconds: 5
           resources:

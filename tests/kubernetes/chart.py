@@ -44,7 +44,9 @@ EVERYTHING = {
     "ldap": {"base": "dc=example,dc=org", "tlsSecret": "ldap", "service": {"type": "LoadBalancer"}},
     "backup": BUCKET | {"region": "eu-west-1"},
     "restore": {"from": BUCKET["bucket"], "until": 10_000_000_042},
-    "email": {"host": "mail.example.org:587", "from": "id@example.org", "username": "id", "existingSecret": "email"},
+    "email": {"host": "mail.example.org:587", "from": "id@example.org", "username": "id", "existingSecret": "email"}
+    | {"tokenUrl": "https://login.example.org/token", "clientId": "mailer", "scope": "smtp"},
+    "service": {"annotations": {"cloud.google.com/backend-config": '{"default": "quorid"}'}},
     "apply": {"file": FILE, "existingSecret": "apps", "prune": True},
     "secrets": {"admin": "own-admin", "certificates": "own-certificates", "backupKey": "own-key"},
     "extraHosts": ["ldap.example.org"],

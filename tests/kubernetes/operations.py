@@ -2,7 +2,8 @@
 """Operates the Helm chart on a real Kubernetes cluster, while clients write and log in.
 
     sudo tests/kubernetes/operations.py
-    tests/kubernetes/operations.py --can     exit code 77 if it cannot run here
+    sudo tests/kubernetes/operations.py --ipv6    only installs and upgrades, in a cluster without IPv4
+    tests/kubernetes/operations.py --can          exit code 77 if it cannot run here
 
 lab.sh creates five nodes without a route out. Traefik is the ingress controller, and MinIO the bucket.
 """
@@ -12,6 +13,7 @@ from __future__ import annotations
 import json
 import os
 import re
+import socket
 import ssl
 import subprocess
 import sys
@@ -59,7 +61,9 @@ def main() -> None:
     programs.require("iptables", "busybox", "/usr/lib/cni/ptp", "ldapwhoami")
     if sys.argv[1:] == ["--can"]:
         return None
-    if sys.argv[1:]:
+    if sys.argv[1:] == ["--ipv6"]:
+        os.environ["LAB_IPV6"] = "1"
+    elif sys.argv[1:]:
         sys.exit(__doc__)
     program = find_program()
     with tempfile.TemporaryDirectory() as folder:
@@ -134,7 +138,12 @@ def chart() -> None:
     backup_key = install(release)
     target = load.Target((HOST, 443), trust(), HOST, *load.prepare(release.quorid))
     with load.Load(target) as clients:
-        for operation in (configure, delete_leader, kill_leader, drain, lose_volume, rotate, scale):
+        configure(release, clients)
+        if "LAB_IPV6" in os.environ:
+            addresses = [ip["ip"] for pod in release.servers().values() for ip in pod["status"]["podIPs"]]
+            expect("the servers have only IPv6 addresses", [":" in address for address in addresses], [True] * 3)
+            return
+        for operation in (delete_leader, kill_leader, drain, lose_volume, rotate, scale):
             operation(release, clients)
     clients.check_kept(release.quorid)
     release.check_doctor()
@@ -161,6 +170,7 @@ def install(release: Release) -> str:
 def configure(release: Release, clients: load.Load) -> None:
     add_bucket(release)
     release.create_secret("email", {"password": "of the mail server"})
+    release.create_secret("public", {f"tls.{kind}": (lab() / f"api.{kind}").read_text() for kind in ("crt", "key")})
     release.create_secret("apps", {"wiki": os.urandom(24).hex()})
     release.values |= {
         "email": {
@@ -168,8 +178,12 @@ def configure(release: Release, clients: load.Load) -> None:
             "from": "id@example.org",
             "username": "id",
             "existingSecret": "email",
+            "tokenUrl": "https://login.example.org/token",
+            "clientId": "mailer",
+            "scope": "smtp",
         },
-        "ldap": {"base": "dc=example,dc=org"},
+        "ldap": {"base": "dc=example,dc=org", "tlsSecret": "public"},
+        "service": {"annotations": {"example.org/backend": "quorid"}},
         "apply": {"file": APPLIED, "existingSecret": "apps"},
     }
     before = release.processes()
@@ -188,6 +202,14 @@ def configure(release: Release, clients: load.Load) -> None:
     bind += ["-D", "uid=ana,ou=people,dc=example,dc=org", "-w"]
     expect("LDAP accepts the password", "uid=ana" in run(*bind, oidc_client.PASSWORD), True)
     expect("and no other", run(*bind, "another password", check=False), "")
+    with (
+        socket.create_connection(("quorid-ldap.identity.svc", 636), timeout=10) as plain,
+        trust().wrap_socket(plain, server_hostname=HOST) as secure,
+    ):
+        expect("LDAP has the public certificate", ("DNS", HOST) in (secure.getpeercert() or {})["subjectAltName"], True)
+    expect("email logs in with OAuth", "login.example.org" in release.quorid("email", "show"), True)
+    annotations = release.get("service", "quorid-clients")["metadata"]["annotations"]
+    expect("the Service has its annotation", annotations["example.org/backend"], "quorid")
     release.check_doctor()
 
 

@@ -51,7 +51,8 @@ class Release:
         self.namespace = namespace
         # Five nodes share the cores of one host.
         self.values: dict[str, Any] = {"image": {"repository": REPOSITORY}, "settings": {"timing": "busy"}}
-        self.values["trustedProxies"] = ["10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "100.64.0.0/10"]
+        # Only the ingress controller: the nodes' probes must work without being trusted.
+        self.values["trustedProxies"] = ["10.200.0.1", "fd00:200::1"]
         run("kubectl", "create", "namespace", namespace)
         run("kubectl", "label", "namespace", namespace, "pod-security.kubernetes.io/enforce=restricted")
 

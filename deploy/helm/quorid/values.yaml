@@ -25,6 +25,10 @@ extraEnv: []
 # Required with `url`. For example: [10.244.0.0/16]
 trustedProxies: []
 
+# The Service behind the Ingress or HTTPRoute.
+service:
+  annotations: {}
+
 # Created if there is a URL and the HTTPRoute is off.
 ingress:
   enabled: true
@@ -79,9 +83,13 @@ email:
   from: ""
   # starttls or implicit.
   tls: starttls
-  # Username, and a Secret that has the password in `password`.
+  # Username, and a Secret that has the password or the OAuth client secret in `password`.
   username: ""
   existingSecret: ""
+  # OAuth client credentials instead of a password, as Microsoft 365 requires.
+  tokenUrl: ""
+  clientId: ""
+  scope: ""
 
 # Runs `quorid apply` after each installation and upgrade. Generated client secrets go to the Secret NAME-client-secrets.
 apply:

@@ -487,7 +487,7 @@ impl Drop for OpenConnectionCountGuard {
 }
 
 /// Sends these bytes to a client that the port does not serve, and closes the connection.
-pub(super) async fn answer_plainly(mut io: BoxedIo, answer: &[u8]) {
+async fn answer_plainly(mut io: BoxedIo, answer: &[u8]) {
     if io.write_all(answer).await.is_ok() && io.shutdown().await.is_ok() {
         // The server reads what the client still sends before it closes the connection. Otherwise
         // the operating system would reset the connection, and the answer could be lost. The

@@ -146,9 +146,16 @@ async fn wrong_passwords_through_a_proxy_count_for_the_browser_that_sent_them() 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_port_for_proxies_explains_how_it_is_used() {
     let (server, proxy) = start_behind_proxy().await;
-    let answer = ask("127.0.0.8", &server.http, "GET /readyz", &[], "").await;
+    let answer = ask("127.0.0.8", &server.http, "GET /console", &[], "").await;
     assert_eq!(status(&answer), "403", "{answer}");
     assert!(answer.contains("the setting http_proxies"), "{answer}");
+    // Kubernetes probes from the node's address, also while another stranger holds connections.
+    let mut idle = Vec::new();
+    for _ in 0..12 {
+        idle.push(connect("127.0.0.9", &server.http).await);
+    }
+    let answer = ask("127.0.0.8", &server.http, "GET /readyz", &[], "").await;
+    assert_eq!(status(&answer), "200", "{answer}");
 
     let insecure = ["X-Forwarded-Proto: http"];
     let answer = ask("127.0.0.8", &proxy, "GET /console", &insecure, "").await;

@@ -157,7 +157,9 @@ volumeMounts:
   "tls_ca" "/etc/quorid/ca.crt"
   "tls_cert" "/etc/quorid/$(QUORID_NAME).crt"
   "tls_key" "/etc/quorid/$(QUORID_NAME).key"
-  "http_listen" "0.0.0.0:7480"
+  "client_listen" "[::]:7400"
+  "peer_listen" "[::]:7401"
+  "http_listen" "[::]:7480"
   "shutdown_delay_ms" "5000"
   "log_format" "json"
 -}}
@@ -169,7 +171,7 @@ volumeMounts:
 {{- with .Values.url }}{{ $_ := set $all "fallback_url" . }}{{ end -}}
 {{- with .Values.ldap.base -}}
 {{- $_ := set $all "ldap_base" . -}}
-{{- $_ := set $all "ldap_listen" "0.0.0.0:1636,0.0.0.0:1389" -}}
+{{- $_ := set $all "ldap_listen" "[::]:1636,[::]:1389" -}}
 {{- end -}}
 {{- if .Values.ldap.tlsSecret -}}
 {{- $_ := set $all "tls_public_cert" "/etc/public/tls.crt" -}}

@@ -41,6 +41,13 @@ initContainers:
       - {{ include "quorid.literal" (print "--from=" (required "email.host needs email.from" .from)) }}
       - --tls={{ .tls }}
       - {{ include "quorid.literal" (print "--mail-user=" .username) }}
+      {{- if .tokenUrl }}
+      - {{ include "quorid.literal" (print "--token-url=" .tokenUrl) }}
+      - {{ include "quorid.literal" (print "--client-id=" (required "email.tokenUrl needs email.clientId" .clientId)) }}
+      - {{ include "quorid.literal" (print "--scope=" .scope) }}
+      {{- else }}
+      - --token-url=
+      {{- end }}
       {{- if .username }}
       - --secret-file=/etc/email/password
       {{- end }}

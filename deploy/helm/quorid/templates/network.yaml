@@ -17,6 +17,9 @@ apiVersion: v1
 kind: Service
 metadata:
   {{- include "quorid.metadata" (list . "-clients") | nindent 2 }}
+  {{- with .Values.service.annotations }}
+  annotations: {{- toYaml . | nindent 4 }}
+  {{- end }}
 spec:
   selector: {{ include "quorid.selector" . }}
   ports:

@@ -26,7 +26,8 @@ spec:
   serviceName: {{ $name }}
   # Start all pods at once, because a server is only ready after the cluster has formed.
   podManagementPolicy: Parallel
-  # Pause in an upgrade, before the next server is restarted.
+  # Pause in an upgrade, before the next server is restarted. Older versions of Kubernetes skip it with `Parallel`, which
+  # is safe: a server is only ready once it has caught up.
   minReadySeconds: 15
   selector:
     matchLabels: {{ include "quorid.selector" . }}
@@ -110,8 +111,9 @@ spec:
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 6
+          # GKE's ingress copies this probe only if it has the port and scheme of the Ingress.
           readinessProbe:
-            httpGet: {path: /readyz, port: clients, scheme: HTTPS}
+            httpGet: {path: /readyz, port: http}
             periodSeconds: 5
             timeoutSeconds: 5
           resources: {{- toYaml .Values.resources | nindent 12 }}

@@ -37,8 +37,8 @@ use crate::{
         connection_slots::ConnectionSlotPool,
         line_limit::LineLimit,
         tls_port::{
-            HANDSHAKE_TIMEOUT, LEAVING_TIMEOUT, OpenConnectionCountGuard, answer_plainly,
-            log_refusal, next_connection,
+            HANDSHAKE_TIMEOUT, LEAVING_TIMEOUT, OpenConnectionCountGuard, log_refusal,
+            next_connection,
         },
     },
     tls::Holder,
@@ -49,15 +49,12 @@ const NAME: &str = "http";
 /// Number of idle connections that reverse proxies may keep open, in addition to the connections
 /// with a running request.
 const SPARE_CONNECTIONS: usize = 64;
-/// Maximum number of clients to which the port sends the error "not a trusted proxy" at the same
-/// time.
-const TOLD_AT_ONCE: usize = 16;
+/// Maximum number of connections from addresses that are no trusted proxies.
+const STRANGERS_MAX: usize = 16;
+/// The paths that anybody may request. Kubernetes and load balancers probe from their own addresses.
+const HEALTH_CHECKS: [&str; 2] = ["/healthz", "/readyz"];
 
-const NOT_A_PROXY: &[u8] = b"HTTP/1.1 403 Forbidden\r\n\
-    Content-Type: text/plain\r\n\
-    Content-Length: 94\r\n\
-    Connection: close\r\n\r\n\
-    this port is for reverse proxies; the setting http_proxies lists them, and your address isn't\n";
+const NOT_A_PROXY: &str = "this port is for reverse proxies; the setting http_proxies lists them, and your address isn't\n";
 
 const NEEDS_TLS: &str = "Open this URL with https:// instead of http://, because passwords must be encrypted.\n\nFor \
     administrators: the reverse proxy reports that it was reached over http. Configure it to redirect to https.\n";
@@ -78,7 +75,7 @@ pub struct ReverseProxyPortConfig {
     /// Router that answers the requests. They have their client's [`Remote`] as an
     /// extension.
     pub router: Router,
-    /// Networks of the reverse proxies. Other clients are refused.
+    /// Networks of the reverse proxies. Other clients can only check the server's health.
     pub proxies: Vec<IpNetwork>,
     /// Server threads on which the connections are served.
     pub threads: Arc<dyn Executor>,
@@ -119,7 +116,7 @@ pub async fn serve_reverse_proxies(
         lines: LineLimit::default(),
         room: Arc::new(Semaphore::new(connections_max)),
         crowded: Notify::new(),
-        told: Arc::new(Semaphore::new(TOLD_AT_ONCE)),
+        strangers: ConnectionSlotPool::new(STRANGERS_MAX),
         phase: phase.clone(),
     });
     loop {
@@ -141,17 +138,16 @@ pub async fn serve_reverse_proxies(
             }));
             continue;
         }
-        port.refuse(
-            address,
-            "it is not one of the reverse proxies listed in the setting http_proxies",
-        );
-        if let Ok(permit) = Arc::clone(&port.told).try_acquire_owned() {
-            drop(runtime.spawn(async move {
-                if let Ok(io) = accepted() {
-                    drop(timeout(HANDSHAKE_TIMEOUT, answer_plainly(io, NOT_A_PROXY)).await);
-                }
-                drop(permit);
-            }));
+        let lost = Arc::new(Notify::new());
+        match port.strangers.take_for_request(address, Arc::clone(&lost)) {
+            Ok(place) => {
+                let served = Arc::clone(&port).stranger(accepted, address, lost);
+                drop(runtime.spawn(async move {
+                    served.await;
+                    drop(place);
+                }));
+            }
+            Err(_) => port.refuse_stranger(address),
         }
     }
     drop(listener);
@@ -172,8 +168,8 @@ struct PortState {
     room: Arc<Semaphore>,
     /// Notifies one idle connection that it must close, to make room for a new connection.
     crowded: Notify,
-    /// Semaphore that limits how many clients get the error "not a trusted proxy" at the same time.
-    told: Arc<Semaphore>,
+    /// Slots are shared fairly between addresses, so that no stranger can block a health check.
+    strangers: ConnectionSlotPool,
     phase: watch::Receiver<ShutdownPhase>,
 }
 
@@ -239,6 +235,38 @@ impl PortState {
             () = connection.untaken.given_up() => debug!("a client of the proxy {proxy} is not \
                 reading its response"),
         }
+    }
+
+    /// Answers one request from an address that is no trusted proxy.
+    async fn stranger(
+        self: Arc<Self>,
+        accepted: AcceptedSocket,
+        from: SocketAddr,
+        lost: Arc<Notify>,
+    ) {
+        let Ok(io) = accepted() else { return };
+        let service = service_fn(|request: Request<Incoming>| {
+            let port = Arc::clone(&self);
+            async move {
+                if HEALTH_CHECKS.contains(&request.uri().path()) {
+                    return port.router.clone().oneshot(request).await;
+                }
+                port.refuse_stranger(from);
+                Ok((StatusCode::FORBIDDEN, NOT_A_PROXY).into_response())
+            }
+        });
+        let mut builder = http1::Builder::new();
+        builder.keep_alive(false).max_buf_size(BUFFER_BYTES_MAX);
+        let serving = builder.serve_connection(TokioIo::new(io), service);
+        tokio::select! {
+            _ = timeout(HANDSHAKE_TIMEOUT, serving) => {}
+            () = lost.notified() => {}
+        }
+    }
+
+    fn refuse_stranger(&self, address: SocketAddr) {
+        let why = "it is not one of the reverse proxies listed in the setting http_proxies";
+        self.refuse(address, why);
     }
 
     fn ended(&self, proxy: SocketAddr, ended: hyper::Result<()>) {
