@@ -113,6 +113,8 @@ class Network:
             options = f"check port {check['port']} inter {check['interval']}s fall {check['unhealthy_threshold']}"
             # AWS requires TLS 1.2 of a target.
             options += f" rise {check['healthy_threshold']} check-ssl verify none force-tlsv12"
+            # Its health checks send the header too.
+            options += f" source {BALANCER}" + (" send-proxy-v2 check-send-proxy" if group["proxy_protocol_v2"] else "")
             targets = (target for target in find("aws_lb_target_group_attachment") if target["target_group_arn"] == arn)
             lines += [f"server {to['target_id']} {addresses[to['target_id']]}:{to['port']} {options}" for to in targets]
         (self.folder / "haproxy.cfg").write_text("\n".join([*lines, ""]))

@@ -14,6 +14,17 @@ locals {
   balanced_ports = toset(local.has_url ? [for port in concat(values(local.listeners), [local.client_port]) : tostring(port)] : [])
 
   health_check = { interval = 5, threshold = 2 }
+
+  load_balancer_cidrs = concat(
+    [for subnet in aws_subnet.load_balancer : subnet.cidr_block],
+    data.aws_subnet.load_balancer[*].cidr_block,
+  )
+}
+
+data "aws_subnet" "load_balancer" {
+  count  = local.own_vpc ? 0 : length(var.load_balancer_subnet_ids)
+  id     = var.load_balancer_subnet_ids[count.index]
+  vpc_id = var.vpc_id
 }
 
 # The load balancer has its own subnets, so that it cannot take the address of a server that is being replaced.
@@ -71,8 +82,8 @@ resource "aws_lb" "this" {
     }
 
     precondition {
-      condition     = local.own_vpc || length(var.load_balancer_subnet_ids) == 3
-      error_message = "With vpc_id and url, set load_balancer_subnet_ids."
+      condition     = local.own_vpc || length(setsubtract(var.load_balancer_subnet_ids, var.subnet_ids)) == 3
+      error_message = "With vpc_id and url, set load_balancer_subnet_ids to three subnets without servers."
     }
 
     precondition {
@@ -89,9 +100,13 @@ resource "aws_lb_target_group" "this" {
   vpc_id               = local.vpc_id
   port                 = each.value
   protocol             = local.protocol
-  preserve_client_ip   = true # Brute-force protection needs it.
   deregistration_delay = 30
   tags                 = { Name = "${var.cluster}-${each.key}" }
+
+  # Brute-force protection needs the client's IP address. Preserving it across zones would make connections from behind
+  # NAT collide, so the PROXY protocol carries it.
+  preserve_client_ip = false
+  proxy_protocol_v2  = true
 
   # The client port answers before there is a public certificate. The load balancer does not verify certificates.
   health_check {

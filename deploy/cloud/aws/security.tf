@@ -104,7 +104,6 @@ resource "aws_vpc_security_group_ingress_rule" "browsers" {
   cidr_ipv4         = each.value[1]
 }
 
-# A rule that names the load balancer's group also matches connections that keep the client's IP address.
 resource "aws_vpc_security_group_ingress_rule" "from_load_balancer" {
   for_each                     = local.balanced_ports
   security_group_id            = aws_security_group.server.id

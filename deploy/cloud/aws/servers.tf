@@ -116,8 +116,9 @@ locals {
     { for key, value in {
       "fallback.url" = var.url
       # A server that stops keeps serving until the load balancer has noticed.
-      shutdown_delay_ms = local.health_check.interval * (local.health_check.threshold + 1) * 1000
-      metrics_from      = concat(["127.0.0.0/8"], var.client_cidrs)
+      shutdown_delay_ms   = local.health_check.interval * (local.health_check.threshold + 1) * 1000
+      metrics_from        = concat(["127.0.0.0/8"], var.client_cidrs)
+      proxy_protocol_from = local.load_balancer_cidrs
     } : key => value if local.has_url },
     var.settings,
   )

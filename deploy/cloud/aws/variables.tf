@@ -93,7 +93,7 @@ variable "browser_cidrs" {
 }
 
 variable "load_balancer_subnet_ids" {
-  description = "With vpc_id and url: a subnet in each server's zone, but not the server's own. Public, unless internal is set."
+  description = "With vpc_id and url: a subnet in each server's zone, but not the server's own. Public, unless internal is set. Connections from there must use the PROXY protocol."
   type        = list(string)
   default     = []
 }
