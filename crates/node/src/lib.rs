@@ -86,7 +86,7 @@ pub use self::{
     },
     reads::read_lease::Freshness,
     replication::{
-        applied_log::{AppliedEntries, Epoch},
+        applied_log::{AppliedEntries, Epoch, HistoryChecksum},
         disk_space::{FreeDiskSpaceStatus, VotersShortOfDiskSpace},
         readiness::NotReady,
     },
@@ -550,7 +550,7 @@ impl RaftNode {
                 warn!("could not write a checkpoint before handing over leadership: {fault}");
             }
             if let Some(successor) = self.successor()
-                && !self.hand_over(&successor).await
+                && self.hand_over(&successor).await.is_none()
             {
                 warn!(
                     "{} did not take over in time; the remaining servers will elect a leader",

@@ -14,6 +14,8 @@ use rustix::fs::{Advice, fadvise};
 
 /// Maximum number of symbolic links that a path may lead through, as on Linux.
 const LINKS_MAX: usize = 40;
+/// Ending of the name under which a file is written.
+pub const PARTIAL: &str = ".partial";
 
 /// File that is being written as `<name>.partial`, accessible only to its owner. Dropping this
 /// value deletes the partial file, unless [`put_in_place`](Self::put_in_place) was called.
@@ -188,7 +190,7 @@ pub fn written_at(path: &Path) -> Option<PathBuf> {
 
 fn partial_of(target: &Path) -> PathBuf {
     let mut partial = target.as_os_str().to_owned();
-    partial.push(".partial");
+    partial.push(PARTIAL);
     partial.into()
 }
 

@@ -9,6 +9,7 @@ pub mod archive;
 mod encryption;
 #[cfg(any(test, feature = "fuzzing"))]
 pub mod fuzzing;
+pub(crate) mod header;
 pub mod names;
 mod reader;
 pub(crate) mod segment;
@@ -16,7 +17,6 @@ mod writer;
 
 pub use quorid_formats::backup_key::BackupPublicKey;
 
-pub(crate) use self::reader::AGE;
 pub use self::{
     encryption::{BackupDecryptionKeys, seal},
     reader::{BackupFileError, BackupReader, VerifiedBackupSummary, check},

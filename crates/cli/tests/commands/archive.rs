@@ -5,6 +5,7 @@ use std::{
     fs,
     net::TcpListener,
     path::PathBuf,
+    process::Command,
     time::{Duration, Instant},
 };
 
@@ -99,9 +100,13 @@ impl Site {
         let restored = self.json(&format!(
             "restore {source} --identity key.txt --server-config s1.toml"
         ));
+        self.start_server().await;
+        restored
+    }
+
+    async fn start_server(&mut self) {
         self.0.cluster.start(0).await.expect("started");
         self.0.cluster.wait_ready(PATIENCE).await.expect("ready");
-        restored
     }
 
     fn segments(&self) -> Vec<PathBuf> {
@@ -169,6 +174,49 @@ async fn a_restore_returns_to_a_time_and_reports_say_what_it_lost() {
     let original = before["cluster_id"].as_str().expect("an ID");
     site.restore(&format!("backups --cluster {original}")).await;
     site.0.lookup("cleo");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_rollback_begins_a_timeline_and_a_clean_stop_archives_its_last_change() {
+    let mut site = Site::start(testbed()).await;
+    let copy = |site: &Site, from, to| {
+        let mut copy = Command::new("cp");
+        let copied = copy.arg("-a").args([site.0.file(from), site.0.file(to)]);
+        assert!(copied.status().expect("cp runs").success());
+    };
+    site.create("ana");
+    site.0.cluster.stop(0).await.expect("stopped");
+    copy(&site, "s1", "snapshot");
+    site.start_server().await;
+    site.create("abandoned");
+    site.0.cluster.stop(0).await.expect("stopped");
+
+    // The server passes the end of the archive before it can see it.
+    fs::remove_dir_all(site.0.file("s1")).expect("removed");
+    copy(&site, "snapshot", "s1");
+    fs::rename(site.0.file("backups"), site.0.file("away")).expect("moved");
+    fs::write(site.0.file("backups"), "").expect("a file in the way");
+    site.start_server().await;
+    let passed = ["ben", "cleo", "dan", "eva"].map(|name| site.create(name));
+    fs::remove_file(site.0.file("backups")).expect("removed");
+    fs::rename(site.0.file("away"), site.0.file("backups")).expect("moved");
+    site.wait_archived(passed[3]).await;
+    site.create("last");
+    site.0.cluster.stop(0).await.expect("stopped");
+
+    fs::remove_dir_all(site.0.file("s1")).expect("removed");
+    let restore = "restore backups --identity key.txt --server-config s1.toml";
+    let hints = site.error(&format!("{restore} --until {}", passed[0]));
+    let (_, hint) = hints.split_once("--cluster ").expect(&hints);
+    let (earlier, _) = hint.split_once(',').expect(&hints);
+    site.restore("backups").await;
+    site.0.lookup("last");
+    site.error("lookup abandoned");
+
+    site.lose().await;
+    site.restore(&format!("backups --cluster {earlier}")).await;
+    site.0.lookup("abandoned");
+    site.error("lookup ben");
 }
 
 #[tokio::test(flavor = "multi_thread")]

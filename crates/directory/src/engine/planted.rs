@@ -88,6 +88,12 @@ pub enum PlantedBug {
     EarlierLeasesIgnored,
     /// Deliberate bug: the holder of a read lease refuses a session that it does not know yet.
     RefusalIsLocal,
+    /// Deliberate bug: a server continues an archive as soon as it has passed its last revision.
+    ArchiveTrustsRevisions,
+    /// Deliberate bug: a restore to a time ends at the first change with a later date.
+    RestoreTrustsDates,
+    /// Deliberate bug: a backup that is dated in the future counts as recent.
+    ScheduleTrustsDates,
 }
 
 #[cfg(feature = "planted-bugs")]

@@ -5,6 +5,7 @@ use std::{ops::Range, sync::Arc};
 use quorid_directory::{DirectorySetting, FeatureLevel, Revision};
 use quorid_oidc::ClusterSecret;
 use quorid_storage::{Fault, IntoStorageFault as _, LogPayload, RaftLogPosition, StateRowHashSum};
+use sha2::{Digest as _, Sha256};
 
 use crate::RaftNode;
 
@@ -16,9 +17,16 @@ pub struct AppliedEntries {
     pub is_complete: bool,
     /// The row sum after the last entry, if that entry is recent.
     pub sum: Option<StateRowHashSum>,
+    /// Identifies the history up to the last entry.
+    pub history: Option<HistoryChecksum>,
     /// This server's cluster secrets, because the entries may switch to any of them.
     pub secrets: Vec<Arc<ClusterSecret>>,
 }
+
+/// Identifies the history that led to a revision. After a rollback, a cluster reuses revisions and
+/// even terms, but no command: each has a random request ID and a time. So this is a hash of the
+/// last command, and of the positions of the entries from there to the revision.
+pub type HistoryChecksum = [u8; 16];
 
 /// The feature level and the fingerprint of the cluster secret.
 pub type Epoch = (FeatureLevel, Option<[u8; 16]>);
@@ -48,37 +56,76 @@ impl RaftNode {
             .await?
     }
 
+    /// Returns the checksum of this server's history at a revision. `None` if the log does not
+    /// have that revision, or no longer has the last command before it.
+    pub async fn history_at(&self, revision: Revision) -> Result<Option<HistoryChecksum>, Fault> {
+        let node = self.clone();
+        let read = move || {
+            let applied = node.read()?.position()?.applied.unwrap_or_default();
+            if revision.0 > applied.index || !node.is_logged(applied)? {
+                return Ok(None);
+            }
+            node.read_history(revision.0)
+        };
+        self.inner.threads.run_in_pool(read).await?
+    }
+
     fn read_applied(
         &self,
         after: Revision,
         bytes_max: u64,
     ) -> Result<Option<AppliedEntries>, Fault> {
-        let log = &self.inner.log;
-        let read = |indexes: Range<u64>| {
-            log.read(indexes.start, indexes.end)
-                .or_fault("reading the log")
-        };
         let applied = self.read()?.position()?.applied.unwrap_or_default();
         let mut entries = Vec::new();
         let mut last = after.0;
+        let mut history = None;
         if applied.index > after.0 {
-            // Right after a snapshot, the log can still have entries that were never committed.
-            let newest = read(applied.index..applied.index + 1)?.pop();
-            if newest.is_none_or(|(at, _)| at != applied) {
+            if !self.is_logged(applied)? {
                 return Ok(None);
             }
             let first = after.0 + 1;
-            entries = read(first..log.end_index_within(first, applied.index + 1, bytes_max))?;
+            let log = &self.inner.log;
+            let end = log.end_index_within(first, applied.index + 1, bytes_max);
+            entries = self.read_log(first..end)?;
             if entries.first().is_none_or(|(at, _)| at.index != first) {
                 return Ok(None);
             }
             last += entries.len() as u64;
+            history = self.read_history(last)?;
         }
         Ok(Some(AppliedEntries {
             entries,
             is_complete: last >= applied.index,
             sum: self.inner.store.sum_at(last),
+            history,
             secrets: self.inner.secrets.all(),
         }))
+    }
+
+    /// Right after a snapshot, the log can still have entries that were never committed.
+    fn is_logged(&self, applied: RaftLogPosition) -> Result<bool, Fault> {
+        let newest = self.read_log(applied.index..applied.index + 1)?.pop();
+        Ok(newest.is_some_and(|(at, _)| at == applied))
+    }
+
+    fn read_history(&self, revision: u64) -> Result<Option<HistoryChecksum>, Fault> {
+        let mut hash = Sha256::new();
+        for index in (1..=revision).rev() {
+            let Some((at, payload)) = self.read_log(index..index + 1)?.pop() else {
+                break;
+            };
+            hash.update(at.term.to_be_bytes());
+            hash.update(at.index.to_be_bytes());
+            if let LogPayload::Command(command) = payload {
+                hash.update(command);
+                return Ok(hash.finalize().first_chunk().copied());
+            }
+        }
+        Ok(None)
+    }
+
+    fn read_log(&self, indexes: Range<u64>) -> Result<Vec<(RaftLogPosition, LogPayload)>, Fault> {
+        let entries = self.inner.log.read(indexes.start, indexes.end);
+        entries.or_fault("reading the log")
     }
 }

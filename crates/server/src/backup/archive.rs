@@ -5,12 +5,20 @@ use std::{
     fs::{self, File},
     io::{self, Read},
     path::{Path, PathBuf},
+    time::Duration,
 };
 
-use quorid_outbound::bucket::Client;
-use tokio::runtime::{Builder, Runtime};
+use quorid_outbound::bucket::{self, Client};
+use tokio::{
+    runtime::{Builder, Runtime},
+    time::{Instant, sleep},
+};
 
-use super::names::{ID_CHARS, LOG_FOLDER, MARK, Made, PREFIX, Point, SegmentName, reach};
+use super::names::{LOG_FOLDER, MARK, Made, Origin, PREFIX, Point, SegmentName, reach};
+
+/// Time for which a download waits for a bucket that is unavailable.
+const OUTAGE_MAX: Duration = Duration::from_secs(10 * 60);
+const RETRY_AFTER: Duration = Duration::from_secs(3);
 
 /// A directory or a bucket with scheduled backups. Its methods block.
 pub struct Archive(Location);
@@ -20,11 +28,16 @@ enum Location {
     Bucket(Box<Client>, Runtime),
 }
 
-/// The backups and segments of one cluster. A restore begins a new cluster, and so a new lineage.
+/// The backups and segments of one history. A restore begins a new cluster, and a rollback a new
+/// timeline. Each has its own lineage.
 #[derive(Debug, Default)]
 pub struct Lineage {
     /// The first characters of the cluster ID.
     pub cluster: String,
+    /// Grows with each rollback of the cluster's data.
+    pub timeline: u32,
+    /// Whether the cluster has a later timeline.
+    pub is_abandoned: bool,
     /// Sorted by revision, and never empty.
     pub backups: Vec<Made>,
     /// Sorted by their first revision.
@@ -50,17 +63,13 @@ impl Archive {
         let marked =
             BTreeSet::from_iter(files.iter().filter_map(|(name, _)| name.strip_suffix(MARK)));
         let needs_mark = matches!(self.0, Location::Bucket(..));
-        let mut lineages = BTreeMap::<String, Lineage>::new();
+        let mut lineages = BTreeMap::<(String, u32), Lineage>::new();
         for (name, bytes) in &files {
-            if let Some((cluster, beginning)) = origin(name, 2)
-                && let Some(made) = Made::named(name, beginning)
+            if let Some((origin, made)) = Made::named(name, *bytes)
                 && (!needs_mark || marked.contains(name.as_str()))
             {
-                let lineage = lineages.entry(cluster.to_owned()).or_default();
-                lineage.backups.push(Made {
-                    bytes: *bytes,
-                    ..made
-                });
+                let key = (origin.cluster.to_owned(), origin.timeline);
+                lineages.entry(key).or_default().backups.push(made);
             }
         }
         if lineages.is_empty() {
@@ -68,31 +77,46 @@ impl Archive {
         }
         for (path, bytes) in self.log_files()? {
             let name = path.rsplit('/').next().unwrap_or_default();
-            if let Some((cluster, beginning)) = origin(name, 3)
-                && let Some(lineage) = lineages.get_mut(cluster)
+            if let Some(origin) = Origin::of_segment(name)
+                && let Some(lineage) =
+                    lineages.get_mut(&(origin.cluster.to_owned(), origin.timeline))
             {
-                let segment = SegmentName::parse(name, beginning, bytes);
+                let segment = SegmentName::parse(name, origin.beginning, bytes);
                 lineage
                     .segments
                     .extend(segment.map(|segment| SegmentName { path, ..segment }));
             }
         }
-        let mut lineages = Vec::from_iter(lineages.into_iter().map(|(cluster, mut lineage)| {
-            lineage.backups.sort_by_key(Made::point);
+        let mut sorted = Vec::<Lineage>::new();
+        for ((cluster, timeline), mut lineage) in lineages {
+            lineage.backups.sort();
             lineage.segments.sort_by_key(|segment| segment.first);
-            Lineage { cluster, ..lineage }
-        }));
-        lineages.sort_by_key(|lineage| lineage.start().time);
-        Ok(lineages)
+            if let Some(earlier) = sorted.last_mut() {
+                earlier.is_abandoned = earlier.cluster == cluster;
+            }
+            sorted.push(Lineage {
+                cluster,
+                timeline,
+                ..lineage
+            });
+        }
+        sorted.sort_by_key(|lineage| lineage.start().time);
+        Ok(sorted)
     }
 
-    /// Opens a file or object of this size.
-    pub(crate) fn open(&self, name: &str, bytes: u64) -> io::Result<Box<dyn Read + '_>> {
+    /// Opens a file or object of this size. `waiting` is told why a bucket is unavailable.
+    pub(crate) fn open<'a>(
+        &'a self,
+        name: &str,
+        bytes: u64,
+        waiting: &'a dyn Fn(&bucket::Error),
+    ) -> io::Result<Box<dyn Read + 'a>> {
         Ok(match &self.0 {
             Location::Directory(path) => Box::new(File::open(path.join(name))?),
             Location::Bucket(client, runtime) => Box::new(Download {
                 client,
                 runtime,
+                waiting,
                 name: name.to_owned(),
                 bytes,
                 offset: 0,
@@ -143,6 +167,16 @@ fn list_files(root: &Path, folder: &str, depth: usize) -> io::Result<Vec<(String
 }
 
 impl Lineage {
+    /// The name by which an admin chooses it: the cluster, with the number of an abandoned timeline.
+    #[must_use]
+    pub fn label(&self) -> String {
+        if self.is_abandoned {
+            format!("{}.{}", self.cluster, self.timeline)
+        } else {
+            self.cluster.clone()
+        }
+    }
+
     /// The point of the oldest backup.
     #[must_use]
     pub fn start(&self) -> Point {
@@ -158,9 +192,13 @@ impl Lineage {
     /// The latest point that any name mentions. A gap may lie before it.
     #[must_use]
     pub fn end(&self) -> Point {
+        self.points().max().unwrap_or_default()
+    }
+
+    /// The points that the names of the backups and segments mention.
+    pub(crate) fn points(&self) -> impl Iterator<Item = Point> {
         let segments = self.segments.iter().map(SegmentName::point);
-        let points = self.backups.iter().map(Made::point).chain(segments);
-        points.max().unwrap_or_default()
+        self.backups.iter().map(Made::point).chain(segments)
     }
 
     /// The first and last point of each period that has no gap, judged by names.
@@ -179,33 +217,42 @@ impl Lineage {
     }
 }
 
-/// Returns the cluster in a name, and the beginning before its last `fields` fields.
-fn origin(name: &str, fields: usize) -> Option<(&str, &str)> {
-    let (cluster, _) = name.strip_prefix(PREFIX)?.split_once('-')?;
-    let is_id = cluster.len() == ID_CHARS && cluster.bytes().all(|byte| byte.is_ascii_hexdigit());
-    let (dash, _) = name.rmatch_indices('-').nth(fields - 1)?;
-    is_id.then_some((cluster, &name[..=dash]))
-}
-
 /// Reads an object range by range.
 struct Download<'a> {
     client: &'a Client,
     runtime: &'a Runtime,
+    waiting: &'a dyn Fn(&bucket::Error),
     name: String,
     bytes: u64,
     offset: u64,
     range: io::Cursor<Vec<u8>>,
 }
 
+impl Download<'_> {
+    async fn next_range(&self) -> io::Result<Vec<u8>> {
+        let end = Instant::now() + OUTAGE_MAX;
+        loop {
+            let error = match self.client.range(&self.name, self.offset).await {
+                Ok(range) => return Ok(range),
+                Err(error) => error,
+            };
+            if error.is_missing() {
+                return Err(io::Error::new(io::ErrorKind::NotFound, error));
+            }
+            if !error.is_transient() || Instant::now() >= end {
+                // The reader of backups takes the kind `Other` for damage.
+                return Err(io::Error::new(io::ErrorKind::ConnectionAborted, error));
+            }
+            (self.waiting)(&error);
+            sleep(RETRY_AFTER).await;
+        }
+    }
+}
+
 impl Read for Download<'_> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         if self.range.position() == self.range.get_ref().len() as u64 && self.offset < self.bytes {
-            let range = self
-                .runtime
-                .block_on(self.client.range(&self.name, self.offset));
-            // The reader of backups takes the kind `Other` for damage.
-            let range =
-                range.map_err(|error| io::Error::new(io::ErrorKind::ConnectionAborted, error))?;
+            let range = self.runtime.block_on(self.next_range())?;
             self.offset += range.len() as u64;
             self.range = io::Cursor::new(range);
         }

@@ -15,7 +15,10 @@ use std::{
 
 use age::{Decryptor, Encryptor, IdentityFile};
 use quorid_formats::{backup_key::BackupPublicKey, text::read_text};
+use quorid_node::HistoryChecksum;
 use zeroize::Zeroizing;
+
+use super::header::encryptor;
 
 /// Private keys for decrypting backups.
 #[derive(Default)]
@@ -71,10 +74,7 @@ impl BackupDecryptionKeys {
 
 /// Encrypts a small secret to one backup key.
 pub fn seal(recipient: &BackupPublicKey, plaintext: &[u8]) -> io::Result<Vec<u8>> {
-    let encryptor = Encryptor::with_recipients([recipient.as_age()].into_iter());
-    let mut writer = encryptor
-        .map_err(io::Error::other)?
-        .wrap_output(Vec::new())?;
+    let mut writer = encryptor([recipient], None)?.wrap_output(Vec::new())?;
     writer.write_all(plaintext)?;
     writer.finish()
 }
@@ -86,6 +86,7 @@ pub fn seal(recipient: &BackupPublicKey, plaintext: &[u8]) -> io::Result<Vec<u8>
 /// for the verification and never stored.
 pub(super) fn encrypt(
     recipients: &[BackupPublicKey],
+    history: Option<HistoryChecksum>,
 ) -> io::Result<(Encryptor, BackupDecryptionKeys)> {
     // One age file cannot be encrypted for X25519 and post-quantum keys at once, so the temporary
     // key has the kind of the first recipient's key.
@@ -101,8 +102,7 @@ pub(super) fn encrypt(
                 (BackupPublicKey::Classic(key.to_public()), Box::new(key))
             }
         };
-    let all = recipients.iter().chain([&own]).map(BackupPublicKey::as_age);
-    let encryptor = Encryptor::with_recipients(all).map_err(io::Error::other)?;
+    let encryptor = encryptor(recipients.iter().chain([&own]), history)?;
     let keys = BackupDecryptionKeys {
         private: vec![key],
         public: Vec::new(),

@@ -16,19 +16,67 @@ pub(crate) const PREFIX: &str = "quorid-";
 /// Number of characters of the cluster ID in a name.
 pub(crate) const ID_CHARS: usize = 8;
 
-/// A scheduled backup that was read back.
+/// The timeline of a cluster whose data was never rolled back. Names leave it out.
+pub const FIRST_TIMELINE: u32 = 1;
+
+/// The source of a backup or a segment, as the beginning of its name says.
+pub(crate) struct Origin<'a> {
+    /// The first characters of the cluster ID.
+    pub(crate) cluster: &'a str,
+    /// A rollback reuses revisions, so the files after it belong to the next timeline.
+    pub(crate) timeline: u32,
+    /// All of the name that the files of one writer share.
+    pub(crate) beginning: &'a str,
+}
+
+impl<'a> Origin<'a> {
+    pub(crate) fn of_backup(name: &'a str) -> Option<Self> {
+        Self::before_fields(name, 2)
+    }
+
+    pub(crate) fn of_segment(name: &'a str) -> Option<Self> {
+        Self::before_fields(name, 3)
+    }
+
+    fn before_fields(name: &'a str, fields: usize) -> Option<Self> {
+        let (label, _) = name.strip_prefix(PREFIX)?.split_once('-')?;
+        let (cluster, timeline) = match label.split_once('.') {
+            Some((cluster, timeline)) => (cluster, timeline.parse().ok()?),
+            None => (label, FIRST_TIMELINE),
+        };
+        let is_id = cluster.len() == ID_CHARS && cluster.bytes().all(|c| c.is_ascii_hexdigit());
+        let (dash, _) = name.rmatch_indices('-').nth(fields - 1)?;
+        (is_id && timeline >= FIRST_TIMELINE).then_some(Self {
+            cluster,
+            timeline,
+            beginning: &name[..=dash],
+        })
+    }
+}
+
+/// The beginning of the names that a writer gives. Only names in a directory have a server.
+pub(crate) fn beginning(cluster: &str, timeline: u32, server: Option<&str>) -> String {
+    let server = server.map_or_else(String::new, |server| format!("{server}-"));
+    match timeline {
+        FIRST_TIMELINE => format!("{PREFIX}{cluster}-{server}"),
+        _ => format!("{PREFIX}{cluster}.{timeline}-{server}"),
+    }
+}
+
+/// A scheduled backup that was read back. Backups sort by their place in the cluster's history,
+/// because a wrong clock can give them any time.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Made {
-    /// The time at which the backup began.
-    pub time: Time,
+    /// Grows with each rollback.
+    pub timeline: u32,
     /// Its last revision.
     pub revision: u64,
+    /// The time at which the backup began.
+    pub time: Time,
     /// The name of its file or object.
     pub name: String,
     /// Its size.
     pub bytes: u64,
-    /// Known only for the newest one in a directory.
-    pub is_encrypted: bool,
 }
 
 impl Made {
@@ -36,21 +84,26 @@ impl Made {
     pub(crate) fn at(time: Time, revision: u64, beginning: &str) -> Self {
         let name = format!("{beginning}{}-{revision}{ENDING}", compact(time));
         Self {
-            time,
+            timeline: Origin::of_backup(&name).map_or(FIRST_TIMELINE, |origin| origin.timeline),
             revision,
+            time,
             name,
             bytes: 0,
-            is_encrypted: false,
         }
     }
 
-    /// Recognises a backup whose name has this beginning. Other files are never removed.
-    pub(crate) fn named(name: &str, beginning: &str) -> Option<Self> {
-        let (time, revision) = parse(name, beginning)?;
-        Some(Self {
+    /// Recognizes a scheduled backup by its name. Other files are never removed.
+    pub(crate) fn named(name: &str, bytes: u64) -> Option<(Origin<'_>, Self)> {
+        let origin = Origin::of_backup(name)?;
+        let (time, revision) = parse(name, origin.beginning)?;
+        let made = Self {
+            timeline: origin.timeline,
+            revision,
+            time,
             name: name.to_owned(),
-            ..Self::at(time, revision, beginning)
-        })
+            bytes,
+        };
+        Some((origin, made))
     }
 }
 
@@ -150,15 +203,23 @@ pub(crate) fn reach(mut point: Point, segments: &[SegmentName]) -> Point {
 
 /// Chooses the backups to remove from a list that has the oldest first.
 ///
-/// Those that came early go first, so that a few requested ones do not displace the last week. The newest stays.
+/// One of two that are close together goes first, so that a few requested ones do not displace the
+/// last week. The newest stays. The first backup after a rollback displaces none, because the older
+/// ones are the only copy of the changes that were rolled back.
 pub(crate) fn surplus(mut made: Vec<Made>, keep: usize, every: Duration) -> Vec<Made> {
+    if matches!(&made[..], [.., before, last] if before.timeline != last.timeline) {
+        return Vec::new();
+    }
     let is_early = |before: &Made, after: &Made| {
-        Duration::from_millis(after.time.0 - before.time.0) < every / 2
+        before.timeline == after.timeline
+            && Duration::from_millis(after.time.0.abs_diff(before.time.0)) < every / 2
     };
     let mut surplus = Vec::new();
     while made.len() > keep.max(1) {
         let early = (1..made.len() - 1).find(|at| is_early(&made[at - 1], &made[*at]));
-        surplus.push(made.remove(early.unwrap_or(0)));
+        // The early one may bridge a gap in the log, so it stays if a long period follows it.
+        let lesser = early.map(|at| at - usize::from(!is_early(&made[at], &made[at + 1])));
+        surplus.push(made.remove(lesser.unwrap_or(0)));
     }
     surplus
 }
@@ -226,6 +287,30 @@ mod tests {
     }
 
     #[test]
+    fn a_name_tells_the_timeline() {
+        for (timeline, server, expected) in [
+            (1, Some("s-1"), "quorid-0199e0f2-s-1-"),
+            (2, Some("s.1"), "quorid-0199e0f2.2-s.1-"),
+            (12, None, "quorid-0199e0f2.12-"),
+        ] {
+            assert_eq!(beginning("0199e0f2", timeline, server), expected);
+            let name = Made::at(Time(0), 7, expected).name;
+            let (origin, made) = Made::named(&name, 0).unwrap();
+            assert_eq!((origin.cluster, origin.beginning), ("0199e0f2", expected));
+            assert_eq!((made.timeline, made.revision), (timeline, 7));
+        }
+    }
+
+    #[test]
+    fn the_first_backup_after_a_rollback_displaces_none() {
+        let old = Made::at(Time(0), 90, "quorid-0199e0f2-");
+        let [first, second] = [5, 6].map(|at| Made::at(Time(at), at, "quorid-0199e0f2.2-"));
+        let every = Duration::from_secs(3600);
+        assert_eq!(surplus(vec![old.clone(), first.clone()], 1, every), []);
+        assert_eq!(surplus(vec![old.clone(), first, second], 2, every), [old]);
+    }
+
+    #[test]
     fn segments_reach_up_to_the_first_gap_and_may_overlap() {
         for (ranges, expected) in [
             (&[][..], 10),
@@ -255,6 +340,7 @@ mod tests {
             (&[0, 24, 48, 72], &[0]),
             (&[0, 24, 25, 26, 27], &[25, 26]),
             (&[0, 24, 48, 49], &[0]),
+            (&[0, 24, 25, 49], &[24]),
         ] {
             let made = hours.iter().map(|hour| Made {
                 time: Time(hour * 3_600_000),

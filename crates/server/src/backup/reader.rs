@@ -14,10 +14,11 @@ use quorid_state::DirectoryStore;
 use quorid_storage::{Fault, ROW_FORMATS, SnapshotChunk, SnapshotTotals};
 use zstd::Decoder;
 
-use super::{BackupDecryptionKeys, MAGIC, PART_BYTES_MAX};
+use super::{
+    BackupDecryptionKeys, MAGIC, PART_BYTES_MAX,
+    header::{self, AGE},
+};
 
-/// First bytes of a file that the program age encrypted.
-pub(crate) const AGE: &[u8; 22] = b"age-encryption.org/v1\n";
 /// First bytes of a file that was compressed with zstd.
 const ZSTD: [u8; 4] = [0x28, 0xb5, 0x2f, 0xfd];
 /// Largest accepted zstd window, as the binary logarithm of its size in bytes (8 MiB). It limits
@@ -185,18 +186,23 @@ impl<'r> BackupReader<'r> {
 
 /// Opens the layers of a file and reads `magic`. Also returns whether the file is encrypted.
 pub(super) fn open_content<'r>(
-    mut from: impl Read + 'r,
+    from: impl Read + 'r,
     keys: &BackupDecryptionKeys,
     magic: &[u8; 16],
 ) -> Result<(Content<'r>, bool), BackupFileError> {
+    let mut from = BufReader::new(from);
     let mut begin = Vec::new();
     let first = from.by_ref().take(AGE.len() as u64);
     { first }
         .read_to_end(&mut begin)
         .map_err(BackupFileError::Io)?;
-    let whole = io::Cursor::new(begin.clone()).chain(from);
-    let compressed: Box<dyn Read> = if begin == AGE {
-        let decryptor = Decryptor::new_buffered(BufReader::new(whole))?;
+    let is_encrypted = begin == AGE;
+    if is_encrypted {
+        header::read_rest(&mut from, &mut begin)?;
+    }
+    let whole = io::Cursor::new(begin).chain(from);
+    let compressed: Box<dyn Read> = if is_encrypted {
+        let decryptor = Decryptor::new_buffered(whole)?;
         if keys.each().next().is_none() {
             return Err(BackupFileError::Encrypted);
         }
@@ -221,7 +227,7 @@ pub(super) fn open_content<'r>(
     if found != *magic {
         return Err(BackupFileError::Foreign);
     }
-    Ok((from, begin == AGE))
+    Ok((from, is_encrypted))
 }
 
 pub(super) fn expect_end(content: &mut Content<'_>) -> Result<(), BackupFileError> {

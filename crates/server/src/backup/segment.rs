@@ -2,17 +2,17 @@
 
 use std::io::{self, Read, Write as _};
 
-use age::Encryptor;
 use bytes::Bytes;
 use prost::Message;
 use quorid_api::proto::BackupSecret;
 use quorid_directory::Time;
-use quorid_node::AppliedEntries;
+use quorid_node::{AppliedEntries, HistoryChecksum};
 use quorid_state::PartlyDecodedLogCommand;
 use quorid_storage::{LogPayload, RaftLogPosition};
 
 use super::{
     BackupDecryptionKeys, BackupFileError, BackupPublicKey,
+    header::encryptor,
     reader::{expect_end, open_content},
     writer::COMPRESSION_LEVEL,
 };
@@ -131,11 +131,12 @@ impl Segment {
     }
 
     /// Compresses and encrypts the segment. Fails without recipients.
-    pub(crate) fn seal(&self, recipients: &[BackupPublicKey]) -> io::Result<Vec<u8>> {
-        let encryptor = Encryptor::with_recipients(recipients.iter().map(BackupPublicKey::as_age));
-        let sealed = encryptor
-            .map_err(io::Error::other)?
-            .wrap_output(Vec::new())?;
+    pub(crate) fn seal(
+        &self,
+        recipients: &[BackupPublicKey],
+        history: Option<HistoryChecksum>,
+    ) -> io::Result<Vec<u8>> {
+        let sealed = encryptor(recipients, history)?.wrap_output(Vec::new())?;
         let mut encoder = zstd::Encoder::new(sealed, COMPRESSION_LEVEL)?;
         encoder.include_checksum(true)?;
         encoder.write_all(MAGIC)?;

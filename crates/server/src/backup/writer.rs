@@ -5,6 +5,7 @@ use std::io::{self, Write};
 use age::stream::StreamWriter;
 use prost::Message as _;
 use quorid_api::proto::{BackupHead, BackupPart, backup_part::Part};
+use quorid_node::HistoryChecksum;
 use zstd::Encoder;
 
 use super::{BackupDecryptionKeys, BackupPublicKey, MAGIC, PART_BYTES_MAX, encryption::encrypt};
@@ -44,10 +45,19 @@ impl<W: Write> BackupWriter<W> {
     /// Starts a backup file that the owners of these public keys can decrypt. Without keys, the
     /// file is not encrypted. The returned private keys are for [verifying](super::check) the file.
     pub fn new(to: W, recipients: &[BackupPublicKey]) -> io::Result<(Self, BackupDecryptionKeys)> {
+        Self::with_history(to, recipients, None)
+    }
+
+    /// Like [`new`](Self::new). An encrypted file also names its history.
+    pub(crate) fn with_history(
+        to: W,
+        recipients: &[BackupPublicKey],
+        history: Option<HistoryChecksum>,
+    ) -> io::Result<(Self, BackupDecryptionKeys)> {
         let (sealed, keys) = match recipients {
             [] => (Sink::Not(to), BackupDecryptionKeys::default()),
             recipients => {
-                let (encryptor, keys) = encrypt(recipients)?;
+                let (encryptor, keys) = encrypt(recipients, history)?;
                 (Sink::For(Box::new(encryptor.wrap_output(to)?)), keys)
             }
         };

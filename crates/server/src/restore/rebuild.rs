@@ -2,22 +2,27 @@
 //!
 //! **Invariant:** a rebuild reaches its target, or fails and names the last good point.
 
+mod dates;
+
 use std::{
     fmt, fs, io,
+    ops::RangeInclusive,
     path::{Path, PathBuf},
     sync::Arc,
 };
 
 use quorid_api::proto::{BackupHead, BackupSecret};
-use quorid_directory::{FeatureLevel, StateView as _, Time};
+use quorid_directory::{FeatureLevel, PlantedBug, StateView as _, Time, is_planted};
 use quorid_net::named_server::NamedServer;
 use quorid_node::apply_entries;
 use quorid_oidc::ClusterSecret;
+use quorid_outbound::bucket;
 use quorid_state::DirectoryStore;
 use quorid_storage::{
     DataDirectory, DataDirectoryReplacement, Fault, IntoStorageFault as _, read_identity,
 };
 
+use self::dates::Dates;
 use super::{
     BackupRestoreError, BackupRestoreSummary, LOOKING, LaterRevocations, RestoreOptions,
     check_no_server, check_server, install, open_state, taken,
@@ -54,6 +59,8 @@ pub enum Progress<'a> {
     Loaded(u64),
     /// The backup cannot be used, so an earlier one is tried.
     Skipped(&'a Made, &'a BackupFileError),
+    /// The bucket is unavailable, so the rebuild waits for it.
+    Waiting(&'a bucket::Error),
     /// The state has reached this point.
     Replayed(Point),
     /// The target is reached, and the rest of the archive is searched for revocations.
@@ -81,6 +88,20 @@ pub enum RebuildError {
         good: Point,
         /// Whether another backup key would open that part.
         needs_key: bool,
+    },
+    /// A file cannot be read now. Nothing says that it is missing or damaged.
+    #[error("cannot read `{0}`: {1}")]
+    Unavailable(String, io::Error),
+    /// A wrong clock has dated the revisions around the target.
+    #[error(
+        "a server's clock was wrong, so revisions {} to {} may be from before or after {until}",
+        revisions.start(), revisions.end()
+    )]
+    Undated {
+        /// The target.
+        until: Until,
+        /// The revisions in doubt.
+        revisions: RangeInclusive<u64>,
     },
     /// The data directory cannot be used.
     #[error(transparent)]
@@ -114,6 +135,8 @@ pub struct Rebuild<'a> {
     pub keys: &'a BackupDecryptionKeys,
     /// The target.
     pub until: Until,
+    /// The current time. Later dates in the archive come from a wrong clock.
+    pub now: Time,
     /// Is told of each step.
     pub progress: &'a dyn Fn(Progress<'_>),
 }
@@ -127,6 +150,12 @@ struct Replay<'a> {
     /// The last point at which the state had the checksum that the cluster had.
     verified: Point,
     unwritten_bytes: usize,
+    /// For a target time: the revision up to which commands are applied whatever their date.
+    floor: u64,
+    /// For a target time: the backup, and the applied commands after the floor.
+    applied: Vec<Point>,
+    /// For a target time: the dates that follow the last applied entry.
+    rest: Vec<Point>,
 }
 
 impl Rebuild<'_> {
@@ -146,8 +175,15 @@ impl Rebuild<'_> {
         let (scratch, state) = Scratch::open(directory)?;
         let (base, head) = self.load_best(&state)?;
         let mut replay = Replay::new(&state, head);
+        let dates = self.dates();
+        replay.floor = dates.as_ref().map_or(0, Dates::floor);
         self.replay(&mut replay)?;
-        let summary = replay.finish().map_err(BackupRestoreError::Fault)?;
+        if let Some(revisions) = dates.and_then(|dates| dates.doubt(&replay.applied, &replay.rest))
+        {
+            let until = self.until;
+            return Err(RebuildError::Undated { until, revisions });
+        }
+        let summary = replay.finish()?;
         let mut later = LaterRevocations::default();
         if summary.head.revision < end.revision {
             later = self.later_revocations(&state, &directory.join(FOLDER))?;
@@ -160,45 +196,69 @@ impl Rebuild<'_> {
         })
     }
 
+    fn dates(&self) -> Option<Dates> {
+        match self.until {
+            Until::Time(_) if is_planted(PlantedBug::RestoreTrustsDates) => None,
+            Until::Time(time) => Some(Dates::new(self.lineage, time, self.now)),
+            Until::Latest | Until::Revision(_) => None,
+        }
+    }
+
     /// Rebuilds the latest state too, inside `folder`, and compares it with the restored one. A gap
     /// is no error here, because it may be the reason for the earlier target.
     fn later_revocations(
         &self,
         restored: &DirectoryStore,
         folder: &Path,
-    ) -> Result<LaterRevocations, BackupRestoreError> {
+    ) -> Result<LaterRevocations, RebuildError> {
         (self.progress)(Progress::ReadingRest);
         let latest = Rebuild {
             until: Until::Latest,
-            progress: &|_| {},
+            progress: &|step| {
+                if matches!(step, Progress::Waiting(_)) {
+                    (self.progress)(step);
+                }
+            },
             ..*self
         };
         let (_scratch, state) = Scratch::open(folder)?;
         let replayed = latest
             .load_best(&state)
             .and_then(|(_, head)| latest.replay(&mut Replay::new(&state, head)));
+        let gap = match replayed {
+            Err(error @ (RebuildError::Unavailable(..) | RebuildError::Restore(_))) => {
+                return Err(error);
+            }
+            replayed => replayed.err().map(|error| error.to_string()),
+        };
         let restored = restored.read()?;
         let later = state.read()?;
         let mut found = LaterRevocations::default();
         if later.revision()? > restored.revision()? {
             found = LaterRevocations::between(&restored, &later, later.last_time()?)?;
         }
-        found.gap = replayed.err().map(|error| error.to_string());
+        found.gap = gap;
         Ok(found)
     }
 
     /// Loads the newest usable backup that is not past the target.
     fn load_best(&self, state: &DirectoryStore) -> Result<(&Made, BackupHead), RebuildError> {
         let mut first_error = None;
+        let dates = self.dates();
+        let is_credible = |time| dates.as_ref().is_none_or(|dates| dates.is_credible(time));
         let backups = self.lineage.backups.iter().rev();
+        let backups = backups.filter(|made| is_credible(made.time));
         for made in backups.filter(|made| self.until.admits(made.point())) {
             (self.progress)(Progress::Loading(made));
             match self.load(made, state) {
                 // A backup can have changes of the moments after the time in its name.
-                Ok((head, last_change)) if self.until.admits(last_change) => {
+                Ok((head, last)) if self.until.admits(last) || !is_credible(last.time) => {
                     return Ok((made, head));
                 }
                 Ok(_) => {}
+                Err(BackupFileError::Io(error)) if !is_missing(&error) => {
+                    return Err(RebuildError::Unavailable(made.name.clone(), error));
+                }
                 Err(error) => {
                     (self.progress)(Progress::Skipped(made, &error));
                     first_error.get_or_insert(RebuildError::Backup(made.name.clone(), error));
@@ -214,7 +274,8 @@ impl Rebuild<'_> {
         made: &Made,
         state: &DirectoryStore,
     ) -> Result<(BackupHead, Point), BackupFileError> {
-        let file = self.archive.open(&made.name, made.bytes);
+        let waiting = |error: &_| (self.progress)(Progress::Waiting(error));
+        let file = self.archive.open(&made.name, made.bytes, &waiting);
         let mut reader = BackupReader::open(file.map_err(BackupFileError::Io)?, self.keys)?;
         if !reader.head.cluster_id.starts_with(&self.lineage.cluster) {
             return Err(misnamed());
@@ -268,7 +329,7 @@ impl Rebuild<'_> {
             }));
             candidates.retain(|segment| segment.last > revision);
             candidates.sort_by_key(|segment| std::cmp::Reverse(segment.last));
-            let (why, needs_key) = match self.read_any(&candidates, &replay.head.cluster_id) {
+            let (why, needs_key) = match self.read_any(&candidates, &replay.head.cluster_id)? {
                 Ok(Some(segment)) => {
                     if replay.apply(&segment, self.until)? {
                         return Ok(());
@@ -276,6 +337,7 @@ impl Rebuild<'_> {
                     continue;
                 }
                 _ if is_reached && !self.has_earlier_changes_after(revision) => {
+                    replay.rest.push(replay.point);
                     replay.stop_at(self.until);
                     return Ok(());
                 }
@@ -311,21 +373,21 @@ impl Rebuild<'_> {
         })
     }
 
-    /// Reads the first usable segment. The error is that of the first one, and says whether it
-    /// needs another key.
+    /// Reads the first usable segment. The inner error is that of the first one, and says whether
+    /// it needs another key. A segment that may be usable later is the outer error.
     fn read_any(
         &self,
         candidates: &[&SegmentName],
         cluster_id: &str,
-    ) -> Result<Option<Segment>, (String, bool)> {
+    ) -> Result<Result<Option<Segment>, (String, bool)>, RebuildError> {
+        let waiting = |error: &_| (self.progress)(Progress::Waiting(error));
         let mut first_error = None;
         for name in candidates {
             let path = &name.path;
-            let file = self
-                .archive
-                .open(path, name.bytes)
-                .map_err(BackupFileError::Io);
-            let opened = file.and_then(|file| Segment::open(file, self.keys));
+            let file = self.archive.open(path, name.bytes, &waiting);
+            let opened = file
+                .map_err(BackupFileError::Io)
+                .and_then(|file| Segment::open(file, self.keys));
             let needs_key = matches!(opened, Err(BackupFileError::OtherKeys));
             let why = match opened {
                 Ok(segment) if segment.cluster_id != cluster_id => {
@@ -334,7 +396,10 @@ impl Rebuild<'_> {
                 Ok(segment) if (segment.first, segment.last()) != (name.first, name.last) => {
                     misnamed().to_string()
                 }
-                Ok(segment) => return Ok(Some(segment)),
+                Ok(segment) => return Ok(Ok(Some(segment))),
+                Err(BackupFileError::Io(error)) if !is_missing(&error) => {
+                    return Err(RebuildError::Unavailable(path.clone(), error));
+                }
                 Err(BackupFileError::Foreign) => {
                     "it is not a log segment that this version can read".to_owned()
                 }
@@ -342,8 +407,12 @@ impl Rebuild<'_> {
             };
             first_error.get_or_insert((format!("`{path}` cannot be replayed: {why}"), needs_key));
         }
-        first_error.map_or(Ok(None), Err)
+        Ok(first_error.map_or(Ok(None), Err))
     }
+}
+
+fn is_missing(error: &io::Error) -> bool {
+    error.kind() == io::ErrorKind::NotFound
 }
 
 fn misnamed() -> BackupFileError {
@@ -362,19 +431,23 @@ impl<'a> Replay<'a> {
             point,
             verified: point,
             unwritten_bytes: 0,
+            floor: 0,
+            applied: vec![point],
+            rest: Vec::new(),
         }
     }
 
     /// Applies the new entries of a segment. Returns true if the target is inside it.
     fn apply(&mut self, segment: &Segment, until: Until) -> Result<bool, RebuildError> {
-        let new = segment
+        let last = match until {
+            Until::Latest => u64::MAX,
+            Until::Revision(revision) => revision,
+            Until::Time(time) => self.last_before(time, segment),
+        };
+        let entries: Vec<_> = segment
             .entries()
-            .filter(|(at, _)| at.index > self.point.revision);
-        let entries = Vec::from_iter(new.take_while(|(at, payload)| match until {
-            Until::Latest => true,
-            Until::Revision(revision) => at.index <= revision,
-            Until::Time(time) => command_time(payload).is_none_or(|received| received <= time),
-        }));
+            .filter(|(at, _)| at.index > self.point.revision && at.index <= last)
+            .collect();
         let stuck = |why: &dyn fmt::Display| RebuildError::Gap {
             why: format!(
                 "revisions {} to {} cannot be replayed: {why}",
@@ -384,7 +457,14 @@ impl<'a> Replay<'a> {
             good: self.verified,
             needs_key: false,
         };
-        apply_entries(self.state, &entries).map_err(|fault| stuck(&fault))?;
+        apply_entries(self.state, &entries).map_err(|fault| {
+            // A full or failed disk on this host says nothing about the segment.
+            if fault.is_final() && !fault.is_damage() {
+                fault.into()
+            } else {
+                stuck(&fault)
+            }
+        })?;
         let found = self.state.level().map_err(|fault| stuck(&fault))?;
         if found > FeatureLevel::SUPPORTED {
             return Err(stuck(&BackupFileError::Level { found }));
@@ -394,7 +474,7 @@ impl<'a> Replay<'a> {
             .map(|(_, payload)| payload.bytes().len())
             .sum::<usize>();
         if self.unwritten_bytes >= CHECKPOINT_BYTES {
-            self.state.checkpoint().map_err(BackupRestoreError::Fault)?;
+            self.state.checkpoint()?;
             self.unwritten_bytes = 0;
         }
         let revision = entries
@@ -435,6 +515,38 @@ impl<'a> Replay<'a> {
             self.stop_at(until);
         }
         Ok(!is_whole)
+    }
+
+    /// The revision up to which a segment is applied: it stops at the first command that follows
+    /// all commands that are not dated after the target.
+    fn last_before(&mut self, target: Time, segment: &Segment) -> u64 {
+        let open = self.point.revision.max(self.floor);
+        let mut commands: Vec<_> = segment
+            .entries()
+            .filter(|(at, _)| at.index > open)
+            .filter_map(|(at, payload)| {
+                Some(Point {
+                    revision: at.index,
+                    time: command_time(&payload)?,
+                })
+            })
+            .collect();
+        let count = if is_planted(PlantedBug::RestoreTrustsDates) {
+            commands.iter().take_while(|at| at.time <= target).count()
+        } else {
+            let last = commands.iter().rposition(|at| at.time <= target);
+            last.map_or(0, |last| last + 1)
+        };
+        self.rest = commands.split_off(count);
+        self.applied.extend(commands);
+        let Some(next) = self.rest.first().copied() else {
+            return u64::MAX;
+        };
+        self.rest.push(Point {
+            revision: segment.last(),
+            time: Time(segment.time_ms),
+        });
+        next.revision - 1
     }
 
     /// Records that the state is that of the target's time, if it has one.
@@ -506,6 +618,12 @@ impl fmt::Display for Until {
     }
 }
 
+impl From<Fault> for RebuildError {
+    fn from(fault: Fault) -> Self {
+        Self::Restore(BackupRestoreError::Fault(fault))
+    }
+}
+
 impl RebuildError {
     /// The next steps for the admin, the best one first.
     #[must_use]
@@ -530,6 +648,14 @@ impl RebuildError {
                     .chain([accept])
                     .collect()
             }
+            Self::Unavailable(..) => vec![
+                "the same command again, once the file can be read; if it never can, remove it"
+                    .to_owned(),
+            ],
+            Self::Undated { revisions, .. } => vec![
+                format!("--until {}, which includes them", revisions.end()),
+                format!("--until {}, which leaves them out", revisions.start() - 1),
+            ],
             Self::Restore(error) => Vec::from_iter(error.hint().map(str::to_owned)),
         }
     }

@@ -5,16 +5,25 @@ mod archiver;
 mod bucket;
 mod folder;
 mod segments;
+mod survey;
 
 use std::{
     io,
-    path::{Path, PathBuf},
-    sync::{Weak, atomic::Ordering},
+    path::PathBuf,
+    sync::{
+        Arc, Weak,
+        atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering},
+    },
     time::Duration,
 };
 
+use futures_util::{
+    StreamExt as _,
+    future::{join, join_all},
+};
+use parking_lot::Mutex;
 use quorid_api::proto::{ArchiveStatus, BackupPlace, StoredBackup};
-use quorid_directory::{BackupSchedule, Bucket, Time};
+use quorid_directory::{BackupSchedule, Bucket, PlantedBug, Time, is_planted};
 use quorid_frontend::{
     Frontend,
     backups::{LACKS_SECRET, PlaceKind},
@@ -25,16 +34,25 @@ use quorid_node::{
 };
 use quorid_runtime::atomic_file::AtomicFileError;
 use quorid_storage::Fault;
-use tokio::time::{Instant, sleep};
+use tokio::{
+    task::JoinHandle,
+    time::{Instant, sleep},
+};
 use tracing::{error, info, warn};
 
-use self::{archiver::Link, bucket::BucketStore, folder::Folder, segments::SegmentStore};
+use self::{
+    bucket::BucketStore,
+    folder::{Folder, NewBackup},
+    segments::SegmentStore,
+    survey::{Proven, Survey},
+};
 use crate::{
     backup::{
         BackupFileError, BackupPublicKey,
-        names::{self, ID_CHARS, Made, PREFIX},
+        header::{self, AGE},
+        names::{self, FIRST_TIMELINE, ID_CHARS, Made, Origin, PREFIX},
     },
-    config::ScheduledBackupSettings,
+    config::{ScheduledBackupSettings, ValidatedServerConfig},
 };
 
 /// Pause before a failed scheduled backup is repeated, unless the next one is due earlier. Also the interval at which
@@ -47,16 +65,41 @@ const LOOK: Duration = Duration::from_secs(30);
 const TICK: Duration = Duration::from_secs(1);
 /// Number of backups that a place reports.
 const REPORTED_MAX: usize = 50;
+/// Number of earlier timelines that are searched for old segments. A stray name can have any number.
+const TIMELINES_TIDIED: u32 = 100;
 
-/// Task that makes the scheduled backups of this server.
-pub(super) struct ScheduledBackupTask {
-    pub(super) node: RaftNode,
-    pub(super) frontend: Weak<Frontend>,
+/// The scheduled backups of a running server.
+pub(super) struct ScheduledBackups {
+    task: Arc<ScheduledBackupTask>,
+    running: JoinHandle<()>,
+}
+
+struct ScheduledBackupTask {
+    node: RaftNode,
+    frontend: Weak<Frontend>,
     /// Settings of the configuration file.
-    pub(super) own: Option<ScheduledBackupSettings>,
-    /// Directory for the file that is being sent to the bucket.
-    pub(super) spool: PathBuf,
-    pub(super) disk_reserve_bytes: u64,
+    own: Option<ScheduledBackupSettings>,
+    /// Free space that backups and segments leave on their disk.
+    free_bytes_min: u64,
+    links: Vec<Link>,
+}
+
+/// Connects the two tasks of a place: the one for full backups, and the archiver.
+struct Link {
+    kind: PlaceKind,
+    /// For the bucket, the directory of the file that is being sent.
+    path: PathBuf,
+    /// The archiver needs a backup of at least this revision.
+    due: AtomicU64,
+    /// Grows when the archiver needs a look at once, also after a failed backup.
+    wakeups: AtomicU64,
+    /// Number of backups that this process has made.
+    made: AtomicU64,
+    /// Earlier timelines are abandoned, even if this one has no file yet.
+    timeline: AtomicU32,
+    proven: Mutex<Proven>,
+    /// Whether this process has been responsible for the place.
+    was_used: AtomicBool,
 }
 
 /// The settings in effect for one place.
@@ -77,11 +120,14 @@ struct Job {
 /// State of a place at this server, since its job last changed.
 #[derive(Default)]
 struct Progress {
-    /// The oldest is first.
-    made: Vec<Made>,
-    last_try: Option<Time>,
+    survey: Survey,
+    /// The times of this process are monotonic, so that no wrong clock delays a backup.
+    made_at: Option<Instant>,
+    failed_at: Option<Instant>,
     next_look: Option<Instant>,
     is_remote: bool,
+    /// Whether the last backup lacks the cluster secret, although there is one.
+    lacks_secret: bool,
     error: String,
 }
 
@@ -104,46 +150,95 @@ enum ScheduledBackupFailure {
     Unsound(#[from] BackupFileError),
     #[error("{}; try: {}", BackupError::SecretMissing, ADVICE)]
     SecretMissing,
-    #[error(
-        "it has revision {0}, which this cluster has not reached, so the cluster's data was rolled back; move the \
-         backups and their `log` folder elsewhere"
-    )]
-    RolledBack(u64),
+    #[error("postponed, because this server may be out of date: {0}")]
+    Stale(ServerUnavailable),
     #[error(transparent)]
     Fault(#[from] Fault),
 }
 
 type Result<T> = std::result::Result<T, ScheduledBackupFailure>;
 
-impl ScheduledBackupTask {
+impl ScheduledBackups {
     /// Makes scheduled backups until the server stops.
-    pub(super) async fn run(self) {
-        let directory = async {
-            if let Some(own) = &self.own {
-                self.serve(PlaceKind::Directory, &own.directory).await;
-            }
-        };
-        tokio::join!(directory, self.serve(PlaceKind::Bucket, &self.spool));
+    pub(super) fn start(
+        node: &RaftNode,
+        frontend: &Arc<Frontend>,
+        config: &ValidatedServerConfig,
+    ) -> Self {
+        let own = config.backup.clone();
+        let directory = own
+            .iter()
+            .map(|own| Link::new(PlaceKind::Directory, own.directory.clone()));
+        let bucket = Link::new(PlaceKind::Bucket, config.data_dir.join("upload"));
+        let task = Arc::new(ScheduledBackupTask {
+            node: node.clone(),
+            frontend: Arc::downgrade(frontend),
+            links: directory.chain([bucket]).collect(),
+            own,
+            // The place may share its disk with the data, whose writes stop at the reserve.
+            free_bytes_min: config.disk_reserve_bytes.saturating_mul(2),
+        });
+        let runtime = frontend.threads.connection_runtime();
+        let running = runtime.spawn(Arc::clone(&task).run());
+        Self { task, running }
     }
 
+    /// Abandons running backups. The returned future archives the rest of the log; await it once
+    /// the server acknowledges no more changes.
+    pub(super) fn stop(&self) -> impl Future<Output = ()> + use<> {
+        self.running.abort();
+        let task = Arc::clone(&self.task);
+        let frontend = task.frontend.upgrade();
+        let leads = task.node.cluster().borrow().leads();
+        async move {
+            let Some(frontend) = frontend else { return };
+            // The caller's thread runs consensus, so it must not read the state.
+            let runtime = frontend.threads.connection_runtime();
+            let archived = runtime.spawn(async move {
+                let links = task.links.iter();
+                let used = links.filter(|link| leads || link.was_used.load(Ordering::Relaxed));
+                join_all(used.map(|link| task.archive_rest(&frontend, link))).await;
+            });
+            drop(archived.await);
+        }
+    }
+}
+
+impl Link {
+    fn new(kind: PlaceKind, path: PathBuf) -> Self {
+        Self {
+            kind,
+            path,
+            due: AtomicU64::default(),
+            wakeups: AtomicU64::default(),
+            made: AtomicU64::default(),
+            timeline: AtomicU32::default(),
+            proven: Mutex::default(),
+            was_used: AtomicBool::default(),
+        }
+    }
+}
+
+impl ScheduledBackupTask {
     /// Backs up and archives side by side, because a full backup can take minutes.
-    async fn serve(&self, kind: PlaceKind, path: &Path) {
-        let link = Link::default();
-        tokio::join!(
-            self.follow(kind, path, &link),
-            self.archive(kind, path, &link)
-        );
+    async fn run(self: Arc<Self>) {
+        let serve = |link| join(self.follow(link), self.archive(link));
+        join_all(self.links.iter().map(serve)).await;
     }
 
-    async fn follow(&self, kind: PlaceKind, path: &Path, link: &Link) {
-        let folder = Folder::new(path.to_owned(), self.node.threads());
+    async fn follow(&self, link: &Link) {
+        let kind = link.kind;
+        let folder = self.folder(link);
+        if kind == PlaceKind::Bucket {
+            bucket::clear_spool(&folder).await;
+        }
         let current_job = |frontend: &Frontend| {
             let job = self.job(kind, frontend)?;
             let due = job.due.max(link.due.load(Ordering::Relaxed));
             Some(Job { due, ..job })
         };
         let mut known = None;
-        let mut known_recoveries = 0;
+        let mut known_wakeups = 0;
         let mut progress = Progress::default();
         while let Some(frontend) = self.frontend.upgrade() {
             let mut job = current_job(&frontend);
@@ -151,13 +246,13 @@ impl ScheduledBackupTask {
                 // The first look can take long, and `quorid backup now` must know of the place meanwhile.
                 let pending = BackupPlace {
                     tried_revision: 0,
-                    ..self.place(&frontend, &folder, job).report(&progress)
+                    ..self.place(&frontend, &folder, job, link).report(&progress)
                 };
                 frontend.note_backups(kind, Some(pending));
             }
-            let recoveries = link.recoveries.load(Ordering::Relaxed);
-            if std::mem::replace(&mut known_recoveries, recoveries) != recoveries {
-                progress.last_try = None;
+            let wakeups = link.wakeups.load(Ordering::Relaxed);
+            if std::mem::replace(&mut known_wakeups, wakeups) != wakeups {
+                progress.failed_at = None;
                 progress.next_look = None;
             }
             let is_time = progress.next_look.is_none_or(|next| next <= Instant::now());
@@ -173,12 +268,12 @@ impl ScheduledBackupTask {
             }
             match (&known, barrier) {
                 (Some(job), Some(barrier)) => {
-                    let place = self.place(&frontend, &folder, job);
+                    let place = self.place(&frontend, &folder, job, link);
                     let is_made = Box::pin(place.look(&mut progress, barrier.err())).await;
                     frontend.note_backups(kind, Some(place.report(&progress)));
                     if is_made {
                         link.made.fetch_add(1, Ordering::Relaxed);
-                        Box::pin(place.remove_old_segments()).await;
+                        Box::pin(place.remove_old_segments(&progress.survey)).await;
                     }
                 }
                 (Some(_), None) => {}
@@ -189,21 +284,36 @@ impl ScheduledBackupTask {
         }
     }
 
-    fn place<'a>(&'a self, frontend: &'a Frontend, folder: &'a Folder, job: &'a Job) -> Place<'a> {
+    fn folder(&self, link: &Link) -> Folder {
+        Folder::new(link.path.clone(), self.node.threads(), self.free_bytes_min)
+    }
+
+    fn place<'a>(
+        &'a self,
+        frontend: &'a Frontend,
+        folder: &'a Folder,
+        job: &'a Job,
+        link: &'a Link,
+    ) -> Place<'a> {
         Place {
             node: &self.node,
-            disk_reserve_bytes: self.disk_reserve_bytes,
             frontend,
             folder,
             job,
+            link,
         }
     }
 
-    /// Combines the configuration file with the site's settings. `None` if this server has nothing to do there.
+    /// `None` if this server has nothing to do in a place now.
     fn job(&self, kind: PlaceKind, frontend: &Frontend) -> Option<Job> {
         if kind == PlaceKind::Bucket && !self.node.cluster().borrow().leads() {
             return None;
         }
+        self.settings(kind, frontend)
+    }
+
+    /// Combines the configuration file with the site's settings. `None` if there is no such place.
+    fn settings(&self, kind: PlaceKind, frontend: &Frontend) -> Option<Job> {
         // The directory may be a share that production uses too.
         if frontend.service.cluster().is_drill() {
             return None;
@@ -256,46 +366,52 @@ async fn read_barrier(node: &RaftNode) -> std::result::Result<(), ServerUnavaila
 /// A directory or the bucket, with its settings.
 struct Place<'a> {
     node: &'a RaftNode,
-    disk_reserve_bytes: u64,
     frontend: &'a Frontend,
     /// For the bucket, the spool.
     folder: &'a Folder,
     job: &'a Job,
+    link: &'a Link,
 }
 
 impl Place<'_> {
     /// Makes a backup if one is due. `stale` is the error of the read barrier, if it failed.
     /// Returns whether it has made one.
     async fn look(&self, progress: &mut Progress, stale: Option<ServerUnavailable>) -> bool {
-        let now = self.frontend.clock.now();
-        let since = |time: Time| Duration::from_millis(now.0.saturating_sub(time.0));
-        match self.list().await {
-            Ok(made) => progress.made = made,
-            Err(ScheduledBackupFailure::Directory { .. }) => progress.made.clear(),
-            // A place that does not answer still has its backups, so none becomes due earlier.
-            Err(_) => {}
-        }
-        let is_due = |last: &Made| since(last.time) >= self.every() || last.revision < self.job.due;
-        let may_try = progress
-            .last_try
-            .is_none_or(|at| since(at) >= AGAIN.min(self.every()));
-        let mut is_made = false;
-        if progress.made.last().is_none_or(is_due) && may_try {
-            if let Some(why) = stale {
-                let error = format!("postponed, because this server may be out of date: {why}");
-                if progress.error.is_empty() {
-                    warn!(
-                        event = "backup_postponed",
-                        "the scheduled backup is {error}"
-                    );
+        let mut obstacle = stale.map(ScheduledBackupFailure::Stale);
+        match self.survey().await {
+            Ok(survey) => progress.survey = survey,
+            Err(error) => {
+                // A place that does not answer still has its backups, so none becomes due earlier.
+                if matches!(error, ScheduledBackupFailure::Directory { .. }) {
+                    progress.survey = Survey::default();
                 }
-                progress.error = error;
-                return false;
+                obstacle.get_or_insert(error);
             }
-            progress.last_try = Some(now);
-            is_made = self.make_one(now, progress).await;
+        }
+        let again = AGAIN.min(self.every());
+        let may_try = progress.failed_at.is_none_or(|at| at.elapsed() >= again);
+        let mut is_made = false;
+        if self.is_due(progress) && may_try {
+            let made = match obstacle {
+                Some(error @ ScheduledBackupFailure::Stale(_)) => {
+                    if progress.error.is_empty() {
+                        warn!(
+                            event = "backup_postponed",
+                            "the scheduled backup is {error}"
+                        );
+                    }
+                    progress.error = error.to_string();
+                    return false;
+                }
+                Some(error) => Err(error),
+                None => self.make(progress.survey.timeline).await,
+            };
+            is_made = self.record(made, progress).await;
         }
         progress.is_remote = self.job.bucket.is_some() || self.folder.is_share().await;
+        if let Some(last) = self.last(&progress.survey) {
+            progress.lacks_secret = self.lacks_secret(last).await;
+        }
         let pause = if self.job.bucket.is_some() {
             AGAIN
         } else {
@@ -305,11 +421,43 @@ impl Place<'_> {
         is_made
     }
 
-    async fn make_one(&self, now: Time, progress: &mut Progress) -> bool {
-        let made = match self.make(now).await {
+    fn is_due(&self, progress: &Progress) -> bool {
+        let Some(last) = self.last(&progress.survey) else {
+            return true;
+        };
+        let now = self.frontend.clock.now();
+        let by_date = Duration::from_millis(now.0.saturating_sub(last.time.0));
+        let timer = progress
+            .made_at
+            .filter(|_| !is_planted(PlantedBug::ScheduleTrustsDates));
+        let by_timer = timer.map(|at| at.elapsed());
+        by_date.max(by_timer.unwrap_or_default()) >= self.every() || last.revision < self.job.due
+    }
+
+    /// The newest backup of the current timeline that no wrong clock has dated in the future.
+    fn last<'s>(&self, survey: &'s Survey) -> Option<&'s Made> {
+        // A backup without an archive beside it may be unencrypted, and then names no history.
+        if survey.is_doubtful && self.job.archives {
+            return None;
+        }
+        let mut newest_first = survey.current().iter().rev();
+        newest_first.find(|made| {
+            self.is_plausible(made.time) || is_planted(PlantedBug::ScheduleTrustsDates)
+        })
+    }
+
+    fn is_plausible(&self, time: Time) -> bool {
+        // The clock of the last leader may have been a little ahead.
+        time <= self.frontend.clock.now().after(60_000)
+    }
+
+    /// Logs the outcome of an attempt. After a success, removes old backups and returns true.
+    async fn record(&self, made: Result<Made>, progress: &mut Progress) -> bool {
+        let made = match made {
             Ok(made) => made,
             Err(error) => {
                 self.frontend.metrics.backups_failed.inc();
+                progress.failed_at = Some(Instant::now());
                 progress.error = error.to_string();
                 error!(event = "backup_failed", %error, "the scheduled backup failed: {error}");
                 return false;
@@ -321,13 +469,17 @@ impl Place<'_> {
         } = made;
         info!(event = "backup_made", %file, revision, bytes, "created and verified a backup of \
             revision {revision}: {file}");
-        if self.lacks_secret(&made) {
+        if self.lacks_secret(&made).await {
             warn!(event = "backup_incomplete", %file, "the backup {file}: {LACKS_SECRET}; try: quorid backup set --new-key");
         }
+        self.prove(made.timeline, revision);
+        progress.made_at = Some(Instant::now());
+        progress.failed_at = None;
         progress.error.clear();
-        progress.made.push(made);
+        progress.survey.is_doubtful = false;
+        progress.survey.backups.push(made);
         match self.remove_old().await {
-            Ok(kept) if !kept.is_empty() => progress.made = kept,
+            Ok(kept) if !kept.is_empty() => progress.survey.backups = kept,
             Ok(_) => {}
             Err(error) => {
                 warn!(event = "backup_kept", %error, "cannot remove an old backup: {error}");
@@ -337,77 +489,102 @@ impl Place<'_> {
     }
 
     /// Makes one backup, and reads it back.
-    async fn make(&self, now: Time) -> Result<Made> {
+    async fn make(&self, timeline: u32) -> Result<Made> {
         self.folder.create().await?;
+        let beginning = self.beginning(timeline);
         let bucket = self.bucket()?;
         if let Some(bucket) = &bucket {
-            bucket.clean_up(&self.beginning()).await?;
+            bucket.clean_up(&self.prefix()).await?;
         }
         let recipients = self.job.recipients.clone();
-        let is_encrypted = !recipients.is_empty();
         if self.job.archives {
             // Scripts take the newest entry of the directory for the last backup, so the folder
             // comes first. The archiver reports a failure.
-            let _ = SegmentStore::new(self)?.create().await;
+            let _ = SegmentStore::new(self, timeline)?.create().await;
         }
-        let backup = self.node.backup(now, is_encrypted).await;
+        let now = self.frontend.clock.now();
+        let backup = self.node.backup(now, !recipients.is_empty()).await;
         let backup = backup.map_err(|error| match error {
             BackupError::SecretMissing => ScheduledBackupFailure::SecretMissing,
             BackupError::Fault(fault) => fault.into(),
         })?;
-        let made = Made::at(now, backup.about.revision.0, &self.beginning());
-        let bytes = match bucket {
-            Some(bucket) => bucket.write(&made.name, recipients, parts(backup)).await?,
-            None => {
-                self.folder
-                    .write(&made.name, recipients, parts(backup))
-                    .await?
-            }
+        let revision = backup.about.revision;
+        let made = Made::at(now, revision.0, &beginning);
+        let new = NewBackup {
+            recipients,
+            history: self.node.history_at(revision).await?,
+            parts: parts(backup).boxed(),
         };
-        Ok(Made {
-            bytes,
-            is_encrypted,
-            ..made
-        })
+        let bytes = match bucket {
+            Some(bucket) => bucket.write(&made.name, new).await?,
+            None => self.folder.write(&made.name, new).await?,
+        };
+        Ok(Made { bytes, ..made })
     }
 
-    /// Returns the backups, the oldest first. Those that a wrong clock has dated in the future do not count.
-    async fn list(&self) -> Result<Vec<Made>> {
-        self.list_until(self.latest_plausible_time()).await
+    /// Returns the cluster's backups, the oldest first: those of this writer, and those of other
+    /// servers that share the directory. Removes what a killed process has left there.
+    async fn list(&self) -> Result<(Vec<Made>, Vec<Made>)> {
+        let files = if let Some(bucket) = self.bucket()? {
+            bucket.list(&self.prefix()).await?
+        } else {
+            let names = self.folder.names().await?;
+            let is_own = |name: &str| Made::named(name, 0).is_some_and(|made| self.owns(&made));
+            self.folder.remove_unfinished(&names, is_own).await;
+            self.folder.sizes(names).await?
+        };
+        let cluster = self.cluster();
+        let mut all: Vec<_> = files
+            .iter()
+            .filter_map(|(name, bytes)| Made::named(name, *bytes))
+            .filter(|(origin, _)| origin.cluster == cluster)
+            .collect();
+        // Of two backups of one revision, the one with a future date must not displace the other.
+        all.sort_by_key(|(_, made)| {
+            let is_plausible = self.is_plausible(made.time);
+            (made.timeline, made.revision, is_plausible, made.time)
+        });
+        let (own, others): (Vec<_>, Vec<_>) = all.into_iter().partition(|made| self.owns(made));
+        let backups = |named: Vec<(_, Made)>| named.into_iter().map(|(_, made)| made).collect();
+        Ok((backups(own), backups(others)))
     }
 
-    fn latest_plausible_time(&self) -> Time {
-        // The clock of the last leader may have been a little ahead.
-        self.frontend.clock.now().after(60_000)
+    fn owns(&self, (origin, _): &(Origin<'_>, Made)) -> bool {
+        origin.beginning == self.beginning(origin.timeline)
     }
 
-    async fn list_until(&self, until: Time) -> Result<Vec<Made>> {
+    /// Reads the beginning of a backup or a segment.
+    async fn read_header(&self, path: &str) -> Result<Vec<u8>> {
         match self.bucket()? {
-            Some(bucket) => bucket.list(&self.beginning(), until).await,
-            None => self.folder.list(self.beginning(), until).await,
+            Some(bucket) => bucket.read_header(path).await,
+            None => self.folder.read(path, 0, header::BYTES_MAX).await,
         }
     }
 
     /// Returns the backups that are left.
     async fn remove_old(&self) -> Result<Vec<Made>> {
-        let surplus = names::surplus(self.list().await?, self.job.keep as usize, self.every());
+        let surplus = names::surplus(self.list().await?.0, self.job.keep as usize, self.every());
         let names = surplus.into_iter().map(|made| made.name).collect();
         match self.bucket()? {
             Some(bucket) => bucket.remove(names).await?,
             None => self.folder.remove(names).await?,
         }
-        self.list().await
+        Ok(self.list().await?.0)
     }
 
-    /// Removes the segments before the oldest backup, also if archiving is off now.
-    async fn remove_old_segments(&self) {
+    /// Removes the segments before the oldest backup of each timeline, also if archiving is off now.
+    async fn remove_old_segments(&self, survey: &Survey) {
         let removed = async {
-            // Backups that seem to be from the future are kept, so they keep their log too.
-            let kept = self.list_until(Time(u64::MAX)).await?;
-            let oldest = kept.iter().map(|made| made.revision).min();
-            SegmentStore::new(self)?
-                .remove_until(oldest.unwrap_or_default())
-                .await
+            let (kept, _) = self.list().await?;
+            let newest = kept.last().map_or(0, |made| made.timeline);
+            let oldest_tidied = survey.timeline.saturating_sub(TIMELINES_TIDIED);
+            for timeline in oldest_tidied.max(FIRST_TIMELINE)..=newest.min(survey.timeline) {
+                let oldest = kept.iter().find(|made| made.timeline == timeline);
+                SegmentStore::new(self, timeline)?
+                    .remove_until(oldest.map_or(u64::MAX, |made| made.revision))
+                    .await?;
+            }
+            Result::Ok(())
         };
         if let Err(error) = removed.await {
             warn!(event = "backup_kept", %error, "cannot remove old log segments: {error}");
@@ -422,8 +599,9 @@ impl Place<'_> {
     }
 
     fn report(&self, progress: &Progress) -> BackupPlace {
-        let last = progress.made.last();
-        let newest = &progress.made[progress.made.len().saturating_sub(REPORTED_MAX)..];
+        let last = self.last(&progress.survey);
+        let all = &progress.survey.backups;
+        let newest = &all[all.len().saturating_sub(REPORTED_MAX)..];
         let backups = newest.iter().map(|made| StoredBackup {
             name: made.name.clone(),
             time_ms: made.time.0,
@@ -444,7 +622,7 @@ impl Place<'_> {
             time_ms: last.map_or(0, |last| last.time.0),
             revision: last.map_or(0, |last| last.revision),
             bytes: last.map_or(0, |last| last.bytes),
-            lacks_secret: last.is_some_and(|last| self.lacks_secret(last)),
+            lacks_secret: last.is_some() && progress.lacks_secret,
             error: progress.error.clone(),
             tried_revision: self.job.due,
             archive: self.job.archives.then(ArchiveStatus::default),
@@ -452,8 +630,12 @@ impl Place<'_> {
         }
     }
 
-    fn lacks_secret(&self, made: &Made) -> bool {
-        self.job.has_sso && !made.is_encrypted
+    async fn lacks_secret(&self, made: &Made) -> bool {
+        if !self.job.has_sso || self.job.bucket.is_some() {
+            return false;
+        }
+        let first = self.folder.read(&made.name, 0, AGE.len()).await;
+        first.is_ok_and(|first| first != AGE)
     }
 
     fn every(&self) -> Duration {
@@ -468,19 +650,21 @@ impl Place<'_> {
         )
     }
 
-    /// Prefix of the names of the backups: the cluster id and, in a directory, the name of this server.
-    fn beginning(&self) -> String {
-        let id: String = self
-            .node
-            .cluster()
-            .borrow()
-            .cluster_id
-            .chars()
-            .take(ID_CHARS)
-            .collect();
-        match self.job.bucket {
-            Some(_) => format!("{PREFIX}{id}-"),
-            None => format!("{PREFIX}{id}-{}-", self.frontend.name),
-        }
+    /// The part of the cluster ID that names have.
+    fn cluster(&self) -> String {
+        let cluster = self.node.cluster();
+        let id = &cluster.borrow().cluster_id;
+        id.chars().take(ID_CHARS).collect()
+    }
+
+    /// The beginning of the names of all of the cluster's backups.
+    fn prefix(&self) -> String {
+        format!("{PREFIX}{}", self.cluster())
+    }
+
+    /// The beginning of the names that this server gives in a timeline.
+    fn beginning(&self, timeline: u32) -> String {
+        let server = self.job.bucket.is_none().then_some(&*self.frontend.name);
+        names::beginning(&self.cluster(), timeline, server)
     }
 }

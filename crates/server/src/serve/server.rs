@@ -43,7 +43,7 @@ use tokio::{
 use tracing::{info, warn};
 
 use super::{
-    backups::ScheduledBackupTask,
+    backups::ScheduledBackups,
     client_ports::{ClientPortOpener, bind},
     public_ports::PublicPortTask,
     renewal,
@@ -78,8 +78,7 @@ pub struct RunningServer {
     peers: JoinHandle<()>,
     /// The peer port closes last, because running requests need the other servers.
     peer_phase: watch::Sender<ShutdownPhase>,
-    /// Task that makes the scheduled backups.
-    backups: JoinHandle<()>,
+    backups: ScheduledBackups,
     deliveries: JoinHandle<()>,
     renewal: JoinHandle<()>,
     sources: JoinHandle<()>,
@@ -281,14 +280,7 @@ impl RunningServer {
             threads: Arc::clone(&threads),
         });
         frontend.serve_status_requests();
-        let backups = ScheduledBackupTask {
-            node: node.clone(),
-            frontend: Arc::downgrade(&frontend),
-            own: config.backup.clone(),
-            spool: config.data_dir.join("upload"),
-            disk_reserve_bytes: config.disk_reserve_bytes,
-        };
-        let backups = threads.connection_runtime().spawn(backups.run());
+        let backups = ScheduledBackups::start(&node, &frontend, &config);
         let links = Arc::downgrade(&frontend);
         let notices = mail::notices::run(
             Arc::downgrade(&frontend.service),
@@ -422,9 +414,9 @@ impl RunningServer {
         }
     }
 
-    /// Stops the server: refuses new connections, hands over leadership, writes a last checkpoint,
-    /// and then closes the connections. So clients are still connected when the new leader is
-    /// announced to them.
+    /// Stops the server: refuses new connections, hands over leadership, archives the rest of the
+    /// log, writes a last checkpoint, and then closes the connections. So clients are still
+    /// connected when the new leader is announced to them.
     pub async fn stop(mut self) -> anyhow::Result<()> {
         if self.config.shutdown_delay_ms > 0 {
             self.phase.send_replace(ShutdownPhase::Announced);
@@ -433,8 +425,7 @@ impl RunningServer {
             tokio::join!(self.node.resign(), delay);
         }
         self.phase.send_replace(ShutdownPhase::Draining);
-        // Aborting the backup task also deletes the partial file of a running backup.
-        self.backups.abort();
+        let archive_rest = self.backups.stop();
         self.deliveries.abort();
         self.renewal.abort();
         self.sources.abort();
@@ -448,6 +439,7 @@ impl RunningServer {
             }
         });
         let has_ended = timeout(CLOSING_TIMEOUT, &mut ended).await.is_ok();
+        archive_rest.await;
         let stopped = self.node.shutdown().await;
         self.peer_phase.send_replace(ShutdownPhase::Closing);
         self.peers.abort();

@@ -9,6 +9,7 @@ use std::{
 use clap::Args;
 use indicatif::{HumanBytes, HumanCount, ProgressBar};
 use quorid_directory::Time;
+use quorid_runtime::seams::{Clock as _, SystemClock};
 use quorid_server::{
     backup::{
         BackupDecryptionKeys,
@@ -17,7 +18,7 @@ use quorid_server::{
     },
     restore::{
         LaterRevocations,
-        rebuild::{Progress, Rebuild, Rebuilt, Until},
+        rebuild::{Progress, Rebuild, RebuildError, Rebuilt, Until},
     },
 };
 
@@ -50,6 +51,8 @@ pub(crate) struct ArchiveOptions {
 pub(crate) struct Chosen {
     archive: Archive,
     lineage: Lineage,
+    /// The labels of the cluster's timelines before a rollback.
+    earlier: Vec<String>,
     until: Until,
 }
 
@@ -118,20 +121,35 @@ impl ArchiveOptions {
         let choices = Vec::from_iter(lineages.iter().map(|lineage| {
             format!(
                 "--cluster {}    from {} to {}",
-                lineage.cluster,
+                lineage.label(),
                 lineage.start(),
                 lineage.end()
             )
         }));
-        if let Some(cluster) = &self.cluster {
-            lineages.retain(|lineage| cluster.to_ascii_lowercase().starts_with(&lineage.cluster));
-        }
+        let abandoned: Vec<_> = lineages
+            .iter()
+            .filter(|lineage| lineage.is_abandoned)
+            .map(Lineage::label)
+            .collect();
+        let wanted = self.cluster.as_deref().map(str::to_ascii_lowercase);
+        lineages.retain(|lineage| match &wanted {
+            Some(wanted) if wanted.contains('.') => {
+                *wanted == format!("{}.{}", lineage.cluster, lineage.timeline)
+            }
+            Some(wanted) => !lineage.is_abandoned && wanted.starts_with(&lineage.cluster),
+            None => !lineage.is_abandoned,
+        });
         let why = match (lineages.pop(), lineages.len()) {
             (Some(lineage), 0) => {
                 let until = self.until.unwrap_or(Until::Latest);
+                let earlier = abandoned
+                    .into_iter()
+                    .filter(|label| !lineage.is_abandoned && label.starts_with(&lineage.cluster))
+                    .collect();
                 return Ok(Some(Chosen {
                     archive,
                     lineage,
+                    earlier,
                     until,
                 }));
             }
@@ -157,6 +175,7 @@ impl Chosen {
         let end = self.lineage.end();
         let spinner = ProgressBar::new_spinner();
         let noted = Cell::new(Instant::now());
+        let waited = Cell::new(None::<Instant>);
         let show = |text: String| {
             if spinner.is_hidden() && noted.get().elapsed() >= NOTE_EVERY {
                 noted.set(Instant::now());
@@ -176,6 +195,12 @@ impl Chosen {
             Progress::Skipped(made, why) => {
                 spinner.suspend(|| out.warn(&format!("skipping {}: {why}", made.name)))
             }
+            Progress::Waiting(why) => {
+                if waited.get().is_none_or(|at| at.elapsed() >= NOTE_EVERY) {
+                    waited.set(Some(Instant::now()));
+                    spinner.suspend(|| out.warn(&format!("waiting for the bucket: {why}")));
+                }
+            }
             Progress::ReadingRest => {
                 show("searching the rest of the archive for revocations".to_owned())
             }
@@ -190,12 +215,12 @@ impl Chosen {
             lineage: &self.lineage,
             keys,
             until: self.until,
+            now: SystemClock.now(),
             progress: &progress,
         };
         let rebuilt = rebuild.run(directory);
         spinner.finish_and_clear();
-        let rebuilt = rebuilt
-            .map_err(|error| CommandFailure::usage(error.to_string()).hints(error.hints()))?;
+        let rebuilt = rebuilt.map_err(|error| self.failure(&error))?;
         let head = &rebuilt.summary.head;
         let point = Point {
             revision: head.revision,
@@ -203,7 +228,8 @@ impl Chosen {
         };
         out.note(&format!(
             "rebuilt cluster {} at {point}, from its backup of revision {}",
-            self.lineage.cluster, rebuilt.base.revision,
+            self.lineage.label(),
+            rebuilt.base.revision,
         ));
         out.note(&if point.revision < end.revision {
             format!(
@@ -217,6 +243,11 @@ impl Chosen {
                 point.time
             )
         });
+        for label in &self.earlier {
+            out.note(&format!(
+                "the cluster's data was once rolled back; --cluster {label} has the history before that"
+            ));
+        }
         report_later(&rebuilt.later, out);
         if !self.lineage.has_log() {
             out.warn(
@@ -237,6 +268,18 @@ impl Chosen {
             ));
         }
         Ok(rebuilt)
+    }
+
+    fn failure(&self, error: &RebuildError) -> CommandFailure {
+        if matches!(error, RebuildError::Unavailable(..)) {
+            return CommandFailure::io(error.to_string()).hints(error.hints());
+        }
+        let earlier = self.earlier.iter().rev();
+        let before_rollback = earlier
+            .filter(|_| matches!(error, RebuildError::TooEarly(..)))
+            .map(|label| format!("--cluster {label}, which has the history before a rollback"));
+        let hints: Vec<_> = before_rollback.chain(error.hints()).collect();
+        CommandFailure::usage(error.to_string()).hints(hints)
     }
 }
 

@@ -95,7 +95,7 @@ fn read_place(place: &str, options: &BucketOptions, out: CliOutputWriter) -> Com
     let mut backups = Vec::new();
     let mut windows = Vec::new();
     for lineage in &lineages {
-        let cluster = &lineage.cluster;
+        let cluster = &lineage.label();
         for backup in &lineage.backups {
             let time = time_of_ms(backup.time.0);
             backup_table.row([

@@ -83,13 +83,16 @@ impl Fixture {
                 .collect(),
             is_complete: true,
             sum: self.state.sum_at(last),
+            history: None,
             secrets: Vec::new(),
         };
         Segment::new(CLUSTER.to_owned(), applied, Some(time_of(last)))
     }
 
     fn write_segment(&self, segment: Segment) {
-        let sealed = segment.seal(std::slice::from_ref(&self.recipient)).unwrap();
+        let sealed = segment
+            .seal(std::slice::from_ref(&self.recipient), None)
+            .unwrap();
         fs::write(self.segment_path(segment.first, segment.last()), sealed).unwrap();
     }
 
@@ -102,6 +105,7 @@ impl Fixture {
             lineage: &archive.lineages().unwrap()[0],
             keys: &self.keys,
             until,
+            now: time_of(1000),
             progress: &|_| {},
         };
         let revisions = rebuild.run(&directory).map(|rebuilt| {
@@ -209,7 +213,7 @@ fn a_segment_of_another_cluster_history_or_key_is_rejected() {
 
     let sealed = fixture
         .segment(21, 30, 0)
-        .seal(&[BackupPublicKey::generate().0]);
+        .seal(&[BackupPublicKey::generate().0], None);
     fs::write(fixture.segment_path(21, 30), sealed.unwrap()).unwrap();
     fixture.assert_stops(20, "none of the provided keys");
     let hints = fixture.rebuild(Until::Latest).unwrap_err().hints();
@@ -273,4 +277,44 @@ fn a_segment_that_a_wrong_clock_has_dated_hides_no_later_gap() {
     fs::remove_file(fixture.segment_path(11, 20)).unwrap();
     fixture.write_segment(segment);
     fixture.assert_stops(20, "no log for revision 21");
+}
+
+#[test]
+fn a_file_that_cannot_be_read_now_is_no_reason_to_give_up_changes() {
+    for is_backup in [false, true] {
+        let fixture = Fixture::new();
+        let archive = Archive::directory(fixture.folder.path());
+        let lineage = archive.lineages().unwrap().remove(0);
+        let path = if is_backup {
+            fixture.backup_path(15)
+        } else {
+            fixture.segment_path(31, 40)
+        };
+        fs::remove_file(&path).unwrap();
+        fs::create_dir(&path).unwrap();
+        // The earlier target needs the file too, for the revocations that it may have.
+        for until in [Until::Latest, Until::Revision(12)] {
+            let rebuild = Rebuild {
+                archive: &archive,
+                lineage: &lineage,
+                keys: &fixture.keys,
+                until,
+                now: time_of(1000),
+                progress: &|_| {},
+            };
+            let error = rebuild.run(&fixture.path("restored")).err().unwrap();
+            assert!(matches!(error, RebuildError::Unavailable(..)), "{error}");
+            assert!(!error.hints().concat().contains("--until"));
+        }
+    }
+}
+
+#[test]
+fn a_backup_from_a_clock_that_was_behind_is_no_base_for_an_earlier_time() {
+    let fixture = Fixture::new();
+    fixture.write_backup(40);
+    let ancient = Made::at(Time(1000), 40, BEGINNING).name;
+    fs::rename(fixture.backup_path(40), fixture.path(&ancient)).unwrap();
+    assert_eq!(fixture.rebuild(Until::Time(time_of(25))).unwrap(), (15, 25));
+    assert_eq!(fixture.rebuild(Until::Latest).unwrap(), (40, 40));
 }

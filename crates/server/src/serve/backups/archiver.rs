@@ -3,31 +3,28 @@
 //! **Invariant:** the log is the only queue. Archiving delays neither writes nor truncation, and a
 //! full backup bridges the entries that were truncated before they were archived.
 //!
-//! **Invariant:** the reported time advances only while the segments continue a backup without
-//! a gap.
+//! **Invariant:** the reported time advances only while the segments continue a backup of this
+//! server's history without a gap.
 
 use std::{
-    path::Path,
-    sync::{
-        Arc,
-        atomic::{AtomicU64, Ordering},
-    },
+    sync::{Arc, atomic::Ordering},
     time::Duration,
 };
 
 use quorid_api::proto::ArchiveStatus;
 use quorid_directory::{Revision, Time};
 use quorid_frontend::{Frontend, backups::PlaceKind};
-use quorid_node::Epoch;
-use tokio::time::{Instant, sleep};
+use quorid_node::{Epoch, HistoryChecksum};
+use tokio::time::{Instant, sleep, timeout};
 use tracing::{info, warn};
 
 use super::{
-    AGAIN, Job, Place, Result, ScheduledBackupFailure, ScheduledBackupTask, TICK, folder::Folder,
-    read_barrier, segments::SegmentStore,
+    AGAIN, Job, Link, Place, Result, ScheduledBackupTask, TICK, read_barrier,
+    segments::SegmentStore,
+    survey::{Kinship, file_at},
 };
 use crate::backup::{
-    names::{Point, SegmentName, reach},
+    names::{Made, Point, SegmentName, reach},
     segment::{ENTRY_BYTES, Segment},
 };
 
@@ -39,24 +36,16 @@ const WAITING_ENTRIES_MAX: u64 = 50_000;
 const RETRY_AFTER: Duration = Duration::from_secs(5);
 /// Interval between scans while a gap is open. They notice an outage of the place, and its end.
 const GAP_SCAN_EVERY: Duration = Duration::from_secs(30);
+/// Time for which a stopping server tries to archive the rest of its log.
+const STOP_TIMEOUT: Duration = Duration::from_secs(5);
 const BRIDGING: &str =
     "it is waiting for a full backup, because the log was truncated before it was archived";
-
-/// Connects the two tasks of a place: the one for full backups, and the archiver.
-#[derive(Default)]
-pub(super) struct Link {
-    /// The archiver needs a backup of at least this revision.
-    pub(super) due: AtomicU64,
-    /// Grows when the place works again, so that a failed backup is repeated at once.
-    pub(super) recoveries: AtomicU64,
-    /// Number of backups that this process has made.
-    pub(super) made: AtomicU64,
-}
 
 /// The progress of archiving, since the destination or the keys last changed.
 struct Archiver {
     job: Job,
-    /// The end of the segments; `None` until the place has a backup.
+    timeline: u32,
+    /// The end of the segments; `None` until the place has a backup that they can continue.
     end: Option<Point>,
     /// The latest point that a restore reaches.
     recoverable: Point,
@@ -67,14 +56,19 @@ struct Archiver {
     next_scan: Instant,
     next_upload: Instant,
     has_failed: bool,
+    /// Whether it has asked for a backup, because it has none to continue.
+    awaits_backup: bool,
+    /// A stopping server may have no majority, so it does not ask whether its log is complete.
+    is_stopping: bool,
     error: String,
     store: Option<SegmentStore>,
 }
 
 impl ScheduledBackupTask {
     /// Archives the log in one place, whenever this server is responsible for that.
-    pub(super) async fn archive(&self, kind: PlaceKind, path: &Path, link: &Link) {
-        let folder = Folder::new(path.to_owned(), self.node.threads());
+    pub(super) async fn archive(&self, link: &Link) {
+        let kind = link.kind;
+        let folder = self.folder(link);
         let mut archiver: Option<Archiver> = None;
         let mut known_epoch = None;
         while let Some(frontend) = self.frontend.upgrade() {
@@ -92,21 +86,52 @@ impl ScheduledBackupTask {
             });
             let mut pause = TICK;
             if let Some((job, _)) = wanted {
+                link.was_used.store(true, Ordering::Relaxed);
                 let archiver = archiver.get_or_insert_with(|| Archiver::new(job.clone()));
-                let place = self.place(&frontend, &folder, &job);
+                let place = self.place(&frontend, &folder, &job, link);
                 // Entries that follow a change of keys must not be encrypted to the old ones.
                 let is_current = || {
                     self.archive_job(kind, &frontend)
                         .is_some_and(|(now, _)| now.has_destination_of(&job))
                 };
                 frontend.note_archive(kind, Some(archiver.status()));
-                let stepped = Box::pin(archiver.step(&place, link, is_current)).await;
-                pause = archiver.record(stepped, &place, link);
+                let stepped = Box::pin(archiver.step(&place, is_current)).await;
+                pause = archiver.record(stepped, &place);
             }
             frontend.note_archive(kind, archiver.as_ref().map(Archiver::status));
             drop(frontend);
             sleep(pause).await;
         }
+    }
+
+    /// Archives what a stopping server has applied. It does so even if it no longer leads, because
+    /// its successor may be stopping too.
+    pub(super) async fn archive_rest(&self, frontend: &Frontend, link: &Link) {
+        let job = self.settings(link.kind, frontend);
+        let Some(job) = job.filter(|job| job.archives) else {
+            return;
+        };
+        let folder = self.folder(link);
+        let place = self.place(frontend, &folder, &job, link);
+        let mut archiver = Archiver {
+            is_stopping: true,
+            ..Archiver::new(job.clone())
+        };
+        let is_current = || {
+            self.settings(link.kind, frontend)
+                .is_some_and(|now| now.has_destination_of(&job))
+        };
+        let archived = async {
+            while Box::pin(archiver.step(&place, is_current)).await? {}
+            Result::Ok(())
+        };
+        let error = match timeout(STOP_TIMEOUT, archived).await {
+            Ok(Ok(())) => return,
+            Ok(Err(error)) => error.to_string(),
+            Err(_) => "it took too long".to_owned(),
+        };
+        let location = place.location();
+        warn!(event = "archive_failed", %location, %error, "the last changes may be missing in {location}: {error}");
     }
 
     fn archive_job(&self, kind: PlaceKind, frontend: &Frontend) -> Option<(Job, Epoch)> {
@@ -125,6 +150,7 @@ impl Archiver {
     fn new(job: Job) -> Self {
         Self {
             job,
+            timeline: 0,
             end: None,
             recoverable: Point::default(),
             gap: None,
@@ -132,22 +158,16 @@ impl Archiver {
             next_scan: Instant::now(),
             next_upload: Instant::now(),
             has_failed: false,
+            awaits_backup: false,
+            is_stopping: false,
             error: String::new(),
             store: None,
         }
     }
 
     /// Uploads at most one segment. Returns whether more entries are waiting.
-    async fn step(
-        &mut self,
-        place: &Place<'_>,
-        link: &Link,
-        is_current: impl Fn() -> bool,
-    ) -> Result<bool> {
-        if self.store.is_none() {
-            self.store = Some(SegmentStore::new(place)?);
-        }
-        let made = link.made.load(Ordering::Relaxed);
+    async fn step(&mut self, place: &Place<'_>, is_current: impl Fn() -> bool) -> Result<bool> {
+        let made = place.link.made.load(Ordering::Relaxed);
         if self.next_scan <= Instant::now() || made != self.scanned {
             self.scan(place).await?;
             self.scanned = made;
@@ -155,7 +175,7 @@ impl Archiver {
         let Some(end) = self.end else {
             return Ok(false);
         };
-        let now = place.frontend.clock.now();
+        let mut now = place.frontend.clock.now();
         let waiting = place.node.written().0.saturating_sub(end.revision);
         if waiting == 0 {
             if place.node.check_ready().is_ok() {
@@ -167,19 +187,28 @@ impl Archiver {
             return Ok(false);
         }
         let began = Instant::now();
-        let is_confirmed = read_barrier(place.node).await.is_ok();
+        // Another writer may have been here: an earlier leader, or this very process before its
+        // virtual machine was reverted.
+        let unproven = place.proven(self.timeline) + 1;
+        if !self.store().list(unproven).await?.is_empty() {
+            self.next_scan = began;
+            return Ok(true);
+        }
+        now = place.frontend.clock.now();
+        let is_confirmed = !self.is_stopping && read_barrier(place.node).await.is_ok();
         let applied = place
             .node
             .applied_entries(Revision(end.revision), ENTRY_BYTES)
             .await?;
         let Some(applied) = applied else {
-            self.skip_gap(place, link);
+            self.skip_gap(place);
             return Ok(false);
         };
         if applied.entries.is_empty() || !is_current() {
             return Ok(false);
         }
         let is_complete = applied.is_complete;
+        let history = applied.history;
         let cluster_id = place.node.cluster().borrow().cluster_id.clone();
         let mut segment = Segment::new(
             cluster_id,
@@ -187,7 +216,7 @@ impl Archiver {
             (is_confirmed && is_complete).then_some(now),
         );
         segment.time_ms = segment.time_ms.max(end.time.0).min(now.0);
-        self.upload(place, segment).await?;
+        self.upload(place, segment, history).await?;
         if is_complete {
             self.next_upload = began + UPLOAD_EVERY;
         }
@@ -197,39 +226,38 @@ impl Archiver {
     /// Finds the end of the segments that continue the newest backup. Uploads resume there, which
     /// also replaces missing segments.
     async fn scan(&mut self, place: &Place<'_>) -> Result<()> {
-        let mut backups = match place.list().await {
-            Err(ScheduledBackupFailure::Directory { .. }) => Vec::new(),
-            listed => listed?,
-        };
-        let Some(base) = backups.pop() else {
+        let survey = place.survey().await?;
+        if survey.timeline != self.timeline {
+            self.store = Some(SegmentStore::new(place, survey.timeline)?);
+            self.timeline = survey.timeline;
+            self.end = None;
+            self.gap = None;
+        }
+        let backups = survey.current().split_last();
+        let Some((base, earlier)) = backups.filter(|_| !survey.is_doubtful) else {
+            // The task for full backups sees an empty place by itself.
+            let is_news = !survey.backups.is_empty();
+            if is_news && !std::mem::replace(&mut self.awaits_backup, true) {
+                place.link.wakeups.fetch_add(1, Ordering::Relaxed);
+            }
             self.end = None;
             self.recoverable = Point::default();
             self.next_scan = Instant::now() + RETRY_AFTER;
             return Ok(());
         };
-        let segments = self.store().list(base.revision).await?;
-        let mut reached = reach(base.point(), &segments);
-        if reached.time > place.latest_plausible_time() {
-            reached.time = base.time;
-        }
-        if reached.revision > place.node.written().0 {
-            if read_barrier(place.node).await.is_err() {
-                return Ok(());
-            }
-            if reached.revision > place.node.written().0 {
-                return Err(ScheduledBackupFailure::RolledBack(reached.revision));
-            }
-        }
+        self.awaits_backup = false;
+        let mut reached = reach(base.point(), &survey.segments);
+        let plausible = [reached.time, base.time]
+            .into_iter()
+            .find(|time| place.is_plausible(*time));
+        reached.time = plausible.unwrap_or_default();
         // The segments may end before the backup. Continuing them keeps earlier backups replayable.
         let mut end = reached;
-        if segments.is_empty() {
+        if survey.segments.is_empty() {
             if let Some(own) = self.end {
                 end = end.min(own);
-            } else if let Some(earlier) = backups.last() {
-                end = end.min(reach(
-                    earlier.point(),
-                    &self.store().list(earlier.revision).await?,
-                ));
+            } else if let Some(earlier) = earlier.last() {
+                end = end.min(self.own_reach(place, earlier).await?.unwrap_or(end));
             }
         }
         self.recoverable = reached;
@@ -241,9 +269,17 @@ impl Archiver {
         Ok(())
     }
 
+    /// The end of the segments that follow a backup, if it is part of this server's history.
+    async fn own_reach(&self, place: &Place<'_>, backup: &Made) -> Result<Option<Point>> {
+        let segments = self.store().list(backup.revision).await?;
+        let end = reach(backup.point(), &segments);
+        let path = file_at(end.revision, backup, &segments);
+        Ok((place.kinship(end.revision, &path).await? == Kinship::Own).then_some(end))
+    }
+
     /// Resumes at a backup that bridges the gap. Without one, requests a full backup and resumes
     /// at the current revision, so that a slow backup does not cause the next gap.
-    fn skip_gap(&mut self, place: &Place<'_>, link: &Link) {
+    fn skip_gap(&mut self, place: &Place<'_>) {
         if self
             .end
             .is_some_and(|end| end.revision < self.recoverable.revision)
@@ -258,19 +294,25 @@ impl Archiver {
             revision,
             time: Time(0),
         });
-        link.due.fetch_max(revision, Ordering::Relaxed);
+        place.link.due.fetch_max(revision, Ordering::Relaxed);
     }
 
-    async fn upload(&mut self, place: &Place<'_>, segment: Segment) -> Result<()> {
+    async fn upload(
+        &mut self,
+        place: &Place<'_>,
+        segment: Segment,
+        history: Option<HistoryChecksum>,
+    ) -> Result<()> {
         let last = segment.last();
         let time = Time(segment.time_ms);
-        let name = SegmentName::format(&place.beginning(), segment.first, last, time);
+        let name = SegmentName::format(&place.beginning(self.timeline), segment.first, last, time);
         let recipients = self.job.recipients.clone();
         let threads = Arc::clone(&place.frontend.threads);
         let sealed = threads
-            .run_in_pool(move || segment.seal(&recipients))
+            .run_in_pool(move || segment.seal(&recipients, history))
             .await??;
         self.store().put(name, sealed).await?;
+        place.prove(self.timeline, last);
         self.advance(last, time);
         Ok(())
     }
@@ -284,15 +326,13 @@ impl Archiver {
     }
 
     fn store(&self) -> &SegmentStore {
-        self.store
-            .as_ref()
-            .expect("each step opens the store first")
+        self.store.as_ref().expect("the first scan opens the store")
     }
 
     /// Logs a change of the error. Returns the pause before the next step.
-    fn record(&mut self, stepped: Result<bool>, place: &Place<'_>, link: &Link) -> Duration {
-        if self.gap.is_some() && stepped.is_ok() && self.has_failed {
-            link.recoveries.fetch_add(1, Ordering::Relaxed);
+    fn record(&mut self, stepped: Result<bool>, place: &Place<'_>) -> Duration {
+        if (self.gap.is_some() || self.end.is_none()) && stepped.is_ok() && self.has_failed {
+            place.link.wakeups.fetch_add(1, Ordering::Relaxed);
         }
         self.has_failed = stepped.is_err();
         let waiting = self.gap.map_or("", |_| BRIDGING).to_owned();

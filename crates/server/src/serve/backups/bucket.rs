@@ -6,19 +6,16 @@
 use std::{collections::BTreeSet, sync::Arc};
 
 use bytes::Bytes;
-use futures_util::Stream;
-use quorid_api::proto::BackupPart;
-use quorid_directory::{Bucket, Time};
+use quorid_directory::Bucket;
 use quorid_frontend::Frontend;
 use quorid_outbound::bucket::{Access, Client, Error, PART_BYTES, RANGE_BYTES};
-use quorid_storage::Fault;
 use zeroize::Zeroizing;
 
-use super::{Result, ScheduledBackupFailure, folder::Folder};
-use crate::backup::{
-    BackupPublicKey,
-    names::{MARK, Made},
+use super::{
+    Result, ScheduledBackupFailure,
+    folder::{Folder, NewBackup},
 };
+use crate::backup::names::{MARK, Made};
 
 /// Name of the local file.
 const SPOOLED: &str = "next.backup";
@@ -37,6 +34,14 @@ pub(super) fn connect(settings: &Bucket, frontend: &Frontend) -> Result<Client> 
     Ok(Client::new(settings, access, &frontend.apps, clock)?)
 }
 
+/// Removes the local file that a killed process has left. The next backup reports any problem.
+pub(super) async fn clear_spool(spool: &Folder) {
+    if let Ok(names) = spool.names().await {
+        let spooled = names.into_iter().filter(|name| name.starts_with(SPOOLED));
+        let _ = spool.remove(spooled.collect()).await;
+    }
+}
+
 pub(super) struct BucketStore<'a> {
     client: Client,
     spool: &'a Folder,
@@ -48,11 +53,18 @@ impl<'a> BucketStore<'a> {
         Ok(Self { client, spool })
     }
 
-    /// Returns the backups that have a mark, the oldest first.
-    pub(super) async fn list(&self, beginning: &str, until: Time) -> Result<Vec<Made>> {
-        let (mut marked, _) = self.marked_and_others(beginning).await?;
-        marked.retain(|made| made.time <= until);
-        Ok(marked)
+    /// Returns name and size of the backups that have a mark.
+    pub(super) async fn list(&self, beginning: &str) -> Result<Vec<(String, u64)>> {
+        let (marked, _) = self.marked_and_others(beginning).await?;
+        Ok(marked
+            .into_iter()
+            .map(|made| (made.name, made.bytes))
+            .collect())
+    }
+
+    /// Reads the beginning of an object.
+    pub(super) async fn read_header(&self, path: &str) -> Result<Vec<u8>> {
+        Ok(self.client.range(path, 0).await?)
     }
 
     async fn marked_and_others(&self, beginning: &str) -> Result<(Vec<Made>, Vec<Made>)> {
@@ -62,13 +74,10 @@ impl<'a> BucketStore<'a> {
                 .iter()
                 .filter_map(|(name, _)| name.strip_suffix(MARK)),
         );
-        let mut all = Vec::from_iter(objects.iter().filter_map(|(name, bytes)| {
-            Some(Made {
-                bytes: *bytes,
-                is_encrypted: true,
-                ..Made::named(name, beginning)?
-            })
-        }));
+        let mut all: Vec<_> = objects
+            .iter()
+            .filter_map(|(name, bytes)| Some(Made::named(name, *bytes)?.1))
+            .collect();
         all.sort();
         Ok(all
             .into_iter()
@@ -76,13 +85,8 @@ impl<'a> BucketStore<'a> {
     }
 
     /// Stores a backup and its mark. Returns its size.
-    pub(super) async fn write(
-        &self,
-        name: &str,
-        recipients: Vec<BackupPublicKey>,
-        parts: impl Stream<Item = std::result::Result<BackupPart, Fault>>,
-    ) -> Result<u64> {
-        let bytes = self.spool.write(SPOOLED, recipients, parts).await?;
+    pub(super) async fn write(&self, name: &str, backup: NewBackup) -> Result<u64> {
+        let bytes = self.spool.write(SPOOLED, backup).await?;
         let stored = async {
             self.send(name, bytes).await?;
             self.compare(name, bytes).await?;

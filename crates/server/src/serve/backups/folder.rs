@@ -6,23 +6,22 @@ use std::{
     io::{self, Read as _, Seek as _, SeekFrom, Write as _},
     os::unix::fs::DirBuilderExt as _,
     path::{Path, PathBuf},
-    pin::pin,
     sync::Arc,
     time::Duration,
 };
 
-use futures_util::{Stream, StreamExt as _};
+use futures_util::{StreamExt as _, stream::BoxStream};
 use quorid_api::proto::BackupPart;
-use quorid_directory::Time;
-use quorid_runtime::{atomic_file::AtomicFileWriter, seams::Executor};
-use quorid_storage::Fault;
-use tokio::{
-    sync::{Mutex, mpsc},
-    time::timeout,
+use quorid_node::HistoryChecksum;
+use quorid_runtime::{
+    atomic_file::{AtomicFileWriter, PARTIAL},
+    seams::Executor,
 };
+use quorid_storage::Fault;
+use tokio::{sync::Mutex, time::timeout};
 
 use super::{Result, ScheduledBackupFailure};
-use crate::backup::{AGE, BackupPublicKey, BackupWriter, check, names::Made};
+use crate::backup::{BackupPublicKey, BackupWriter, check};
 
 /// Time limit for listing the directory, and for writing one part of a backup.
 const STEP_TIMEOUT: Duration = Duration::from_secs(60);
@@ -36,17 +35,52 @@ const SHARES: [u32; 5] = [0x6969, 0x517b, 0xff53_4d42, 0xfe53_4d42, 0x00c3_6400]
 pub(super) struct Folder {
     path: PathBuf,
     threads: Arc<dyn Executor>,
+    /// Writing fails once the disk has less free space.
+    free_bytes_min: u64,
     /// Locked while a thread uses the directory. One that hangs cannot be ended, so no second one follows it.
     in_use: Arc<Mutex<()>>,
 }
 
+/// A backup that is about to be written.
+pub(super) struct NewBackup {
+    pub(super) recipients: Vec<BackupPublicKey>,
+    pub(super) history: Option<HistoryChecksum>,
+    pub(super) parts: BoxStream<'static, std::result::Result<BackupPart, Fault>>,
+}
+
+/// A file between two steps. Dropping it removes the file, which must happen in the pool too.
+struct Unfinished {
+    writer: Option<BackupWriter<AtomicFileWriter>>,
+    threads: Arc<dyn Executor>,
+}
+
+impl Unfinished {
+    fn take(&mut self) -> BackupWriter<AtomicFileWriter> {
+        self.writer.take().expect("each step puts the writer back")
+    }
+}
+
+impl Drop for Unfinished {
+    fn drop(&mut self) {
+        if let Some(writer) = self.writer.take() {
+            self.threads.run(Box::new(move || drop(writer)));
+        }
+    }
+}
+
 impl Folder {
-    pub(super) fn new(path: PathBuf, threads: Arc<dyn Executor>) -> Self {
+    pub(super) fn new(path: PathBuf, threads: Arc<dyn Executor>, free_bytes_min: u64) -> Self {
         Self {
             path,
             threads,
+            free_bytes_min,
             in_use: Arc::default(),
         }
+    }
+
+    pub(super) fn subfolder(&self, name: &str) -> Self {
+        let threads = Arc::clone(&self.threads);
+        Self::new(self.path.join(name), threads, self.free_bytes_min)
     }
 
     pub(super) fn path(&self) -> &Path {
@@ -68,34 +102,49 @@ impl Folder {
             .await
     }
 
-    /// Returns the backups whose names have this beginning, the oldest first.
-    pub(super) async fn list(&self, beginning: String, until: Time) -> Result<Vec<Made>> {
-        self.step(move |path| made_in(path, &beginning, until))
-            .await
-    }
-
+    /// Returns the names of the entries. A directory that does not exist has none.
     pub(super) async fn names(&self) -> Result<Vec<String>> {
-        self.step(|path| {
-            let entries = fs::read_dir(path)?;
-            entries
+        self.step(|path| match fs::read_dir(path) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Vec::new()),
+            entries => entries?
                 .map(|entry| Ok(entry?.file_name().display().to_string()))
-                .collect()
+                .collect(),
         })
         .await
     }
 
-    /// Writes and syncs a small file, unless the disk has less than `free_bytes_min` left.
-    pub(super) async fn put(
-        &self,
-        name: String,
-        content: Vec<u8>,
-        free_bytes_min: u64,
-    ) -> Result<()> {
+    /// Returns those of the entries that are regular files, with their sizes.
+    pub(super) async fn sizes(&self, names: Vec<String>) -> Result<Vec<(String, u64)>> {
         self.step(move |path| {
-            let disk = rustix::fs::statvfs(path)?;
-            if disk.f_bavail.saturating_mul(disk.f_frsize) < free_bytes_min {
-                return Err(io::Error::other("its disk is nearly full"));
-            }
+            let files = names.into_iter().filter_map(|name| {
+                let file = fs::symlink_metadata(path.join(&name)).ok()?;
+                file.is_file().then_some((name, file.len()))
+            });
+            Ok(files.collect())
+        })
+        .await
+    }
+
+    /// Removes the partial files among `names` that no process writes any more. `is_own` gets the
+    /// name that the finished file would have. One that cannot be removed is tried again next time.
+    pub(super) async fn remove_unfinished(&self, names: &[String], is_own: impl Fn(&str) -> bool) {
+        let unfinished = names.iter().filter_map(|name| name.strip_suffix(PARTIAL));
+        let own = unfinished.filter(|name| is_own(name)).map(str::to_owned);
+        for name in own.collect::<Vec<_>>() {
+            // A writer fails if the partial file is locked, and otherwise removes it when dropped.
+            let remove = move |path: &Path| {
+                drop(AtomicFileWriter::create(&path.join(name), true));
+                Ok(())
+            };
+            let _ = self.step(remove).await;
+        }
+    }
+
+    /// Writes and syncs a small file.
+    pub(super) async fn put(&self, name: String, content: Vec<u8>) -> Result<()> {
+        let free_bytes_min = self.free_bytes_min;
+        self.step(move |path| {
+            check_space(path, free_bytes_min)?;
             let mut file =
                 AtomicFileWriter::create(&path.join(name), true).map_err(io::Error::other)?;
             file.write_all(&content)?;
@@ -114,55 +163,47 @@ impl Folder {
     }
 
     /// Reads up to `bytes` of a file.
-    pub(super) async fn read(
-        &self,
-        name: &'static str,
-        offset: u64,
-        bytes: usize,
-    ) -> Result<Vec<u8>> {
+    pub(super) async fn read(&self, name: &str, offset: u64, bytes: usize) -> Result<Vec<u8>> {
+        let name = name.to_owned();
         self.step(move |path| read(&path.join(name), offset, bytes))
             .await
     }
 
     /// Writes a backup and verifies the file. Returns its size in bytes.
-    pub(super) async fn write(
-        &self,
-        name: &str,
-        recipients: Vec<BackupPublicKey>,
-        parts: impl Stream<Item = std::result::Result<BackupPart, Fault>>,
-    ) -> Result<u64> {
+    pub(super) async fn write(&self, name: &str, mut backup: NewBackup) -> Result<u64> {
         let path = self.path.join(name);
-        // `None` follows the last part. The thread owns the file throughout, because dropping it uses the directory too.
-        let (sender, mut queue) = mpsc::channel::<Option<BackupPart>>(1);
-        let mut written = pin!(self.run(move || {
-            let file = AtomicFileWriter::create(&path, true)?;
-            let (mut writer, keys) = BackupWriter::new(file, &recipients)?;
-            let abandoned = || io::Error::from(io::ErrorKind::Interrupted);
-            while let Some(part) = queue.blocking_recv().ok_or_else(abandoned)? {
+        let mut file = Unfinished {
+            writer: None,
+            threads: Arc::clone(&self.threads),
+        };
+        let begin = move || {
+            let created = AtomicFileWriter::create(&path, true)?;
+            let (writer, keys) =
+                BackupWriter::with_history(created, &backup.recipients, backup.history)?;
+            file.writer = Some(writer);
+            Ok((file, keys))
+        };
+        let (mut file, keys) = self.run(STEP_TIMEOUT, begin).await?;
+        let free_bytes_min = self.free_bytes_min;
+        while let Some(part) = backup.parts.next().await.transpose()? {
+            let append = move |path: &Path| {
+                let mut writer = file.take();
+                check_space(path, free_bytes_min)?;
                 writer.write(&part)?;
-            }
-            let mut file = writer.finish()?;
+                file.writer = Some(writer);
+                Ok(file)
+            };
+            file = self.step(append).await?;
+        }
+        let finish = move || {
+            let mut file = file.take().finish()?;
             let content = file.read_back()?;
             let bytes = content.metadata()?.len();
             check(content, &keys)?;
             file.put_in_place()?;
             Ok(bytes)
-        }));
-        let mut parts = pin!(parts);
-        loop {
-            let part = parts.next().await.transpose()?;
-            let is_last = part.is_none();
-            let sent = tokio::select! {
-                biased;
-                failed = &mut written => return failed,
-                sent = timeout(STEP_TIMEOUT, sender.send(part)) => sent.map_err(|_| self.hangs())?,
-            };
-            if is_last || sent.is_err() {
-                return timeout(CHECK_TIMEOUT, written)
-                    .await
-                    .map_err(|_| self.hangs())?;
-            }
-        }
+        };
+        self.run(CHECK_TIMEOUT, finish).await
     }
 
     async fn step<T: Send + 'static>(
@@ -170,19 +211,18 @@ impl Folder {
         work: impl FnOnce(&Path) -> io::Result<T> + Send + 'static,
     ) -> Result<T> {
         let path = self.path.clone();
-        let done = self.run(move || {
+        self.run(STEP_TIMEOUT, move || {
             work(&path).map_err(|error| ScheduledBackupFailure::Directory {
                 path: path.display().to_string(),
                 error,
             })
-        });
-        timeout(STEP_TIMEOUT, done)
-            .await
-            .map_err(|_| self.hangs())?
+        })
+        .await
     }
 
     async fn run<T: Send + 'static>(
         &self,
+        limit: Duration,
         work: impl FnOnce() -> Result<T> + Send + 'static,
     ) -> Result<T> {
         let guard = Arc::clone(&self.in_use)
@@ -192,7 +232,8 @@ impl Folder {
             let _guard = guard;
             work()
         };
-        self.threads.run_in_pool(work).await?
+        let done = timeout(limit, self.threads.run_in_pool(work)).await;
+        done.map_err(|_| self.hangs())??
     }
 
     fn hangs(&self) -> ScheduledBackupFailure {
@@ -200,29 +241,12 @@ impl Folder {
     }
 }
 
-fn made_in(folder: &Path, beginning: &str, until: Time) -> io::Result<Vec<Made>> {
-    let mut made = Vec::new();
-    for entry in fs::read_dir(folder)? {
-        let entry = entry?;
-        let name = entry.file_name();
-        let named = name.to_str().and_then(|name| Made::named(name, beginning));
-        if let Some(named) = named
-            && let Ok(file) = entry.metadata()
-            && file.is_file()
-        {
-            made.push(Made {
-                bytes: file.len(),
-                ..named
-            });
-        }
+fn check_space(folder: &Path, free_bytes_min: u64) -> io::Result<()> {
+    let disk = rustix::fs::statvfs(folder)?;
+    if disk.f_bavail.saturating_mul(disk.f_frsize) < free_bytes_min {
+        return Err(io::Error::other("its disk is nearly full"));
     }
-    made.retain(|made| made.time <= until);
-    made.sort();
-    if let Some(last) = made.last_mut() {
-        let path = folder.join(&last.name);
-        last.is_encrypted = read(&path, 0, AGE.len()).is_ok_and(|first| first == AGE);
-    }
-    Ok(made)
+    Ok(())
 }
 
 fn read(path: &Path, offset: u64, bytes: usize) -> io::Result<Vec<u8>> {
@@ -235,6 +259,8 @@ fn read(path: &Path, offset: u64, bytes: usize) -> io::Result<Vec<u8>> {
 
 #[cfg(test)]
 mod tests {
+    use futures_util::stream;
+    use quorid_runtime::seams::CallerThreadExecutor;
     use tokio::runtime::Handle;
 
     use super::*;
@@ -256,7 +282,7 @@ mod tests {
     async fn a_directory_that_hangs_takes_one_thread_and_fails_until_it_answers() {
         let share = tempfile::tempdir().unwrap();
         let (sender, held) = std::sync::mpsc::channel();
-        let folder = Folder::new(share.path().join("backups"), Arc::new(Held(sender)));
+        let folder = Folder::new(share.path().join("backups"), Arc::new(Held(sender)), 0);
         for _ in 0..3 {
             assert!(matches!(
                 folder.create().await,
@@ -269,5 +295,36 @@ mod tests {
         let (created, ()) =
             tokio::join!(biased; folder.create(), async { held.try_recv().unwrap()() });
         created.unwrap();
+    }
+
+    #[tokio::test]
+    async fn a_backup_that_would_use_the_reserve_fails_and_leaves_nothing() {
+        let place = tempfile::tempdir().unwrap();
+        let threads = Arc::new(CallerThreadExecutor);
+        let folder = Folder::new(place.path().to_owned(), threads, u64::MAX);
+        let backup = NewBackup {
+            recipients: Vec::new(),
+            history: None,
+            parts: stream::iter([Ok(BackupPart::default())]).boxed(),
+        };
+        let error = folder.write("a.backup", backup).await.unwrap_err();
+        assert!(error.to_string().contains("nearly full"), "{error}");
+        assert_eq!(folder.names().await.unwrap(), [""; 0]);
+    }
+
+    #[tokio::test]
+    async fn only_own_partial_files_without_a_writer_are_removed() {
+        let place = tempfile::tempdir().unwrap();
+        let folder = Folder::new(place.path().to_owned(), Arc::new(CallerThreadExecutor), 0);
+        for name in ["own-1", "own-1.partial", "other.partial"] {
+            fs::write(place.path().join(name), "content").unwrap();
+        }
+        let _writer = AtomicFileWriter::create(&place.path().join("own-2"), true).unwrap();
+        let names = folder.names().await.unwrap();
+        let is_own = |name: &str| name.starts_with("own");
+        folder.remove_unfinished(&names, is_own).await;
+        let mut left = folder.names().await.unwrap();
+        left.sort();
+        assert_eq!(left, ["other.partial", "own-1", "own-2.partial"]);
     }
 }

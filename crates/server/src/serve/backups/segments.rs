@@ -1,10 +1,10 @@
 //! The log segments of one server or cluster, in a folder beside its backups.
 
-use std::{io, time::Duration};
+use std::time::Duration;
 
 use quorid_outbound::bucket::Client;
 
-use super::{Place, Result, ScheduledBackupFailure, bucket, folder::Folder};
+use super::{Place, Result, bucket, folder::Folder};
 use crate::backup::names::SegmentName;
 
 /// Time after which a request to the bucket is repeated. Waiting longer would lose changes.
@@ -19,25 +19,18 @@ pub(super) struct SegmentStore {
 
 enum Backend {
     Bucket(Box<Client>),
-    Directory { folder: Folder, free_bytes_min: u64 },
+    Directory(Folder),
 }
 
 impl SegmentStore {
-    pub(super) fn new(place: &Place<'_>) -> Result<Self> {
-        let beginning = place.beginning();
+    pub(super) fn new(place: &Place<'_>, timeline: u32) -> Result<Self> {
+        let beginning = place.beginning(timeline);
         let backend = match &place.job.bucket {
             Some(settings) => {
                 let client = bucket::connect(settings, place.frontend)?;
                 Backend::Bucket(Box::new(client.with_timeout(REQUEST_TIMEOUT)))
             }
-            None => Backend::Directory {
-                folder: Folder::new(
-                    place.folder.path().join(SegmentName::folder(&beginning)),
-                    place.node.threads(),
-                ),
-                // The directory may share its disk with the data, whose writes stop at the reserve.
-                free_bytes_min: place.disk_reserve_bytes.saturating_mul(2),
-            },
+            None => Backend::Directory(place.folder.subfolder(&SegmentName::folder(&beginning))),
         };
         Ok(Self { beginning, backend })
     }
@@ -53,14 +46,14 @@ impl SegmentStore {
                 let names = listed.iter().filter_map(|(name, _)| name.rsplit_once('/'));
                 names.map(|(_, name)| name.to_owned()).collect()
             }
-            Backend::Directory { folder, .. } => match folder.names().await {
-                Err(ScheduledBackupFailure::Directory { error, .. })
-                    if error.kind() == io::ErrorKind::NotFound =>
-                {
-                    Vec::new()
-                }
-                names => names?,
-            },
+            Backend::Directory(folder) => {
+                let mut names = folder.names().await?;
+                let is_own = |name: &str| SegmentName::parse(name, &self.beginning, 0).is_some();
+                folder.remove_unfinished(&names, is_own).await;
+                let start = SegmentName::start(&self.beginning, revision);
+                names.retain(|name| *name > start);
+                names
+            }
         };
         let segments = names
             .iter()
@@ -74,19 +67,16 @@ impl SegmentStore {
     pub(super) async fn create(&self) -> Result<()> {
         match &self.backend {
             Backend::Bucket(_) => Ok(()),
-            Backend::Directory { folder, .. } => folder.create().await,
+            Backend::Directory(folder) => folder.create().await,
         }
     }
 
     pub(super) async fn put(&self, name: String, content: Vec<u8>) -> Result<()> {
         match &self.backend {
             Backend::Bucket(client) => Ok(client.put(&self.path(&name), content.into()).await?),
-            Backend::Directory {
-                folder,
-                free_bytes_min,
-            } => {
+            Backend::Directory(folder) => {
                 folder.create().await?;
-                folder.put(name, content, *free_bytes_min).await
+                folder.put(name, content).await
             }
         }
     }
@@ -107,7 +97,7 @@ impl SegmentStore {
                     }
                 }
             }
-            Backend::Directory { folder, .. } => {
+            Backend::Directory(folder) => {
                 for names in names.chunks(REMOVED_AT_ONCE) {
                     folder.remove(names.to_vec()).await?;
                 }

@@ -1,0 +1,118 @@
+//! The age header of a backup or a log segment. Beside the keys, it has a stanza that identifies
+//! the file's history. A server can read that stanza, although it cannot decrypt the file.
+
+use std::{
+    collections::HashSet,
+    io::{self, BufRead},
+};
+
+use age::{EncryptError, Encryptor, Recipient};
+use age_core::format::{FileKey, Stanza};
+use data_encoding::HEXLOWER;
+use quorid_node::HistoryChecksum;
+
+use super::{BackupFileError, BackupPublicKey};
+
+/// First bytes of a file that age has encrypted.
+pub(crate) const AGE: &[u8; 22] = b"age-encryption.org/v1\n";
+const HISTORY_TAG: &str = "quorid-history";
+/// Limits of a header, which suffice for 150 recipients of any kind. The time that age needs to
+/// parse a header grows with the product of the two.
+pub(crate) const BYTES_MAX: usize = 256 << 10;
+const LINES_MAX: usize = 1024;
+
+/// Adds the history to the stanza of a recipient. It cannot be a recipient of its own, because
+/// age requires all of them to have the same labels.
+struct WithHistory<'a>(&'a dyn Recipient, Option<HistoryChecksum>);
+
+impl Recipient for WithHistory<'_> {
+    fn wrap_file_key(&self, key: &FileKey) -> Result<(Vec<Stanza>, HashSet<String>), EncryptError> {
+        let (mut stanzas, labels) = self.0.wrap_file_key(key)?;
+        stanzas.extend(self.1.map(|history| Stanza {
+            tag: HISTORY_TAG.to_owned(),
+            args: vec![HEXLOWER.encode(&history)],
+            body: Vec::new(),
+        }));
+        Ok((stanzas, labels))
+    }
+}
+
+/// Begins an encrypted file. Fails without recipients.
+pub(super) fn encryptor<'a>(
+    recipients: impl IntoIterator<Item = &'a BackupPublicKey>,
+    mut history: Option<HistoryChecksum>,
+) -> io::Result<Encryptor> {
+    let recipients: Vec<_> = recipients
+        .into_iter()
+        .map(|key| WithHistory(key.as_age(), history.take()))
+        .collect();
+    Encryptor::with_recipients(recipients.iter().map(|key| key as &dyn Recipient))
+        .map_err(io::Error::other)
+}
+
+/// Returns the history that the beginning of a file names.
+pub(crate) fn history_in(beginning: &[u8]) -> Option<HistoryChecksum> {
+    let stanza = format!("-> {HISTORY_TAG} ");
+    let hex = beginning
+        .strip_prefix(AGE)?
+        .split(|byte| *byte == b'\n')
+        .take_while(|line| !is_last(line))
+        .find_map(|line| line.strip_prefix(stanza.as_bytes()))?;
+    HEXLOWER.decode(hex).ok()?.try_into().ok()
+}
+
+/// Reads the rest of a header into `header`, unless it exceeds the limits.
+pub(super) fn read_rest(from: impl BufRead, header: &mut Vec<u8>) -> Result<(), BackupFileError> {
+    let mut from = from.take(BYTES_MAX as u64);
+    for _ in 0..LINES_MAX {
+        let start = header.len();
+        let read = from
+            .read_until(b'\n', header)
+            .map_err(BackupFileError::Io)?;
+        if from.limit() == 0 {
+            break;
+        }
+        if read == 0 || is_last(&header[start..]) {
+            return Ok(());
+        }
+    }
+    Err(BackupFileError::Damaged(
+        "its encryption header is too large".to_owned(),
+    ))
+}
+
+fn is_last(line: &[u8]) -> bool {
+    line.starts_with(b"---")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::backup::{BackupDecryptionKeys, segment::Segment};
+
+    #[test]
+    fn the_history_is_readable_without_a_key_and_does_not_hinder_decryption() {
+        let (recipient, key) = BackupPublicKey::generate();
+        let mut keys = BackupDecryptionKeys::default();
+        keys.add_text(&key).unwrap();
+        for history in [None, Some([7; 16])] {
+            let encryptor = encryptor([&recipient, &recipient], history).unwrap();
+            let file = encryptor.wrap_output(Vec::new()).unwrap().finish().unwrap();
+            assert_eq!(history_in(&file), history);
+            assert!(keys.open(&file).is_some());
+        }
+    }
+
+    #[test]
+    fn an_endless_header_is_rejected_after_a_bounded_read() {
+        let many_stanzas = "-> X25519 a\n\n".repeat(500_000);
+        let one_line = "a".repeat(many_stanzas.len());
+        for forged in [many_stanzas, one_line] {
+            let file = [AGE, forged.as_bytes()].concat();
+            let mut rest = &file[..];
+            let error = Segment::open(&mut rest, &BackupDecryptionKeys::default()).unwrap_err();
+            assert!(error.to_string().contains("too large"), "{error}");
+            assert!(file.len() - rest.len() < 2 * BYTES_MAX);
+        }
+    }
+}

@@ -1,0 +1,154 @@
+//! Decides whether the dates in an archive can be trusted to place a time between two revisions.
+//!
+//! The dates come from the clocks of the servers. A clock that was wrong shows only once it is
+//! corrected, as dates that are out of order.
+
+use std::ops::RangeInclusive;
+
+use quorid_directory::Time;
+
+use crate::backup::{archive::Lineage, names::Point};
+
+/// Difference between the clocks of two servers that does not count as disorder.
+const TOLERANCE_MS: u64 = 5000;
+
+/// The dates in the names of a lineage, as seen from one target time.
+pub(super) struct Dates {
+    target: Time,
+    /// The dates that can be right. The others are before the archive began, or in the future.
+    credible: RangeInclusive<Time>,
+    /// Sorted by revision.
+    names: Vec<Point>,
+}
+
+impl Dates {
+    /// `now` is the time of the restoring host. It says nothing if it is before the target.
+    pub(super) fn new(lineage: &Lineage, target: Time, now: Time) -> Self {
+        let latest = if now >= target { now } else { Time(u64::MAX) };
+        let mut times = lineage.backups.iter().map(|made| made.time);
+        let earliest = times.find(|time| *time <= latest).unwrap_or_default();
+        let credible = Time(earliest.0.saturating_sub(TOLERANCE_MS))..=latest.after(TOLERANCE_MS);
+        let start = lineage.start().revision;
+        let mut names: Vec<_> = lineage
+            .points()
+            .filter(|point| point.revision >= start && point.time.0 > 0)
+            .collect();
+        names.sort();
+        Self {
+            target,
+            credible,
+            names,
+        }
+    }
+
+    pub(super) fn is_credible(&self, time: Time) -> bool {
+        self.credible.contains(&time)
+    }
+
+    /// The last revision that was archived well before the target. Whatever date a command up to
+    /// there has, it came before the target.
+    pub(super) fn floor(&self) -> u64 {
+        let is_before = |point: &&Point| {
+            self.is_credible(point.time) && point.time.after(TOLERANCE_MS) <= self.target
+        };
+        let last = self.names.iter().rfind(is_before);
+        last.map_or(0, |point| point.revision)
+    }
+
+    /// The revisions that may lie on either side of the target, for a replay that has stopped.
+    ///
+    /// `applied` are its backup and the commands since the floor. `rest` are the following commands
+    /// that it has read, or else the date that proves that none followed.
+    pub(super) fn doubt(&self, applied: &[Point], rest: &[Point]) -> Option<RangeInclusive<u64>> {
+        let last = *applied.last()?;
+        let earlier = self.names.iter().filter(|at| at.revision < last.revision);
+        let mut before: Vec<_> = earlier.chain(applied).copied().collect();
+        before.sort();
+        let is_late =
+            |at: &Point| self.is_credible(at.time) && at.time > self.target.after(TOLERANCE_MS);
+        let is_ancient = |at: &Point| at.time < *self.credible.start();
+        let ancient_from = before.iter().rposition(|at| !is_ancient(at));
+        let ancient_from = ancient_from
+            .map(|at| at + 1)
+            .filter(|at| *at < before.len());
+        let first = match before.iter().position(is_late).or(ancient_from) {
+            Some(at) => before[at.saturating_sub(1)].revision + 1,
+            None => last.revision + 1,
+        };
+        let end = self.set_back_after(rest).unwrap_or(last.revision);
+        (first <= end).then_some(first..=end)
+    }
+
+    /// The last revision before the clock was set back. It may have been ahead for long, so that the
+    /// first of `rest` is really older than the target.
+    fn set_back_after(&self, rest: &[Point]) -> Option<u64> {
+        let (next, read_until) = (*rest.first()?, rest.last()?.revision);
+        let named = self.names.iter().filter(|at| at.revision > read_until);
+        let mut later: Vec<_> = rest.iter().chain(named).copied().collect();
+        later.retain(|at| at.time >= *self.credible.start());
+        // A jump forward after `next` explains a step back of the same size.
+        let mut longest_pause = 0;
+        let mut previous = next;
+        for at in later {
+            longest_pause = longest_pause.max(at.time.0.saturating_sub(previous.time.0));
+            let step_back = previous.time.0.saturating_sub(at.time.0);
+            let is_unexplained = step_back > longest_pause.max(TOLERANCE_MS);
+            if is_unexplained || at.time.after(TOLERANCE_MS) < next.time {
+                return Some(previous.revision);
+            }
+            previous = at;
+        }
+        (next.time > *self.credible.end()).then_some(previous.revision.max(next.revision))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const HOUR: u64 = 3600;
+
+    /// Each revision has a command with this date in seconds. The target is second 10,000.
+    fn doubt(seconds: &[u64]) -> Option<RangeInclusive<u64>> {
+        let point = |(revision, second): (u64, &u64)| Point {
+            revision,
+            time: Time(second * 1000),
+        };
+        let points: Vec<_> = (1..).zip(seconds).map(point).collect();
+        let dates = Dates {
+            target: Time(10_000_000),
+            credible: Time(5_000_000)..=Time(50_000_000),
+            names: Vec::new(),
+        };
+        let cut = points.iter().rposition(|at| at.time <= dates.target);
+        let (applied, rest) = points.split_at(cut.unwrap() + 1);
+        dates.doubt(applied, rest)
+    }
+
+    #[test]
+    fn only_disorder_around_the_target_is_doubt() {
+        for (seconds, expected) in [
+            (&[9_000, 9_990, 10_010, 10_020][..], None),
+            // Two servers differ a little.
+            (&[9_000, 10_002, 9_999, 10_004, 10_001], None),
+            // The clock was wrong for a moment, before or after the target.
+            (&[9_000, 99_000, 9_990, 10_010], None),
+            (&[9_000, 1_000, 9_990, 10_010], None),
+            (&[9_000, 10_010, 10_020 + HOUR, 10_030], None),
+            // It showed the target twice.
+            (&[9_000, 9_100 + HOUR, 9_990, 10_010], Some(2..=3)),
+            // It was ahead when the target passed.
+            (&[9_000, 9_990 + HOUR, 10_010], Some(2..=2)),
+            (&[9_000, 99_000, 99_010], Some(2..=3)),
+            // It was behind then.
+            (&[9_000, 1_000, 1_010, 10_020], Some(2..=3)),
+            // It was ahead for a long time.
+            (
+                &[9_990, 10_010, 12_000, 14_000, 16_000, 16_010 - HOUR],
+                Some(2..=5),
+            ),
+        ] {
+            assert_eq!(doubt(seconds), expected, "{seconds:?}");
+        }
+    }
+}
