@@ -20,6 +20,8 @@ SIM_FAILOVERS ?= 2000
 SIM_TWICE ?= 20
 # Options of the sweep. With --all-kinds, it fails unless each kind of fault has happened, which needs many failovers.
 SIM_SWEEP ?= --all-kinds
+# Number of seeds for the simulation of backups.
+SIM_BACKUPS ?= 100
 # Number of power cuts in the simulation of the storage.
 STORAGE_CUTS ?= 1000
 # Seed of `make long-tests` and `make flips`. It is random, unless it is given to repeat a run.
@@ -101,6 +103,8 @@ sim-runs: sim-build
 	$(SIM)/quorid-sim check-determinism --seeds 1..$(SIM_TWICE) --jobs $(JOBS)
 	$(SIM)/quorid-sim sweep --seeds 1..$(SIM_FAILOVERS) --failovers $(SIM_FAILOVERS) $(SIM_SWEEP) \
 		--jobs $(JOBS)
+	$(SIM)/quorid-sim check-determinism --backups --seeds 1..$(SIM_TWICE) --jobs $(JOBS)
+	$(SIM)/quorid-sim sweep --backups --seeds 1..$(SIM_BACKUPS) $(SIM_SWEEP) --jobs $(JOBS)
 	$(SIM)/quorid-sim storage --cuts $(STORAGE_CUTS) --jobs $(JOBS)
 
 planted-bugs: sim-build ## Check that the simulation finds the bugs that are planted for it

@@ -75,7 +75,7 @@ struct SimDiskState {
 
 /// Content of a simulated disk: the server's identity, the cluster secrets, the Raft log, and the files of the state.
 #[derive(Default)]
-struct SimDiskContent {
+pub(crate) struct SimDiskContent {
     identity: Option<ServerIdentity>,
     cluster_secrets: Vec<[u8; 32]>,
     log: SimRaftLog,
@@ -194,6 +194,16 @@ impl SimDisk {
         let own = std::mem::replace(&mut platter.stored, copy);
         platter.own_content.get_or_insert(own);
         true
+    }
+
+    /// Copies the disk's content, while the power is off.
+    pub(crate) fn snapshot(&self) -> SimDiskContent {
+        self.lock().stored.copy()
+    }
+
+    /// Goes back to a snapshot, while the power is off.
+    pub(crate) fn revert(&self, snapshot: SimDiskContent) {
+        self.lock().stored = snapshot;
     }
 
     /// Returns whether there is an old copy of the disk's content.

@@ -17,6 +17,8 @@ const RESPONSE_TIMEOUT: Duration = Duration::from_millis(1500);
 pub(crate) struct SimHttpMessage {
     head: String,
     pub(crate) body: String,
+    /// The body as it was sent.
+    pub(crate) bytes: Vec<u8>,
 }
 
 impl SimHttpMessage {
@@ -27,6 +29,7 @@ impl SimHttpMessage {
         Some(Self {
             head: head.to_owned(),
             body: body.to_owned(),
+            bytes: bytes[head.len() + "\r\n\r\n".len()..].to_vec(),
         })
     }
 
@@ -54,7 +57,7 @@ impl SimHttpMessage {
 
     fn is_complete(&self) -> bool {
         let length = self.header("content-length").and_then(|it| it.parse().ok());
-        self.body.len() >= length.unwrap_or(0)
+        self.bytes.len() >= length.unwrap_or(0)
     }
 }
 
@@ -100,9 +103,14 @@ pub(crate) async fn receive(stream: &mut TcpStream) -> io::Result<SimHttpMessage
 }
 
 /// Answers with a status such as `200 OK`, and closes the connection.
-pub(crate) async fn respond(mut stream: TcpStream, status: &str, body: &str) -> io::Result<()> {
+pub(crate) async fn respond(
+    mut stream: TcpStream,
+    status: &str,
+    body: impl AsRef<[u8]>,
+) -> io::Result<()> {
+    let body = body.as_ref();
     let length = body.len();
-    let answer =
-        format!("HTTP/1.1 {status}\r\nContent-Length: {length}\r\nConnection: close\r\n\r\n{body}");
-    stream.write_all(answer.as_bytes()).await
+    let head =
+        format!("HTTP/1.1 {status}\r\nContent-Length: {length}\r\nConnection: close\r\n\r\n");
+    stream.write_all(&[head.as_bytes(), body].concat()).await
 }

@@ -61,9 +61,10 @@ impl SimMachine {
         let is_spare = settings.spares().contains(&name);
         let config = ValidatedServerConfig::from_settings(ServerSettings {
             name: Some(name.to_owned()),
-            data_dir: Some("/nowhere".into()),
+            data_dir: Some(settings.data.join(name)),
             initial_servers: (!is_spare).then(|| initial_servers.collect()),
             join: Some(is_spare),
+            form_alone: Some(settings.servers.len() == 1),
             client_address: Some(format!("{name}:{CLIENT_PORT}")),
             peer_address: Some(format!("{name}:{PEER_PORT}")),
             client_listen: Some(format!("0.0.0.0:{CLIENT_PORT}")),
@@ -92,7 +93,7 @@ impl SimMachine {
                 length_min: Some(8),
                 ..PasswordConfigSection::default()
             },
-            // Backups and the audit log bypass the simulated disk.
+            // Backups in a directory and the audit log bypass the simulated disk.
             fallback: FallbackConfigSection {
                 defaults: Some(false),
                 ..FallbackConfigSection::default()

@@ -7,6 +7,7 @@
     reason = "the simulator prints its reports"
 )]
 
+mod backups;
 mod certificates;
 mod client_credentials;
 mod clients;
@@ -43,7 +44,10 @@ use rand::{SeedableRng as _, rngs::StdRng};
 
 use self::{
     mutant::SimInjectedBug,
-    sweep::{SeedSweepCoverageRequirements, SimulationSeedAndFaultSelection, SimulationSeedRange},
+    sweep::{
+        Scenario, SeedSweepCoverageRequirements, SimulationSeedAndFaultSelection,
+        SimulationSeedRange,
+    },
 };
 
 /// Simulate clusters of Quorid with faults, and check all answers to clients
@@ -73,7 +77,7 @@ enum SimulatorCommand {
         #[arg(long, value_delimiter = ',', num_args = 0..)]
         only: Option<Vec<usize>>,
         #[command(flatten)]
-        length: SimulationDurationOption,
+        scenario: Scenario,
     },
     /// Run a seed whose simulation fails, and search for the fewest faults with which it still fails
     Shrink {
@@ -84,7 +88,7 @@ enum SimulatorCommand {
         #[arg(long)]
         mutant: Option<SimInjectedBug>,
         #[command(flatten)]
-        length: SimulationDurationOption,
+        scenario: Scenario,
     },
     /// Run simulations with many seeds, each in its own process, and print a table of the results
     Sweep {
@@ -157,17 +161,10 @@ struct SimSeedSweepCliOptions {
     #[arg(long)]
     seeds: SimulationSeedRange,
     #[command(flatten)]
-    length: SimulationDurationOption,
+    scenario: Scenario,
     /// Number of processes that run simulations at the same time
     #[arg(long, default_value_t = 1)]
     jobs: usize,
-}
-
-#[derive(Args, Clone, Copy)]
-struct SimulationDurationOption {
-    /// Time during which faults are injected, in simulated seconds
-    #[arg(long, default_value_t = 20)]
-    seconds: u64,
 }
 
 fn main() -> anyhow::Result<ExitCode> {
@@ -178,7 +175,7 @@ fn main() -> anyhow::Result<ExitCode> {
             log,
             mutant,
             only,
-            length,
+            scenario,
         } => {
             mutant::plant(mutant);
             quorid_directory::use_small_steps();
@@ -187,7 +184,11 @@ fn main() -> anyhow::Result<ExitCode> {
             mad_turmoil::rand::set_rng(StdRng::seed_from_u64(seed));
             let clocks = mad_turmoil::time::SimClocksGuard::init();
             trace::begin(trace, &log);
-            let report = run::run(seed, length.seconds * 1000, only.as_deref())?;
+            let report = if scenario.backups {
+                backups::run(seed, only.as_deref())?
+            } else {
+                run::run(seed, scenario.seconds * 1000, only.as_deref())?
+            };
             drop(clocks);
             print!("{report}");
             if report.violations.is_empty() {
@@ -195,7 +196,7 @@ fn main() -> anyhow::Result<ExitCode> {
             }
             let case = SimulationSeedAndFaultSelection {
                 seed,
-                seconds: length.seconds,
+                scenario,
                 only,
                 mutant,
             };
@@ -214,7 +215,7 @@ fn main() -> anyhow::Result<ExitCode> {
             };
             sweep::sweep(
                 many.seeds,
-                many.length.seconds,
+                many.scenario,
                 many.jobs,
                 demand,
                 report.as_deref(),
@@ -223,18 +224,11 @@ fn main() -> anyhow::Result<ExitCode> {
         SimulatorCommand::Shrink {
             seed,
             mutant,
-            length,
-        } => sweep::shrink(&SimulationSeedAndFaultSelection::of(
-            seed,
-            length.seconds,
-            mutant,
-        )),
-        SimulatorCommand::Mutants { many, report } => sweep::mutants(
-            many.seeds,
-            many.length.seconds,
-            many.jobs,
-            report.as_deref(),
-        ),
+            scenario,
+        } => sweep::shrink(&SimulationSeedAndFaultSelection::of(seed, scenario, mutant)),
+        SimulatorCommand::Mutants { many, report } => {
+            sweep::mutants(many.seeds, many.scenario, many.jobs, report.as_deref())
+        }
         SimulatorCommand::Storage {
             seed,
             cuts,
@@ -257,7 +251,7 @@ fn main() -> anyhow::Result<ExitCode> {
             report,
         } => storage::storage_mutants(seed, cuts, jobs, report.as_deref()),
         SimulatorCommand::CheckDeterminism { many } => {
-            sweep::check_determinism(many.seeds, many.length.seconds, many.jobs)
+            sweep::check_determinism(many.seeds, many.scenario, many.jobs)
         }
     }
 }

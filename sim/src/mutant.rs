@@ -70,6 +70,9 @@ pub(crate) enum SimInjectedBug {
     RetrySkipsHolders,
     EarlierLeasesIgnored,
     RefusalIsLocal,
+    ArchiveTrustsRevisions,
+    RestoreTrustsDates,
+    ScheduleTrustsDates,
     WriteOvertakesCheckpoint,
     PageCacheTrusted,
     SyncMarkIgnored,
@@ -91,6 +94,13 @@ pub(crate) const OF_STORAGE: [SimInjectedBug; 12] = [
     SimInjectedBug::SyncMarkIgnored,
     SimInjectedBug::HeadOvertakesBlocks,
     SimInjectedBug::RenamedBeforeSync,
+];
+
+/// Bugs that only the scenario for backups can find.
+pub(crate) const OF_BACKUPS: [SimInjectedBug; 3] = [
+    SimInjectedBug::ArchiveTrustsRevisions,
+    SimInjectedBug::RestoreTrustsDates,
+    SimInjectedBug::ScheduleTrustsDates,
 ];
 
 static MUTANT: OnceLock<Option<SimInjectedBug>> = OnceLock::new();
@@ -194,6 +204,9 @@ impl SimInjectedBug {
             Self::RetrySkipsHolders => Some(PlantedBug::RetrySkipsHolders),
             Self::EarlierLeasesIgnored => Some(PlantedBug::EarlierLeasesIgnored),
             Self::RefusalIsLocal => Some(PlantedBug::RefusalIsLocal),
+            Self::ArchiveTrustsRevisions => Some(PlantedBug::ArchiveTrustsRevisions),
+            Self::RestoreTrustsDates => Some(PlantedBug::RestoreTrustsDates),
+            Self::ScheduleTrustsDates => Some(PlantedBug::ScheduleTrustsDates),
         }
     }
 
@@ -254,6 +267,9 @@ impl SimInjectedBug {
             | Self::RetrySkipsHolders
             | Self::EarlierLeasesIgnored
             | Self::RefusalIsLocal
+            | Self::ArchiveTrustsRevisions
+            | Self::RestoreTrustsDates
+            | Self::ScheduleTrustsDates
             | Self::OldCopyAdmitted => None,
         }
     }

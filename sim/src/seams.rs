@@ -31,7 +31,7 @@ use crate::middlebox::SimNetworkMiddlebox;
 const REFUSAL: Duration = Duration::from_millis(1);
 
 /// Time of day at the start of each simulation, in ms of Unix time.
-const BEGINNING_MS: u64 = 1_750_000_000_000;
+pub(crate) const BEGINNING_MS: u64 = 1_750_000_000_000;
 
 /// Returns the simulated time of day in ms, without the clock errors that faults set for single servers.
 pub(crate) fn true_time_ms() -> u64 {

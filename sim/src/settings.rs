@@ -36,6 +36,8 @@ pub(crate) struct SimulationSettings {
     /// they join the cluster and leave it again.
     pub(crate) machines: &'static [&'static str],
     pub(crate) certificates: PathBuf,
+    /// Folder of the servers' real files, which only backups write.
+    pub(crate) data: PathBuf,
     /// Indexes of the servers that simulate an older version at first. Until their upgrade they support only the first
     /// feature level.
     pub(crate) older: Vec<usize>,
@@ -68,6 +70,7 @@ impl SimulationSettings {
             older: older.collect(),
             closed: seed.is_multiple_of(2),
             certificates: PathBuf::new(),
+            data: "/nowhere".into(),
             faults_from_ms: match seed % 4 {
                 1 => FORMING_MS,
                 _ => FORMED_MS,
@@ -78,6 +81,21 @@ impl SimulationSettings {
             log_keep_entries: *chance.choose(&[0, 5, 20, 200, 500_000]),
             snapshot_after_entries: *chance.choose(&[5, 20, 50, 200]),
             checkpoint_interval_ms: *chance.choose(&[20, 100, 1000]),
+        }
+    }
+
+    /// The settings of the scenario for backups: one server for odd seeds, and otherwise three.
+    pub(crate) fn for_backups(seed: u64) -> Self {
+        let servers = &SERVERS[..if seed.is_multiple_of(2) { 3 } else { 1 }];
+        Self {
+            servers,
+            machines: servers,
+            older: Vec::new(),
+            checkpoint_interval_ms: 1000,
+            // With few entries, an outage of the bucket leaves a gap in the archive.
+            log_keep_entries: if seed.is_multiple_of(3) { 5 } else { 500_000 },
+            snapshot_after_entries: 10,
+            ..Self::of(seed, 0)
         }
     }
 
@@ -132,6 +150,7 @@ impl fmt::Display for SimulationSettings {
             servers,
             machines: _,
             certificates: _,
+            data: _,
             older,
             closed,
             faults_from_ms,

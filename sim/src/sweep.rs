@@ -20,8 +20,14 @@ use clap::ValueEnum as _;
 use quorid_history::report::{TestRunReport, shortened};
 
 use crate::{
-    client_credentials, deliveries, member_changes, mutant::SimInjectedBug, one_time_codes,
-    plan::KINDS, read_leases, run::LARGE_GROUPS_DELETED, settings::SimulationSettings, sso,
+    backups, client_credentials, deliveries, member_changes,
+    mutant::{OF_BACKUPS, SimInjectedBug},
+    one_time_codes,
+    plan::KINDS,
+    read_leases,
+    run::LARGE_GROUPS_DELETED,
+    settings::SimulationSettings,
+    sso,
 };
 
 /// Maximum processor time of a simulation run, in seconds. A run normally takes a few seconds, so a longer one has
@@ -59,11 +65,22 @@ impl FromStr for SimulationSeedRange {
     }
 }
 
-/// Parameters of one simulation run: its seed, the duration of the faults, and which faults to inject.
+/// What a run simulates.
+#[derive(Debug, Clone, Copy, clap::Args)]
+pub(crate) struct Scenario {
+    /// Time during which faults are injected, in simulated seconds
+    #[arg(long, default_value_t = 20)]
+    pub(crate) seconds: u64,
+    /// Simulate backups and restores, with faults of their own
+    #[arg(long, conflicts_with = "seconds")]
+    pub(crate) backups: bool,
+}
+
+/// Parameters of one simulation run: its seed, its scenario, and which faults to inject.
 #[derive(Debug, Clone)]
 pub(crate) struct SimulationSeedAndFaultSelection {
     pub(crate) seed: u64,
-    pub(crate) seconds: u64,
+    pub(crate) scenario: Scenario,
     /// Numbers of the planned faults to inject. `None` for all of them.
     pub(crate) only: Option<Vec<usize>>,
     pub(crate) mutant: Option<SimInjectedBug>,
@@ -71,10 +88,10 @@ pub(crate) struct SimulationSeedAndFaultSelection {
 
 impl SimulationSeedAndFaultSelection {
     /// Returns the parameters of a simulation run with all planned faults of the seed.
-    pub(crate) fn of(seed: u64, seconds: u64, mutant: Option<SimInjectedBug>) -> Self {
+    pub(crate) fn of(seed: u64, scenario: Scenario, mutant: Option<SimInjectedBug>) -> Self {
         Self {
             seed,
-            seconds,
+            scenario,
             only: None,
             mutant,
         }
@@ -87,8 +104,12 @@ impl SimulationSeedAndFaultSelection {
 
     fn arguments(&self) -> Vec<String> {
         let mut arguments: Vec<String> = ["run", "--seed"].map(str::to_owned).into();
-        arguments.extend([self.seed.to_string(), "--seconds".to_owned()]);
-        arguments.push(self.seconds.to_string());
+        arguments.push(self.seed.to_string());
+        if self.scenario.backups {
+            arguments.push("--backups".to_owned());
+        } else {
+            arguments.extend(["--seconds".to_owned(), self.scenario.seconds.to_string()]);
+        }
         if let Some(only) = &self.only {
             let only: Vec<String> = only.iter().map(usize::to_string).collect();
             arguments.extend(["--only".to_owned(), only.join(",")]);
@@ -222,7 +243,7 @@ pub(crate) struct SeedSweepCoverageRequirements {
 /// Simulates a range of seeds, and prints the sums of their counters and all violations.
 pub(crate) fn sweep(
     seeds: SimulationSeedRange,
-    seconds: u64,
+    scenario: Scenario,
     jobs: usize,
     demand: SeedSweepCoverageRequirements,
     file: Option<&Path>,
@@ -230,7 +251,7 @@ pub(crate) fn sweep(
     let begun = uptime_s()?;
     let all = Mutex::new(TestRunReport::default());
     for_each(seeds, jobs, |seed| {
-        let case = SimulationSeedAndFaultSelection::of(seed, seconds, None);
+        let case = SimulationSeedAndFaultSelection::of(seed, scenario, None);
         let report = case.run()?;
         let enough = {
             let mut all = all.lock().unwrap_or_else(PoisonError::into_inner);
@@ -254,8 +275,16 @@ pub(crate) fn sweep(
         let why = format!("fewer than {wanted} failovers: more seeds are needed");
         sum.violations.push(why);
     }
-    sum.require_changes();
-    if demand.all_kinds {
+    if scenario.backups {
+        for figure in backups::FIGURES {
+            if demand.all_kinds && sum.figure(figure) == 0 {
+                sum.violations.push(format!("none of these: {figure}"));
+            }
+        }
+    } else {
+        sum.require_changes();
+    }
+    if demand.all_kinds && !scenario.backups {
         for kind in KINDS {
             if sum.figure(&format!("fault: {kind}")) == 0 {
                 sum.violations
@@ -320,12 +349,12 @@ pub(crate) fn shrink(case: &SimulationSeedAndFaultSelection) -> anyhow::Result<E
 /// which must not influence them.
 pub(crate) fn check_determinism(
     seeds: SimulationSeedRange,
-    seconds: u64,
+    scenario: Scenario,
     jobs: usize,
 ) -> anyhow::Result<ExitCode> {
     let (same, differ) = (AtomicU64::new(0), AtomicU64::new(0));
     for_each(seeds, jobs, |seed| {
-        let case = SimulationSeedAndFaultSelection::of(seed, seconds, None);
+        let case = SimulationSeedAndFaultSelection::of(seed, scenario, None);
         let (first, second) = thread::scope(|scope| {
             let other = scope.spawn(|| case.run());
             (case.run(), other.join())
@@ -352,7 +381,7 @@ pub(crate) fn check_determinism(
 /// Plants one bug at a time, and runs simulations until one of them finds it.
 pub(crate) fn mutants(
     seeds: SimulationSeedRange,
-    seconds: u64,
+    scenario: Scenario,
     jobs: usize,
     file: Option<&Path>,
 ) -> anyhow::Result<ExitCode> {
@@ -369,18 +398,24 @@ pub(crate) fn mutants(
         SimInjectedBug::RenamedBeforeSync,
         SimInjectedBug::SuspendedMembershipCounts,
     ];
-    let found_here = |mutant: &SimInjectedBug| !elsewhere.contains(mutant);
+    let found_here = |mutant: &SimInjectedBug| {
+        !elsewhere.contains(mutant) && (!scenario.backups || OF_BACKUPS.contains(mutant))
+    };
     let mutants: Vec<SimInjectedBug> = SimInjectedBug::value_variants()
         .iter()
         .copied()
         .filter(found_here)
         .collect();
     each_mutant(&mutants, jobs, file, |mutant| {
+        let scenario = Scenario {
+            backups: OF_BACKUPS.contains(&mutant),
+            ..scenario
+        };
         for seed in seeds.first..=seeds.last {
-            if !mutant.applies_to(&SimulationSettings::of(seed, seconds * 1000)) {
+            if !mutant.applies_to(&SimulationSettings::of(seed, scenario.seconds * 1000)) {
                 continue;
             }
-            let case = SimulationSeedAndFaultSelection::of(seed, seconds, Some(mutant));
+            let case = SimulationSeedAndFaultSelection::of(seed, scenario, Some(mutant));
             if let Some(why) = case.run()?.violations.first() {
                 return Ok(Some(format!("found by seed {seed}: {}", shortened(why))));
             }
