@@ -391,7 +391,13 @@ impl Place<'_> {
         let again = AGAIN.min(self.every());
         let may_try = progress.failed_at.is_none_or(|at| at.elapsed() >= again);
         let mut is_made = false;
-        if self.is_due(progress) && may_try {
+        let is_due = self.is_due(progress);
+        if !is_due && obstacle.is_none() {
+            // The place was only unreachable, and has a recent backup.
+            progress.failed_at = None;
+            progress.error.clear();
+        }
+        if is_due && may_try {
             let made = match obstacle {
                 Some(error @ ScheduledBackupFailure::Stale(_)) => {
                     if progress.error.is_empty() {

@@ -228,6 +228,10 @@ impl Archiver {
     async fn scan(&mut self, place: &Place<'_>) -> Result<()> {
         let survey = place.survey().await?;
         if survey.timeline != self.timeline {
+            if self.has_failed {
+                // The task for full backups has not seen this timeline either.
+                place.link.wakeups.fetch_add(1, Ordering::Relaxed);
+            }
             self.store = Some(SegmentStore::new(place, survey.timeline)?);
             self.timeline = survey.timeline;
             self.end = None;
