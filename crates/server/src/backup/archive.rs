@@ -139,7 +139,7 @@ impl Archive {
     fn log_files(&self) -> io::Result<Vec<(String, u64)>> {
         let folder = format!("{LOG_FOLDER}/");
         match &self.0 {
-            Location::Directory(root) if !root.join(LOG_FOLDER).exists() => Ok(Vec::new()),
+            Location::Directory(root) if !root.join(LOG_FOLDER).try_exists()? => Ok(Vec::new()),
             Location::Directory(root) => list_files(root, &folder, 1),
             Location::Bucket(client, runtime) => runtime
                 .block_on(client.list(&folder, ""))
@@ -154,13 +154,15 @@ fn list_files(root: &Path, folder: &str, depth: usize) -> io::Result<Vec<(String
     for entry in fs::read_dir(root.join(folder))? {
         let entry = entry?;
         let path = format!("{folder}{}", entry.file_name().display());
-        // A running server may remove a file meanwhile.
         match fs::metadata(entry.path()) {
             Ok(file) if file.is_file() => files.push((path, file.len())),
             Ok(file) if file.is_dir() && depth > 0 => {
                 files.extend(list_files(root, &format!("{path}/"), depth - 1)?)
             }
-            Ok(_) | Err(_) => {}
+            Ok(_) => {}
+            // A running server may remove a file meanwhile.
+            Err(error) if error.kind() == io::ErrorKind::NotFound => {}
+            Err(error) => return Err(io::Error::new(error.kind(), format!("`{path}`: {error}"))),
         }
     }
     Ok(files)

@@ -38,6 +38,11 @@ impl<'a> Origin<'a> {
         Self::before_fields(name, 3)
     }
 
+    /// Whether a cluster gives such names in a bucket. A copy from a directory has a server in it.
+    pub(crate) fn is_bucket(&self) -> bool {
+        self.beginning == beginning(self.cluster, self.timeline, None)
+    }
+
     fn before_fields(name: &'a str, fields: usize) -> Option<Self> {
         let (label, _) = name.strip_prefix(PREFIX)?.split_once('-')?;
         let (cluster, timeline) = match label.split_once('.') {
@@ -298,6 +303,7 @@ mod tests {
             let (origin, made) = Made::named(&name, 0).unwrap();
             assert_eq!((origin.cluster, origin.beginning), ("0199e0f2", expected));
             assert_eq!((made.timeline, made.revision), (timeline, 7));
+            assert_eq!(origin.is_bucket(), server.is_none());
         }
     }
 

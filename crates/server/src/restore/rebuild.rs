@@ -176,7 +176,7 @@ impl Rebuild<'_> {
         let (base, head) = self.load_best(&state)?;
         let mut replay = Replay::new(&state, head);
         let dates = self.dates();
-        replay.floor = dates.as_ref().map_or(0, Dates::floor);
+        replay.floor = dates.as_ref().map_or(0, |dates| dates.floor().revision);
         self.replay(&mut replay)?;
         if let Some(revisions) = dates.and_then(|dates| dates.doubt(&replay.applied, &replay.rest))
         {
@@ -336,8 +336,7 @@ impl Rebuild<'_> {
                     }
                     continue;
                 }
-                _ if is_reached && !self.has_earlier_changes_after(revision) => {
-                    replay.rest.push(replay.point);
+                _ if is_reached && self.is_final(replay.point) => {
                     replay.stop_at(self.until);
                     return Ok(());
                 }
@@ -358,19 +357,18 @@ impl Rebuild<'_> {
         }
     }
 
-    /// Whether a segment after this revision is dated before the target, as after a wrong clock.
-    fn has_earlier_changes_after(&self, revision: u64) -> bool {
-        let mut later = self
-            .lineage
-            .segments
-            .iter()
-            .filter(|segment| segment.last > revision);
-        later.any(|segment| {
-            self.until.admits(Point {
+    /// Whether the segments after this point, which cannot be replayed, all belong after the
+    /// target. A wrong clock can make them earlier.
+    fn is_final(&self, point: Point) -> bool {
+        let is_earlier = |segment: &SegmentName| {
+            let end = Point {
                 time: segment.time.after(999),
                 ..segment.point()
-            })
-        })
+            };
+            segment.last > point.revision && self.until.admits(end)
+        };
+        !self.lineage.segments.iter().any(is_earlier)
+            && self.dates().is_none_or(|dates| dates.is_final(point))
     }
 
     /// Reads the first usable segment. The inner error is that of the first one, and says whether
@@ -631,6 +629,8 @@ impl RebuildError {
         const IDLE: &str = "omit --until to restore to the latest point; the archive of an idle \
             cluster ends at its last change";
         const KEY: &str = "a second --identity, with the backup key that replaced this one";
+        const AGAIN: &str = "the same command again, once the file can be read; if it never can, \
+            restore from a copy of the archive without it";
         match self {
             Self::TooEarly(_, start) => vec![format!("--until {}", start.revision)],
             Self::TooLate(..) => vec![IDLE.to_owned()],
@@ -648,10 +648,7 @@ impl RebuildError {
                     .chain([accept])
                     .collect()
             }
-            Self::Unavailable(..) => vec![
-                "the same command again, once the file can be read; if it never can, remove it"
-                    .to_owned(),
-            ],
+            Self::Unavailable(..) => vec![AGAIN.to_owned()],
             Self::Undated { revisions, .. } => vec![
                 format!("--until {}, which includes them", revisions.end()),
                 format!("--until {}, which leaves them out", revisions.start() - 1),

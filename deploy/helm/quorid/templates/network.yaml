@@ -17,7 +17,7 @@ apiVersion: v1
 kind: Service
 metadata:
   {{- include "quorid.metadata" (list . "-clients") | nindent 2 }}
-  {{- with .Values.service.annotations }}
+  {{- with (.Values.service).annotations }}
   annotations: {{- toYaml . | nindent 4 }}
   {{- end }}
 spec:

@@ -45,14 +45,19 @@ impl Dates {
         self.credible.contains(&time)
     }
 
-    /// The last revision that was archived well before the target. Whatever date a command up to
+    /// The last point that was archived well before the target. Whatever date a command up to
     /// there has, it came before the target.
-    pub(super) fn floor(&self) -> u64 {
+    pub(super) fn floor(&self) -> Point {
         let is_before = |point: &&Point| {
             self.is_credible(point.time) && point.time.after(TOLERANCE_MS) <= self.target
         };
         let last = self.names.iter().rfind(is_before);
-        last.map_or(0, |point| point.revision)
+        last.copied().unwrap_or_default()
+    }
+
+    /// Whether the names after this point give no reason to doubt its date.
+    pub(super) fn is_final(&self, point: Point) -> bool {
+        self.set_back_after(&[point]).is_none()
     }
 
     /// The revisions that may lie on either side of the target, for a replay that has stopped.
@@ -60,8 +65,10 @@ impl Dates {
     /// `applied` are its backup and the commands since the floor. `rest` are the following commands
     /// that it has read, or else the date that proves that none followed.
     pub(super) fn doubt(&self, applied: &[Point], rest: &[Point]) -> Option<RangeInclusive<u64>> {
-        let last = *applied.last()?;
-        let earlier = self.names.iter().filter(|at| at.revision < last.revision);
+        let floor = self.floor();
+        let last = floor.max(*applied.last()?);
+        let is_earlier = |at: &&Point| at.revision < last.revision || **at == floor;
+        let earlier = self.names.iter().filter(is_earlier);
         let mut before: Vec<_> = earlier.chain(applied).copied().collect();
         before.sort();
         let is_late =
@@ -86,17 +93,23 @@ impl Dates {
         let named = self.names.iter().filter(|at| at.revision > read_until);
         let mut later: Vec<_> = rest.iter().chain(named).copied().collect();
         later.retain(|at| at.time >= *self.credible.start());
-        // A jump forward after `next` explains a step back of the same size.
-        let mut longest_pause = 0;
+        let mut pauses = Vec::new();
         let mut previous = next;
-        for at in later {
-            longest_pause = longest_pause.max(at.time.0.saturating_sub(previous.time.0));
-            let step_back = previous.time.0.saturating_sub(at.time.0);
-            let is_unexplained = step_back > longest_pause.max(TOLERANCE_MS);
-            if is_unexplained || at.time.after(TOLERANCE_MS) < next.time {
+        for at in &later {
+            if at.time.after(TOLERANCE_MS) < next.time {
                 return Some(previous.revision);
             }
-            previous = at;
+            pauses.push(at.time.0.saturating_sub(previous.time.0));
+            let step_back = previous.time.0.saturating_sub(at.time.0);
+            // A jump forward after `next` explains a step back of the same size.
+            let explains = |pause: &u64| pause.abs_diff(step_back) <= step_back / 20 + TOLERANCE_MS;
+            // Otherwise, all dates up to this one may belong before the target.
+            let latest = self.target.after(step_back + TOLERANCE_MS);
+            if step_back > TOLERANCE_MS && next.time <= latest && !pauses.iter().any(explains) {
+                let safe = later.iter().find(|at| at.time > latest);
+                return Some(safe.unwrap_or(&previous).revision.min(previous.revision));
+            }
+            previous = *at;
         }
         (next.time > *self.credible.end()).then_some(previous.revision.max(next.revision))
     }
@@ -145,10 +158,36 @@ mod tests {
             // It was ahead for a long time.
             (
                 &[9_990, 10_010, 12_000, 14_000, 16_000, 16_010 - HOUR],
-                Some(2..=5),
+                Some(2..=4),
             ),
+            // An idle night does not explain the correction, which matters only near the target.
+            (&[9_000, 10_300, 11_000, 45_000, 44_400], Some(2..=3)),
+            (&[9_000, 11_000, 45_000, 44_400], None),
         ] {
             assert_eq!(doubt(seconds), expected, "{seconds:?}");
         }
+    }
+
+    #[test]
+    fn the_dates_between_the_backup_and_the_floor_count() {
+        let point = |revision, second: u64| Point {
+            revision,
+            time: Time(second * 1000),
+        };
+        let backup = point(100, 6_000);
+        let dates = |later: &[Point]| Dates {
+            target: Time(10_000_000),
+            credible: Time(5_000_000)..=Time(50_000_000),
+            names: [&[backup, point(5000, 9_000)], later].concat(),
+        };
+        assert_eq!(dates(&[]).doubt(&[backup], &[]), None);
+
+        let twice = dates(&[point(5010, 10_060), point(5011, 8_000)]);
+        assert_eq!(twice.doubt(&[backup], &[]), Some(5001..=5011));
+
+        let ahead = point(5001, 99_000);
+        let dates = dates(&[ahead]);
+        assert_eq!(dates.doubt(&[backup], &[ahead]), Some(5001..=5001));
+        assert!(!dates.is_final(ahead));
     }
 }

@@ -121,12 +121,14 @@ impl ScheduledBackupTask {
             self.settings(link.kind, frontend)
                 .is_some_and(|now| now.has_destination_of(&job))
         };
+        let written = self.node.written().0;
         let archived = async {
             while Box::pin(archiver.step(&place, is_current)).await? {}
             Result::Ok(())
         };
         let error = match timeout(STOP_TIMEOUT, archived).await {
-            Ok(Ok(())) => return,
+            Ok(Ok(())) if archiver.recoverable.revision >= written => return,
+            Ok(Ok(())) => "it has no backup that the log continues".to_owned(),
             Ok(Err(error)) => error.to_string(),
             Err(_) => "it took too long".to_owned(),
         };

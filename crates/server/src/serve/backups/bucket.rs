@@ -76,7 +76,8 @@ impl<'a> BucketStore<'a> {
         );
         let mut all: Vec<_> = objects
             .iter()
-            .filter_map(|(name, bytes)| Some(Made::named(name, *bytes)?.1))
+            .filter_map(|(name, bytes)| Made::named(name, *bytes))
+            .filter_map(|(origin, made)| origin.is_bucket().then_some(made))
             .collect();
         all.sort();
         Ok(all

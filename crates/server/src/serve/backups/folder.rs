@@ -116,11 +116,15 @@ impl Folder {
     /// Returns those of the entries that are regular files, with their sizes.
     pub(super) async fn sizes(&self, names: Vec<String>) -> Result<Vec<(String, u64)>> {
         self.step(move |path| {
-            let files = names.into_iter().filter_map(|name| {
-                let file = fs::symlink_metadata(path.join(&name)).ok()?;
-                file.is_file().then_some((name, file.len()))
-            });
-            Ok(files.collect())
+            let mut files = Vec::new();
+            for name in names {
+                match fs::symlink_metadata(path.join(&name)) {
+                    Ok(file) if file.is_file() => files.push((name, file.len())),
+                    Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
+                    Ok(_) | Err(_) => {}
+                }
+            }
+            Ok(files)
         })
         .await
     }

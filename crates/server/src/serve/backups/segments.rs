@@ -81,13 +81,14 @@ impl SegmentStore {
         }
     }
 
-    /// Removes the segments that a backup of this revision makes unnecessary.
+    /// Removes the segments that a backup of this revision makes unnecessary. One that ends at
+    /// that revision stays, so that a server whose memory was reverted finds it.
     pub(super) async fn remove_until(&self, revision: u64) -> Result<()> {
         let old = self
             .list(0)
             .await?
             .into_iter()
-            .filter(|segment| segment.last <= revision);
+            .filter(|segment| segment.last < revision);
         let names = Vec::from_iter(old.map(|segment| segment.name().to_owned()));
         match &self.backend {
             Backend::Bucket(client) => {
