@@ -274,6 +274,7 @@ pub(crate) fn run(args: &InitClusterArgs, out: CliOutputWriter) -> CommandResult
         proxy: url
             .filter(|_| place.proxy_port.is_some())
             .map(|url| ProxyLines::new(url, &shared.http_listen)),
+        floating_ip: floating_ip.as_ref().map(|floating| floating.address),
         source: source.as_ref(),
         keys,
         key_file: None,

@@ -1,6 +1,9 @@
 //! The output of `quorid init`.
 
-use std::path::{Path, PathBuf};
+use std::{
+    net::Ipv4Addr,
+    path::{Path, PathBuf},
+};
 
 use quorid_api::proto::CreatePasswordLinkResponse;
 use quorid_net::{
@@ -35,6 +38,7 @@ pub(super) struct Report<'a> {
     pub(super) operator_dir: &'a Path,
     pub(super) url: Option<&'a OidcIssuerUrl>,
     pub(super) proxy: Option<ProxyLines>,
+    pub(super) floating_ip: Option<Ipv4Addr>,
     pub(super) source: Option<&'a Source<'a>>,
     pub(super) keys: BackupKeys,
     /// The file with a new backup key, which is then not printed.
@@ -104,8 +108,7 @@ impl Report<'_> {
                 shown(path)
             )
         }));
-        let next = if is_drill { DRILL_NEXT } else { self.next() };
-        lines.push(format!("next       {next}"));
+        lines.push(format!("next       {}", self.next()));
         out.line(lines.join("\n"))
     }
 
@@ -157,18 +160,20 @@ impl Report<'_> {
         }
     }
 
-    fn next(&self) -> &'static str {
+    fn next(&self) -> String {
+        let target = self
+            .floating_ip
+            .map_or_else(|| "this host".to_owned(), |address| address.to_string());
+        let dns = format!("point DNS to {target}");
+        let proxy = "add the lines above to your proxy's configuration";
         match (self.url, self.source, &self.proxy) {
-            (None, ..) => "quorid cluster invite s2",
-            (_, Some(_), Some(_)) => {
-                "point DNS to this host, and add the lines above to your proxy's configuration"
-            }
-            (_, Some(_), None) => "point DNS to this host",
-            _ if self.started.is_none() => "quorid sso init, once the server is running",
-            (_, None, Some(_)) => {
-                "add the lines above to your proxy's configuration, and open the link"
-            }
-            (_, None, None) => "open the link",
+            (_, Some(source), _) if source.is_drill => DRILL_NEXT.to_owned(),
+            (None, ..) => "quorid cluster invite s2".to_owned(),
+            (_, Some(_), Some(_)) => format!("{dns}, and {proxy}"),
+            (_, Some(_), None) => dns,
+            _ if self.started.is_none() => "quorid sso init, once the server is running".to_owned(),
+            (_, None, Some(_)) => format!("{proxy}, and open the link"),
+            (_, None, None) => "open the link".to_owned(),
         }
     }
 }
