@@ -103,14 +103,17 @@ TOML
 # Starts the build directory with what `make build` has compiled. In a directory of its own, this build neither changes
 # today's files nor holds their lock.
 share_dependencies() (
-    [ -d "$target/debug/deps" ] || return 0
-    mkdir -p "$work/target/debug/deps"
+    [ -d "$target/debug/build" ] || return 0
+    local copy=$work/target/debug
+    mkdir -p "$copy"
     cd "$target/debug"
-    exec 7<.cargo-lock
+    exec 7<.cargo-build-lock
     flock --shared 7
-    cp -a .fingerprint build "$work/target/debug"
     # The compiler replaces a library and never writes into it, so a hard link is as safe as a copy.
-    find deps -maxdepth 1 -name 'lib*' ! -name '*.d' -exec ln -t "$work/target/debug/deps" {} +
+    local library=(\( -name '*.rlib' -o -name '*.rmeta' -o -name '*.so' \))
+    local files=(find build -path 'build/quorid*' -prune -o -type f)
+    "${files[@]}" "${library[@]}" -exec cp -al --parents -t "$copy" {} +
+    "${files[@]}" ! "${library[@]}" -exec cp -a --parents -t "$copy" {} +
 )
 
 main "$@"
