@@ -420,9 +420,9 @@ fn membership(refused: &MembershipError) -> GrpcErrorInfo {
         MembershipError::InProgress => info(Code::Aborted, Reason::ChangeInProgress),
         MembershipError::NotFound(_) => info(Code::NotFound, Reason::ServerNotFound),
         MembershipError::Exists(_) => info(Code::AlreadyExists, Reason::ServerExists),
-        MembershipError::NotReady { .. } | MembershipError::Needed { .. } => {
-            info(Code::FailedPrecondition, Reason::ServerNotReady)
-        }
+        MembershipError::NotReady { .. }
+        | MembershipError::NotTransferred(_)
+        | MembershipError::Needed { .. } => info(Code::FailedPrecondition, Reason::ServerNotReady),
         MembershipError::CatchingUp { name } => {
             info(Code::FailedPrecondition, Reason::ServerNotReady).with("catching_up", name)
         }

@@ -56,15 +56,17 @@ pub enum MembershipError {
     /// The cluster already has a member with this name.
     #[error("the cluster already has a server named {0}")]
     Exists(String),
-    /// The server cannot be added to the cluster, get new addresses or become the leader.
+    /// The server cannot be added to the cluster, or get new addresses.
     #[error("cannot add {name}: {why}")]
     NotReady {
-        /// Name of the server that cannot be added, moved or made the leader.
+        /// Name of the server that cannot be added or moved.
         name: String,
-        /// Reason why the server cannot be added, moved or made the leader, and what the operator
-        /// can do.
+        /// Reason why the server cannot be added or moved, and what the operator can do.
         why: String,
     },
+    /// The chosen server has not become the leader, for this reason.
+    #[error("cannot transfer leadership: {0}")]
+    NotTransferred(String),
     /// The new server is a learner and has not caught up with the log yet. The same request continues the change.
     #[error(
         "cannot add {name}: it is a learner now and still catching up; run the same command again to continue"
@@ -324,26 +326,30 @@ impl RaftNode {
         let target = match to {
             Some(name) => self.member(name)?,
             None => self.successor().ok_or_else(|| {
-                not_ready("another server", "no other voter is following this leader")
+                MembershipError::NotTransferred("no other voter is following this leader".into())
             })?,
         };
+        let name = &target.server.name;
+        let fails = |why: &str| MembershipError::NotTransferred(format!("{name} {why}"));
         if !target.voter {
-            return Err(not_ready(
-                &target.server.name,
-                "it is a learner, and a learner cannot become the leader",
+            return Err(fails(
+                "is a learner, and a learner cannot become the leader",
             ));
+        }
+        // A handover stops writes until an election, even if nobody takes over.
+        if let Err(why) = self.supported_by(&target).await {
+            return Err(fails(&why));
         }
         self.read_barrier().await?;
         // If the leader handed leadership to itself, the cluster would have no leader for a while.
         if target.id == self.state().this {
             return Ok(());
         }
-        let why = match self.hand_over(&target).await {
-            Some(leader) if leader == target.id || to.is_none() => return Ok(()),
-            Some(_) => "another server won the election; try again",
-            None => "it did not become the leader in time; see its log",
-        };
-        Err(not_ready(&target.server.name, why))
+        match self.hand_over(&target).await {
+            Some(leader) if leader == target.id || to.is_none() => Ok(()),
+            Some(_) => Err(fails("lost the election to another server; try again")),
+            None => Err(fails("did not become the leader in time; see its log")),
+        }
     }
 
     /// Raises the feature level of the directory by proposing the command that `command` creates.

@@ -46,7 +46,7 @@ const HELLO_TIMEOUT: Duration = Duration::from_secs(2);
 /// Number of election time-outs for which the initial servers wait for calls from the members of an
 /// existing cluster. Members also greet each other every second, so a longer wait is pointless.
 const LISTEN_TIMEOUTS: u64 = 3;
-const LISTEN_MAX: Duration = Duration::from_secs(3);
+const LISTEN_MAX: Duration = Duration::from_secs(2);
 
 /// Interval of the log lines that name the initial servers which do not answer yet.
 const REPORT: Duration = Duration::from_secs(5);
@@ -132,8 +132,8 @@ pub(crate) async fn find_cluster(
 
 fn log_how_to_add(own: &NamedServer) {
     info!(
-        "waiting to be added to a cluster; run: quorid cluster add {} --client-address {} \
-         --peer-address {} (or: quorid cluster replace)",
+        "waiting to be added to a cluster; run: quorid cluster add {0} --client-address {1} \
+         --peer-address {2} (if {0} is a member that lost its data: quorid cluster replace {0})",
         own.name, own.client_address, own.peer_address
     );
 }
@@ -241,7 +241,7 @@ async fn agree(
         }
         if missing.is_empty() {
             let since = complete_since.get_or_insert_with(Instant::now);
-            if config.others().next().is_none() || since.elapsed() >= listen.min(LISTEN_MAX) {
+            if since.elapsed() >= listen.min(LISTEN_MAX) {
                 return Ok(own.formed().cloned());
             }
         } else {

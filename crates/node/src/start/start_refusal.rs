@@ -161,7 +161,9 @@ pub enum StartRefusal {
     },
     /// This server is the only entry in its list of initial servers, so it cannot ask another
     /// server whether the cluster already exists.
-    #[error("this server's list of initial servers names only itself")]
+    #[error(
+        "the data directory is empty, and this server's list of initial servers names only itself"
+    )]
     Alone {
         /// Name of the server that has no other initial servers.
         name: String,

@@ -51,14 +51,26 @@ async fn the_request_to_take_over_is_repeated_until_it_arrives() {
         tokio::time::sleep(AWAY).await;
         network.set_refusing(&address, false);
     });
-    let to = name(&cluster, next);
-    leader
-        .transfer_leadership(Some(&to))
-        .await
-        .expect("handed over");
+    let state = leader.state();
+    let to = state.member(follower.state().this).expect("a member");
+    assert_eq!(leader.hand_over(to).await, Some(to.id));
     back.await.expect("the network came back");
     cluster.write(10..20).await;
     assert!(follower.state().leads());
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 4)]
+async fn a_transfer_to_a_stopped_server_causes_no_election() {
+    let (mut cluster, (_, leader), (next, _)) = cluster().await;
+    let term = leader.state().term;
+    cluster.kill(next);
+    let to = name(&cluster, next);
+    let error = leader.transfer_leadership(Some(&to)).await;
+    let error = error.expect_err("it is stopped").to_string();
+    let expected = format!("cannot transfer leadership: {to} does not answer");
+    assert!(error.starts_with(&expected), "{error}");
+    cluster.write(10..20).await;
+    assert_eq!(leader.state().term, term);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]

@@ -197,6 +197,22 @@ async fn emptied_initial_servers_form_no_cluster_while_a_later_member_calls_them
     }
 }
 
+#[tokio::test(flavor = "multi_thread", worker_threads = 4)]
+async fn an_emptied_server_does_not_form_alone_while_members_call_it() {
+    let (mut cluster, member, _runtime) = with_a_learner().await;
+    cluster.kill(0);
+    cluster.empty_disk(0).await;
+    let mut config = cluster.config(0);
+    config.initial_servers = vec![config.own.clone()];
+    config.form_alone = true;
+    let (_, start) = cluster.starting(config).await;
+    let hello = || bootstrap::hello(member.config(), member.dialer(), &cluster.servers[0]);
+    let waits = async { while !hello().await.is_ok_and(|hello| hello.found_formed) {} };
+    timeout(DEADLINE, waits).await.expect("it hears a member");
+    assert_eq!(hello().await.expect("an answer").cluster_id, "");
+    assert!(!start.is_finished());
+}
+
 /// Starts three voters and the learner `s4`. The learner runs until the returned runtime is dropped.
 async fn with_a_learner() -> (TestCluster, RaftNode, KillableTestRuntime) {
     let mut cluster = TestCluster::new(4).await;

@@ -399,7 +399,7 @@ impl Rebuild<'_> {
                     return Err(RebuildError::Unavailable(path.clone(), error));
                 }
                 Err(BackupFileError::Foreign) => {
-                    "it is not a log segment that this version can read".to_owned()
+                    "it is damaged, or not a log segment that this version can read".to_owned()
                 }
                 Err(error) => error.to_string(),
             };

@@ -245,7 +245,7 @@ impl Chosen {
         });
         for label in &self.earlier {
             out.note(&format!(
-                "the cluster's data was once rolled back; --cluster {label} has the history before that"
+                "--cluster {label} has an earlier timeline, with changes that a rollback undid"
             ));
         }
         report_later(&rebuilt.later, out);

@@ -34,8 +34,9 @@ const UPLOAD_EVERY: Duration = Duration::from_secs(8);
 const WAITING_ENTRIES_MAX: u64 = 50_000;
 /// Pause after a failure.
 const RETRY_AFTER: Duration = Duration::from_secs(5);
-/// Interval between scans while a gap is open. They notice an outage of the place, and its end.
-const GAP_SCAN_EVERY: Duration = Duration::from_secs(30);
+/// Interval between scans of a directory, and of a bucket while a gap is open. They notice lost
+/// segments, an outage of the place, and its end.
+const SCAN_EVERY: Duration = Duration::from_secs(30);
 /// Time for which a stopping server tries to archive the rest of its log.
 const STOP_TIMEOUT: Duration = Duration::from_secs(5);
 const BRIDGING: &str =
@@ -271,7 +272,9 @@ impl Archiver {
         if self.gap.is_none() || self.end.is_none() {
             self.end = Some(end);
         }
-        self.next_scan = Instant::now() + self.gap.map_or(AGAIN, |_| GAP_SCAN_EVERY);
+        // Listing a day's segments takes many requests to a bucket.
+        let is_costly = self.job.bucket.is_some() && self.gap.is_none();
+        self.next_scan = Instant::now() + if is_costly { AGAIN } else { SCAN_EVERY };
         Ok(())
     }
 
