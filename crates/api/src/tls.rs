@@ -4,7 +4,7 @@ mod fingerprint;
 
 use std::{fmt, io, path::PathBuf, sync::Arc};
 
-use rustls::{AlertDescription, CertificateError, ClientConfig, crypto::ring};
+use rustls::{AlertDescription, CertificateError, ClientConfig, crypto::CryptoProvider};
 
 use crate::{
     Endpoint,
@@ -113,10 +113,17 @@ impl TlsError {
     }
 }
 
+/// The algorithms of all of Quorid's TLS connections. They have no post-quantum key exchange.
+#[must_use]
+#[expect(deprecated, reason = "the other provider takes much longer to build")]
+pub fn provider() -> CryptoProvider {
+    rustls::crypto::ring::default_provider()
+}
+
 /// Reads certificate and key files and creates a client's TLS configuration.
 pub fn load(files: &ClientTlsFiles) -> Result<ClientTls, TlsError> {
     let roots = pem::trusted(&files.ca)?;
-    let builder = ClientConfig::builder_with_provider(Arc::new(ring::default_provider()))
+    let builder = ClientConfig::builder_with_provider(Arc::new(provider()))
         .with_safe_default_protocol_versions()
         .expect("ring supports TLS 1.2 and 1.3")
         .with_root_certificates(roots);

@@ -3,7 +3,10 @@
 use std::{io, ops::Deref, sync::Arc};
 
 use parking_lot::Mutex;
-use redb::{Builder, Database, ReadableDatabase as _, StorageBackend, StorageError};
+use redb::{
+    BackendError, Builder, CompactionMode, Database, ReadableDatabase as _, StorageBackend,
+    StorageError,
+};
 
 use super::{
     Fault, IntoStorageFault as _, RandomAccessStateFile, StateStoreOptions,
@@ -38,10 +41,10 @@ pub(super) struct StateDatabase {
 struct LastDiskError(Arc<Mutex<Option<(io::ErrorKind, String)>>>);
 
 impl LastDiskError {
-    fn noted<T>(&self, result: io::Result<T>) -> io::Result<T> {
-        result.inspect_err(|error| {
-            let error = (error.kind(), error.to_string());
-            *self.0.lock() = Some(error);
+    fn noted<T>(&self, result: io::Result<T>) -> Result<T, BackendError> {
+        result.map_err(|error| {
+            *self.0.lock() = Some((error.kind(), error.to_string()));
+            error.into()
         })
     }
 
@@ -96,7 +99,8 @@ impl StateDatabase {
     /// Returns unused space of the database to the disk. This takes about a second for each 10 MB of remaining data,
     /// and hardly any time if no space is unused. It needs no free disk space.
     pub(super) fn compact(&mut self) -> Result<(), Fault> {
-        let compacted = self.database.compact().or_fault("compacting the state");
+        let compacted = self.database.compact(CompactionMode::Balanced);
+        let compacted = compacted.or_fault("compacting the state");
         self.with_disk_error(compacted).map(drop)
     }
 
@@ -159,28 +163,28 @@ impl<F> RedbFileBackend<F> {
 }
 
 impl<F: RandomAccessStateFile> StorageBackend for RedbFileBackend<F> {
-    fn len(&self) -> io::Result<u64> {
+    fn len(&self) -> Result<u64, BackendError> {
         self.disk_error.noted(self.file.size())
     }
 
-    fn read(&self, offset: u64, out: &mut [u8]) -> io::Result<()> {
+    fn read(&self, offset: u64, out: &mut [u8]) -> Result<(), BackendError> {
         self.disk_error.noted(self.file.read(offset, out))
     }
 
-    fn set_len(&self, len: u64) -> io::Result<()> {
+    fn set_len(&self, len: u64) -> Result<(), BackendError> {
         self.disk_error.noted(self.file.set_size(len))
     }
 
-    fn sync_data(&self) -> io::Result<()> {
+    fn sync_data(&self) -> Result<(), BackendError> {
         self.disk_error.noted(self.file.sync_data())
     }
 
-    fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
+    fn write(&self, offset: u64, data: &[u8]) -> Result<(), BackendError> {
         self.disk_error.noted(self.file.write(offset, data))
     }
 
-    fn close(&self) -> io::Result<()> {
-        self.file.close()
+    fn close(&self) -> Result<(), BackendError> {
+        Ok(self.file.close()?)
     }
 }
 
@@ -205,26 +209,26 @@ mod tests {
 
     impl RandomAccessStateFile for DiskFullTestFile {
         fn size(&self) -> io::Result<u64> {
-            self.0.len()
+            Ok(self.0.len()?)
         }
 
         fn read(&self, offset: u64, out: &mut [u8]) -> io::Result<()> {
-            self.0.read(offset, out)
+            Ok(self.0.read(offset, out)?)
         }
 
         fn set_size(&self, size: u64) -> io::Result<()> {
-            self.0.set_len(size)
+            Ok(self.0.set_len(size)?)
         }
 
         fn sync_data(&self) -> io::Result<()> {
-            self.0.sync_data()
+            Ok(self.0.sync_data()?)
         }
 
         fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
             if self.1.load(Ordering::Relaxed) {
                 Err(io::ErrorKind::StorageFull.into())
             } else {
-                self.0.write(offset, data)
+                Ok(self.0.write(offset, data)?)
             }
         }
     }

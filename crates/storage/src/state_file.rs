@@ -40,34 +40,34 @@ impl OnDiskStateFile {
     pub(crate) fn new(file: File) -> io::Result<Self> {
         Ok(Self {
             metadata: file.metadata()?,
-            backend: FileBackend::new(file).map_err(io::Error::other)?,
+            backend: FileBackend::new(file),
         })
     }
 }
 
 impl RandomAccessStateFile for OnDiskStateFile {
     fn size(&self) -> io::Result<u64> {
-        self.backend.len()
+        Ok(self.backend.len()?)
     }
 
     fn read(&self, offset: u64, out: &mut [u8]) -> io::Result<()> {
-        self.backend.read(offset, out)
+        Ok(self.backend.read(offset, out)?)
     }
 
     fn set_size(&self, size: u64) -> io::Result<()> {
-        self.backend.set_len(size)
+        Ok(self.backend.set_len(size)?)
     }
 
     fn sync_data(&self) -> io::Result<()> {
         fsync::announce(|| Ok(self.metadata.clone()));
-        self.backend.sync_data()
+        Ok(self.backend.sync_data()?)
     }
 
     fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
-        self.backend.write(offset, data)
+        Ok(self.backend.write(offset, data)?)
     }
 
     fn close(&self) -> io::Result<()> {
-        self.backend.close()
+        Ok(self.backend.close()?)
     }
 }

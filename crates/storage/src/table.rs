@@ -256,7 +256,7 @@ pub(crate) fn scan<K: Key + Datum, V: Datum>(
         }
     };
     let rows = opened
-        .range::<K::SelfType<'_>>((Bound::Excluded(from), Bound::Unbounded))
+        .range((Bound::Excluded(from), Bound::Unbounded))
         .or_fault(table.operation("reading"))?;
     for found in rows {
         let (key, value) = found.or_fault(table.operation("reading"))?;

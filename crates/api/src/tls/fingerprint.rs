@@ -8,7 +8,7 @@ use rustls::{
         WebPkiServerVerifier,
         danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier},
     },
-    crypto::{CryptoProvider, ring, verify_tls12_signature, verify_tls13_signature},
+    crypto::{CryptoProvider, verify_tls12_signature, verify_tls13_signature},
 };
 use rustls_pki_types::{CertificateDer, ServerName, UnixTime};
 use sha2::{Digest as _, Sha256};
@@ -19,7 +19,7 @@ use super::ClientTls;
 /// and the server also sends the authority's certificate. `authorities` contains the SHA-256
 /// fingerprints of their certificates. All other checks are the usual ones.
 pub(crate) fn trusting_fingerprints(authorities: &[Vec<u8>]) -> ClientTls {
-    let provider = Arc::new(ring::default_provider());
+    let provider = Arc::new(super::provider());
     let verifier = CertificateFingerprintVerifier {
         authorities: authorities.to_vec(),
         provider: Arc::clone(&provider),

@@ -18,7 +18,6 @@ use rcgen::{
 };
 use rustls::{
     RootCertStore, ServerConfig,
-    crypto::ring,
     server::{NoClientAuth, WebPkiClientVerifier, danger::ClientCertVerifier},
 };
 use rustls_pki_types::{PrivateKeyDer, PrivatePkcs8KeyDer};
@@ -76,7 +75,7 @@ async fn serve(
     clients: Arc<dyn ClientCertVerifier>,
 ) -> String {
     let key = PrivateKeyDer::from(PrivatePkcs8KeyDer::from(key.serialize_der()));
-    let mut config = ServerConfig::builder_with_provider(Arc::new(ring::default_provider()))
+    let mut config = ServerConfig::builder_with_provider(Arc::new(quorid_api::tls::provider()))
         .with_safe_default_protocol_versions()
         .unwrap()
         .with_client_cert_verifier(clients)
@@ -108,7 +107,7 @@ async fn serve(
 fn asks_for(ca: &TestCertificateAuthority) -> Arc<dyn ClientCertVerifier> {
     let mut roots = RootCertStore::empty();
     roots.add(ca.der().clone()).unwrap();
-    let provider = Arc::new(ring::default_provider());
+    let provider = Arc::new(quorid_api::tls::provider());
     WebPkiClientVerifier::builder_with_provider(Arc::new(roots), provider)
         .build()
         .unwrap()

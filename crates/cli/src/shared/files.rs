@@ -10,7 +10,7 @@ use quorid_formats::text::read_text;
 use quorid_plans::{Error, ErrorKind, Files, Result};
 use quorid_presets::PUBLIC_AUTHORITIES;
 use quorid_runtime::{http_client::Client, seams::TcpNetwork};
-use tokio_rustls::rustls::{ClientConfig, RootCertStore, crypto::ring};
+use tokio_rustls::rustls::{ClientConfig, RootCertStore};
 
 const FILE_HINT: &str = "--document-file FILE, with a copy of the document";
 
@@ -51,7 +51,7 @@ pub(crate) fn tls_trusting(file: &Path) -> Result<Arc<ClientConfig>> {
     let authorities = pem::authorities(file).map_err(|why| Error::invalid(why.to_string()))?;
     let mut roots = RootCertStore::empty();
     roots.add_parsable_certificates(authorities);
-    let config = ClientConfig::builder_with_provider(Arc::new(ring::default_provider()))
+    let config = ClientConfig::builder_with_provider(Arc::new(quorid_api::tls::provider()))
         .with_safe_default_protocol_versions()
         .expect("ring supports TLS 1.2 and 1.3")
         .with_root_certificates(roots)

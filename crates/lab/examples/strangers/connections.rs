@@ -153,7 +153,7 @@ impl UnauthenticatedTestClients {
         let mut roots = RootCertStore::empty();
         let authority = CertificateDer::from_pem_file(authority).context("the authority")?;
         roots.add(authority)?;
-        let provider = Arc::new(rustls::crypto::ring::default_provider());
+        let provider = Arc::new(quorid_api::tls::provider());
         let mut tls = ClientConfig::builder_with_provider(provider)
             .with_safe_default_protocol_versions()?
             .with_root_certificates(roots)

@@ -251,7 +251,7 @@ async fn forward(listener: TcpListener, servers: Vec<String>) {
 fn trusting(cluster: &Testbed) -> LabResult<TlsConnector> {
     let roots = pem::trusted(&cluster.authority());
     let roots = roots.map_err(|error| LabError::fault(error.to_string()))?;
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let provider = Arc::new(quorid_api::tls::provider());
     let config = ClientConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()
         .map_err(|error| LabError::fault(error.to_string()))?;

@@ -45,7 +45,7 @@ use super::{
 use crate::tls::Holder;
 
 fn tls() -> watch::Receiver<Arc<ServerConfig>> {
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let provider = Arc::new(quorid_api::tls::provider());
     let key = rcgen::generate_simple_self_signed(vec!["localhost".to_owned()]).expect("key");
     let config = ServerConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()
@@ -175,7 +175,7 @@ async fn shaken(
 }
 
 async fn shake_hands<I: AsyncRead + AsyncWrite + Unpin>(io: I) -> io::Result<TlsStream<I>> {
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let provider = Arc::new(quorid_api::tls::provider());
     let config = rustls::ClientConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()
         .expect("versions")
@@ -556,7 +556,7 @@ impl rustls::client::danger::ServerCertVerifier for AcceptAnyCertificateTestVeri
     }
 
     fn supported_verify_schemes(&self) -> Vec<rustls::SignatureScheme> {
-        rustls::crypto::ring::default_provider()
+        quorid_api::tls::provider()
             .signature_verification_algorithms
             .supported_schemes()
     }

@@ -7,7 +7,6 @@ use quorid_runtime::seams::BoxFuture;
 use rcgen::{CertificateParams, CustomExtension, DistinguishedName, KeyPair};
 use rustls::{
     ClientConfig, RootCertStore, ServerConfig,
-    crypto::ring,
     server::ClientHello,
     sign::{CertifiedKey, SingleCertAndKey},
 };
@@ -41,7 +40,7 @@ impl AcmeCertificate {
         let leaf = chain.first().filter(|leaf| has_host(leaf, host));
         let leaf = leaf.ok_or_else(|| refused(format!("the certificate is not for {host}")))?;
         let leaf = facts(leaf).map_err(refused)?;
-        let certified = CertifiedKey::from_der(chain, pkcs8(key), &ring::default_provider());
+        let certified = CertifiedKey::from_der(chain, pkcs8(key), &quorid_api::tls::provider());
         Ok(Self {
             certified: Arc::new(certified.map_err(refused)?),
             begins: time_of(leaf.not_before),
@@ -71,7 +70,7 @@ pub fn client_trusting(roots: &str) -> Result<Arc<ClientConfig>, TlsSetupError> 
     if store.is_empty() {
         return Err(refused("there is no PEM certificate"));
     }
-    let builder = ClientConfig::builder_with_provider(Arc::new(ring::default_provider()));
+    let builder = ClientConfig::builder_with_provider(Arc::new(quorid_api::tls::provider()));
     let builder = builder.with_safe_default_protocol_versions();
     let builder = builder.map_err(refused)?.with_root_certificates(store);
     Ok(Arc::new(builder.with_no_client_auth()))
@@ -93,7 +92,7 @@ pub(crate) fn challenge_config(
     params.custom_extensions = vec![CustomExtension::new_acme_identifier(&digest)];
     let key = KeyPair::generate().map_err(refused)?;
     let certificate = params.self_signed(&key).map_err(refused)?;
-    let provider = Arc::new(ring::default_provider());
+    let provider = Arc::new(quorid_api::tls::provider());
     let key = pkcs8(key.serialized_der());
     let key = provider.key_provider.load_private_key(key);
     // `with_single_cert` would reject the critical extension.

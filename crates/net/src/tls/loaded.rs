@@ -64,7 +64,7 @@ impl LoadedCertificates {
         revoked: &RevocationList,
     ) -> Result<Self, TlsSetupError> {
         let authorities = pem::authorities(&files.ca)?;
-        let provider = Arc::new(rustls::crypto::ring::default_provider());
+        let provider = Arc::new(quorid_api::tls::provider());
         let public = files.public.as_ref();
         let roots = Arc::new(pem::roots(&files.ca, &authorities)?);
         let chain = pem::certificates("the server's certificate", &files.cert)?;

@@ -10,7 +10,7 @@ use rustls::{
         danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier},
         verify_server_name,
     },
-    crypto::{WebPkiSupportedAlgorithms, ring, verify_tls12_signature, verify_tls13_signature},
+    crypto::{WebPkiSupportedAlgorithms, verify_tls12_signature, verify_tls13_signature},
     server::ParsedCertificate,
 };
 use rustls_pki_types::{CertificateDer, ServerName, UnixTime};
@@ -20,7 +20,7 @@ use super::has_expired;
 /// Creates a client configuration that accepts every issuer.
 #[must_use]
 pub fn client_config_probe() -> Arc<ClientConfig> {
-    let provider = ring::default_provider();
+    let provider = quorid_api::tls::provider();
     let verifier = AnyIssuer(provider.signature_verification_algorithms);
     let config = ClientConfig::builder_with_provider(Arc::new(provider))
         .with_safe_default_protocol_versions()

@@ -33,7 +33,7 @@ pub struct PublicCertPaths {
 impl PublicCertPaths {
     /// Checks that the certificate belongs to the key, and that it is for `host` if one is given.
     pub fn check(&self, host: Option<&str>) -> Result<(), TlsSetupError> {
-        let public = PublicCert::read(self, &rustls::crypto::ring::default_provider())?;
+        let public = PublicCert::read(self, &quorid_api::tls::provider())?;
         let Some(host) = host.filter(|host| !has_host(&public.chain[0], host)) else {
             return Ok(());
         };

@@ -26,7 +26,7 @@ use rustls_pki_types::ServerName;
 use tokio::time::timeout;
 use tokio_rustls::{
     TlsConnector,
-    rustls::{self, CertificateError, ClientConfig, RootCertStore, crypto::ring},
+    rustls::{self, CertificateError, ClientConfig, RootCertStore},
 };
 use tokio_util::codec::Framed;
 
@@ -498,7 +498,7 @@ async fn tls(
     address: &LdapServerAddress,
     roots: Arc<RootCertStore>,
 ) -> Result<BoxedIo> {
-    let config = ClientConfig::builder_with_provider(Arc::new(ring::default_provider()))
+    let config = ClientConfig::builder_with_provider(Arc::new(quorid_api::tls::provider()))
         .with_safe_default_protocol_versions()
         .expect("ring supports TLS 1.2 and 1.3")
         .with_root_certificates(roots)

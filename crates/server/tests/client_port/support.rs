@@ -519,7 +519,7 @@ pub(crate) fn client_config(
     let mut roots = RootCertStore::empty();
     let root = CertificateDer::from_pem_file(ca.dir.path().join("ca.crt")).expect("CA");
     roots.add(root).expect("CA");
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let provider = Arc::new(quorid_api::tls::provider());
     let builder = ClientConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()
         .expect("versions")

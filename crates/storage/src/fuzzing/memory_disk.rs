@@ -82,22 +82,22 @@ struct InMemoryFuzzFile(InMemoryBackend);
 
 impl RandomAccessStateFile for InMemoryFuzzFile {
     fn size(&self) -> io::Result<u64> {
-        self.0.len()
+        Ok(self.0.len()?)
     }
 
     fn read(&self, offset: u64, out: &mut [u8]) -> io::Result<()> {
-        self.0.read(offset, out)
+        Ok(self.0.read(offset, out)?)
     }
 
     fn set_size(&self, size: u64) -> io::Result<()> {
-        self.0.set_len(size)
+        Ok(self.0.set_len(size)?)
     }
 
     fn sync_data(&self) -> io::Result<()> {
-        self.0.sync_data()
+        Ok(self.0.sync_data()?)
     }
 
     fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
-        self.0.write(offset, data)
+        Ok(self.0.write(offset, data)?)
     }
 }

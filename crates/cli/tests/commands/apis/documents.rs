@@ -9,10 +9,7 @@ use quorid_api::pem;
 use quorid_net::certs::{self, CertOptions};
 use serde_json::json;
 use tokio::net::TcpListener;
-use tokio_rustls::{
-    TlsAcceptor,
-    rustls::{ServerConfig, crypto::ring},
-};
+use tokio_rustls::{TlsAcceptor, rustls::ServerConfig};
 
 use super::{CLIENT_KEY, files::apply};
 use crate::directory::CliTestCluster;
@@ -30,7 +27,7 @@ async fn serve(directory: &CliTestCluster) -> (String, PathBuf) {
     let hosts = ["127.0.0.1".to_owned()];
     let files = certs::make_server("site", &hosts, &CertOptions::in_dir(&folder)).expect("made");
     let chain = pem::certificates("a certificate", &files.certificate).expect("read");
-    let config = ServerConfig::builder_with_provider(Arc::new(ring::default_provider()))
+    let config = ServerConfig::builder_with_provider(Arc::new(quorid_api::tls::provider()))
         .with_safe_default_protocol_versions()
         .expect("versions of TLS")
         .with_no_client_auth()

@@ -165,7 +165,7 @@ fn without_a_proxy_browsers_get_a_copy_of_the_given_certificate() {
     let mut roots = RootCertStore::empty();
     let authority = CertificateDer::from_pem_file(authority.certificate).expect("a certificate");
     roots.add(authority).expect("added");
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let provider = Arc::new(quorid_api::tls::provider());
     let config = rustls::ClientConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()
         .expect("versions of TLS")

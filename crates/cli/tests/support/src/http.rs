@@ -90,7 +90,7 @@ pub async fn connect(cluster: &Testbed, address: &str) -> TlsStream<TcpStream> {
     let mut roots = RootCertStore::empty();
     let authority = CertificateDer::from_pem_file(cluster.authority()).expect("a certificate");
     roots.add(authority).expect("added");
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let provider = Arc::new(quorid_api::tls::provider());
     let config = ClientConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()
         .expect("versions of TLS")

@@ -189,7 +189,7 @@ fn acceptor(cluster: &Testbed) -> TlsAcceptor {
     };
     let certificate = CertificateDer::from_pem_file(file("crt")).expect("a certificate");
     let key = PrivateKeyDer::from_pem_file(file("key")).expect("a key");
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let provider = Arc::new(quorid_api::tls::provider());
     let config = ServerConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()
         .expect("versions of TLS")

@@ -78,7 +78,7 @@ fn acceptor(files: &TlsConfigSection) -> TlsAcceptor {
     let certificate = CertificateDer::from_pem_file(certificate).expect("a certificate");
     let key = files.key.as_ref().expect("a key");
     let key = PrivateKeyDer::from_pem_file(key).expect("a key");
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let provider = Arc::new(quorid_api::tls::provider());
     let config = ServerConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()
         .expect("versions")
