@@ -15,7 +15,7 @@ use std::{fmt, sync::Arc};
 
 use argon2::{
     Algorithm, Params, PasswordHash, Version,
-    password_hash::{Output, SaltString},
+    password_hash::phc::{Output, Salt},
 };
 use hmac::{Hmac, KeyInit as _, Mac as _};
 use quorid_directory::{ClearTextPassword, StoredHash, WeakPasswordReason};
@@ -370,20 +370,20 @@ fn memory_kib_of(verifier: &StoredHash) -> u32 {
     ParsedPasswordHash::parse(verifier.as_str()).map_or(0, |it| it.memory_kib())
 }
 
-fn salt(entropy: &dyn RandomByteSource) -> SaltString {
+fn salt(entropy: &dyn RandomByteSource) -> Salt {
     let mut bytes = [0; SALT_BYTES];
     entropy.fill(&mut bytes);
-    SaltString::encode_b64(&bytes).expect("16 bytes are a salt of valid length")
+    Salt::new(&bytes).expect("16 bytes are a salt of valid length")
 }
 
 fn hash(
     params: &Params,
     password: &[u8],
-    salt: &SaltString,
+    salt: &Salt,
     workspace: &mut Workspace,
 ) -> Result<StoredHash, Fault> {
     let settings = (Algorithm::Argon2id, Version::V0x13, params);
-    let output = workspace.hash(settings, password, salt.as_salt());
+    let output = workspace.hash(settings, password, salt);
     stored_hash(params, salt, output.or_fault("hashing a password")?)
 }
 
@@ -395,13 +395,13 @@ fn random_hash(params: &Params, entropy: &dyn RandomByteSource) -> Result<Stored
     stored_hash(params, &salt(entropy), output)
 }
 
-fn stored_hash(params: &Params, salt: &SaltString, output: Output) -> Result<StoredHash, Fault> {
+fn stored_hash(params: &Params, salt: &Salt, output: Output) -> Result<StoredHash, Fault> {
     const DOING: &str = "encoding a password hash";
     let phc = PasswordHash {
         algorithm: Algorithm::Argon2id.ident(),
         version: Some(Version::V0x13.into()),
         params: params.try_into().or_fault(DOING)?,
-        salt: Some(salt.as_salt()),
+        salt: Some(*salt),
         hash: Some(output),
     };
     StoredHash::parse(&phc.to_string()).or_fault(DOING)

@@ -9,7 +9,7 @@ mod django;
 mod phpass;
 mod recognize;
 
-use argon2::{Algorithm, Params, Version, password_hash::PasswordHash};
+use argon2::{Algorithm, Params, PasswordHash, Version};
 use base64::{
     Engine as _, alphabet,
     engine::{DecodePaddingMode, GeneralPurpose, GeneralPurposeConfig},
@@ -19,7 +19,7 @@ use data_encoding::HEXLOWER;
 use hmac::{Hmac, KeyInit as _, Mac as _};
 use pbkdf2::pbkdf2_hmac;
 use quorid_directory::StoredHash;
-use sha_crypt::{Sha256Params, Sha512Params, sha256_crypt_b64, sha512_crypt_b64};
+use sha_crypt::{sha256_crypt, sha512_crypt};
 use sha1::Sha1;
 use sha2::{Sha256, Sha384, Sha512};
 use subtle::ConstantTimeEq as _;
@@ -34,6 +34,8 @@ use super::{IMPORTED_MEMORY_KIB_MAX, over_bounds, workspace::Workspace};
 pub const BCRYPT_COST_MAX: u32 = 14;
 /// Maximum number of rounds of an accepted sha256-crypt or sha512-crypt hash.
 pub const SHA512_CRYPT_ROUNDS_MAX: u32 = 1_000_000;
+/// Number of rounds of such a hash that names none.
+const SHA_CRYPT_ROUNDS_DEFAULT: u64 = 5000;
 /// Maximum number of iterations of an accepted PBKDF2 hash.
 pub const PBKDF2_ITERATIONS_MAX: u32 = 2_000_000;
 /// Maximum memory traffic of a scrypt or yescrypt password check, in bytes: 128 · `r` · `p` · 2^`ln`.
@@ -149,7 +151,7 @@ pub fn has_hash_scheme(text: &str) -> bool {
 
 /// Password hash, parsed into the parameters that are needed to check a password.
 pub(super) enum ParsedPasswordHash<'t> {
-    Argon2(Box<(PasswordHash<'t>, Params)>),
+    Argon2(Box<(PasswordHash, Params)>),
     Bcrypt {
         key: BcryptKeyDerivation,
         cost: u32,
@@ -158,7 +160,7 @@ pub(super) enum ParsedPasswordHash<'t> {
     },
     ShaCrypt {
         function: ShaVariant,
-        rounds: usize,
+        rounds: sha_crypt::Params,
         salt: &'t str,
         hash: &'t str,
     },
@@ -414,9 +416,9 @@ impl<'t> ParsedPasswordHash<'t> {
             Self::Argon2(argon2) => {
                 let (phc, params) = argon2.as_ref();
                 let mut matches = || {
-                    let algorithm = Algorithm::try_from(phc.algorithm).ok()?;
+                    let algorithm = Algorithm::try_from(phc.algorithm.as_str()).ok()?;
                     let version = Version::try_from(phc.version?).ok()?;
-                    let hash = workspace.hash((algorithm, version, params), password, phc.salt?);
+                    let hash = workspace.hash((algorithm, version, params), password, &phc.salt?);
                     Some(hash.ok()? == phc.hash?)
                 };
                 matches() == Some(true)
@@ -441,11 +443,11 @@ impl<'t> ParsedPasswordHash<'t> {
             } => {
                 let salt = salt.as_bytes();
                 let made = if *function == ShaVariant::Sha256 {
-                    Sha256Params::new(*rounds).and_then(|it| sha256_crypt_b64(password, salt, &it))
+                    sha_crypt_text(&sha256_crypt(password, salt, *rounds), 1)
                 } else {
-                    Sha512Params::new(*rounds).and_then(|it| sha512_crypt_b64(password, salt, &it))
+                    sha_crypt_text(&sha512_crypt(password, salt, *rounds), 2)
                 };
-                made.is_ok_and(|made| same(made.as_bytes(), hash.as_bytes()))
+                same(made.as_bytes(), hash.as_bytes())
             }
             Self::Yescrypt { params, salt, hash } => {
                 let mut made = vec![0; hash.len()];
@@ -515,7 +517,7 @@ fn without_prefix<'t>(text: &'t str, prefix: &str) -> Option<&'t str> {
 fn argon2(text: &str) -> Result<ParsedPasswordHash<'_>, UnsupportedHash> {
     let malformed = || ARGON2.malformed();
     let mut phc = PasswordHash::new(text).map_err(|_| malformed())?;
-    let known = Algorithm::try_from(phc.algorithm).is_ok();
+    let known = Algorithm::try_from(phc.algorithm.as_str()).is_ok();
     // The reference implementation wrote no version before 0x13. The crate `argon2` would assume the newest one.
     let version = *phc.version.get_or_insert(Version::V0x10.into());
     let version = Version::try_from(version).is_ok();
@@ -566,28 +568,37 @@ fn sha_crypt(rest: &str, function: ShaVariant) -> Result<ParsedPasswordHash<'_>,
             let (rounds, rest) = rest.split_once('$').ok_or_else(malformed)?;
             (scheme.number(rounds)?, rest)
         }
-        None => (sha_crypt::ROUNDS_DEFAULT, rest),
+        None => (SHA_CRYPT_ROUNDS_DEFAULT, rest),
     };
-    scheme.bounded(
-        "number of rounds",
-        rounds as u64,
-        SHA512_CRYPT_ROUNDS_MAX.into(),
-    )?;
+    scheme.bounded("number of rounds", rounds, SHA512_CRYPT_ROUNDS_MAX.into())?;
     let (salt, hash) = rest.split_once('$').ok_or_else(malformed)?;
     if salt.len() > 16
         || !salt.bytes().all(|it| it.is_ascii_graphic())
         || hash.len() != hash_chars
         || !is_crypt_base64(hash)
-        || rounds < sha_crypt::ROUNDS_MIN
     {
         return Err(malformed());
     }
+    let rounds = u32::try_from(rounds).map_err(|_| malformed())?;
     Ok(ParsedPasswordHash::ShaCrypt {
         function,
-        rounds,
+        rounds: sha_crypt::Params::new(rounds).map_err(|_| malformed())?,
         salt,
         hash,
     })
+}
+
+/// Encodes a digest in groups of one byte from each third, each group rotated by `turn` more places
+/// than the one before. The library's own verifier accepts fewer salts than crypt(3) does.
+fn sha_crypt_text(digest: &[u8], turn: usize) -> String {
+    let third = digest.len() / 3;
+    let groups = (0..third).flat_map(|at| {
+        let mut group = [2, 1, 0].map(|part| digest[part * third + at]);
+        group.rotate_left(at * turn % 3);
+        group
+    });
+    let bytes: Vec<_> = groups.chain(digest[3 * third..].iter().copied()).collect();
+    Base64ShaCrypt::encode_string(&bytes)
 }
 
 /// Whether a text has only characters of the base64 alphabet of crypt(3).

@@ -7,7 +7,7 @@ use std::fmt;
 
 use argon2::{
     Algorithm, Argon2, Block, Params, Version,
-    password_hash::{Error, Output, Salt},
+    password_hash::{Error, phc::Output},
 };
 
 /// Memory of the last Argon2 hash. Its content has no effect on the next one.
@@ -20,19 +20,17 @@ impl Workspace {
         &mut self,
         (algorithm, version, params): (Algorithm, Version, &Params),
         password: &[u8],
-        salt: Salt<'_>,
+        salt: &[u8],
     ) -> Result<Output, Error> {
         if self.0.len() != params.block_count() {
             self.free();
             self.0 = vec![Block::new(); params.block_count()];
         }
-        let mut buffer = [0; Salt::MAX_LENGTH];
-        let salt = salt.decode_b64(&mut buffer)?;
         let length = params.output_len().unwrap_or(Params::DEFAULT_OUTPUT_LEN);
         let argon2 = Argon2::new(algorithm, version, params.clone());
-        Output::init_with(length, |output| {
-            Ok(argon2.hash_password_into_with_memory(password, salt, output, &mut self.0)?)
-        })
+        let mut output = vec![0; length];
+        argon2.hash_password_into_with_memory(password, salt, &mut output, &mut self.0)?;
+        Ok(Output::new(&output)?)
     }
 
     pub(super) fn free(&mut self) {
@@ -49,16 +47,13 @@ impl fmt::Debug for Workspace {
 
 #[cfg(test)]
 mod tests {
-    use argon2::{PasswordHasher as _, password_hash::SaltString};
+    use argon2::PasswordHasher as _;
 
     use super::*;
 
     #[test]
     fn used_memory_gives_the_hash_of_new_memory() {
-        let (mut workspace, salt) = (
-            Workspace::default(),
-            SaltString::encode_b64(&[7; 16]).unwrap(),
-        );
+        let (mut workspace, salt) = (Workspace::default(), [7; 16]);
         for (password, memory_kib, version) in [
             ("first", 64, Version::V0x13),
             ("second", 64, Version::V0x13),
@@ -68,10 +63,10 @@ mod tests {
         ] {
             let params = Params::new(memory_kib, 2, 2, None).unwrap();
             let settings = (Algorithm::Argon2id, version, &params);
-            let found = workspace.hash(settings, password.as_bytes(), salt.as_salt());
+            let found = workspace.hash(settings, password.as_bytes(), &salt);
             let argon2 = Argon2::new(Algorithm::Argon2id, version, params);
-            let expected = argon2.hash_password(password.as_bytes(), &salt).unwrap();
-            assert_eq!(found.ok(), expected.hash, "{password}");
+            let expected = argon2.hash_password_with_salt(password.as_bytes(), &salt);
+            assert_eq!(found.ok(), expected.unwrap().hash, "{password}");
             assert_eq!(workspace.0.len(), memory_kib as usize);
         }
     }
