@@ -52,7 +52,7 @@ impl Operator {
         let mut chance = SeededRandomGenerator::of(settings.seed, "deliveries");
         // The persons that may still change.
         let mut open: Vec<String> = Vec::new();
-        for number in 0.. {
+        for number in 0..=i32::MAX {
             sleep(Duration::from_millis(chance.in_range(30..=300))).await;
             let delayed = self.app.delayed();
             let changed = match open.iter().position(|it| delayed.contains(it)) {

@@ -113,7 +113,7 @@ impl Workload {
     async fn change(&self) {
         let account = AccountName::meant_by(&self.create_person("leased").await);
         let writer = self.operator.with_deadline(ATTEMPT);
-        for number in 0_u64.. {
+        for number in 0_u64..=u64::MAX {
             let name = format!("Version {number}");
             let change = UpdateAccount {
                 edits: vec![AttributeEdit::replace("real_name", [name.clone()])],
@@ -146,7 +146,7 @@ impl Workload {
     async fn log_in(&self) {
         let mut chance = SeededRandomGenerator::of(self.settings.seed, "logins with leases");
         let servers = self.settings.servers;
-        for round in 0_u64.. {
+        for round in 0_u64..=u64::MAX {
             let person = self.create_person(&format!("visitor{round}")).await;
             for _ in 0..LOGINS {
                 sleep(4 * PAUSE).await;

@@ -93,7 +93,7 @@ fn named_separator(line: &[u8]) -> Option<u8> {
 fn usual_separator(line: &[u8]) -> u8 {
     let count = |separator: u8| cells(line, separator).count();
     let mut most = b',';
-    for other in [b';', b'\t', b'|'] {
+    for other in *b";\t|" {
         if count(other) > count(most) {
             most = other;
         }

@@ -216,9 +216,11 @@ impl Frontend {
             .as_ref()
             .is_ok_and(|keys| acme.needs_certificate(keys.host(), &keys.secret(), now));
         let is_current = keys.is_ok_and(|keys| keys.host() == acme.attempts.host);
-        let attempts = Some(acme.attempts)
-            .filter(|_| is_current)
-            .unwrap_or_default();
+        let attempts = if is_current {
+            acme.attempts
+        } else {
+            Default::default()
+        };
         let next_attempt = match &acme.certificate {
             Some(certificate) if !is_pending => certificate.renews_at(),
             Some(_) | None => attempts.retry_at.max(now),

@@ -19,7 +19,7 @@ impl TextTable {
         // Table cells are not wrapped, so that tools such as `awk` can read the table. A terminal wraps long lines
         // itself.
         table
-            .load_preset(presets::NOTHING)
+            .load_style(presets::NOTHING)
             .set_content_arrangement(ContentArrangement::Disabled)
             .set_header(columns.iter().map(|name| name.to_uppercase()));
         for column in table.column_iter_mut() {

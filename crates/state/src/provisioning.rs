@@ -191,7 +191,7 @@ fn item_in(key: &[u8], start: usize) -> Result<Item, Fault> {
         .unwrap_or_default();
     Ok(Item {
         object: object_id(object)?,
-        group: Some(object_id(group)?).filter(|_| group != [0; 16]),
+        group: (group != [0; 16]).then_some(object_id(group)?),
     })
 }
 

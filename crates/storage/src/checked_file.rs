@@ -181,7 +181,7 @@ impl ChecksummedFile {
             .read(block_offset(first), out)
             .map_err(|error| self.unreadable(first, error))?;
         let sums = self.sums.read();
-        for (block, bytes) in (first..).zip(out.chunks_exact(BLOCK)) {
+        for (block, bytes) in (first..).zip(out.as_chunks::<BLOCK>().0) {
             let expected = sums.get(block).ok_or_else(beyond_the_end)?;
             let same = match expected {
                 0 => bytes.iter().all(|byte| *byte == 0),
@@ -214,7 +214,7 @@ impl ChecksummedFile {
         self.file.write(block_offset(first), data)?;
         let mut sums = self.sums.write();
         sums.changed.insert(group_of(first));
-        for (block, bytes) in (first..).zip(data.chunks_exact(BLOCK)) {
+        for (block, bytes) in (first..).zip(data.as_chunks::<BLOCK>().0) {
             let sum = sums.get_mut(block).ok_or_else(beyond_the_end)?;
             *sum = sum_of(block, bytes);
         }
@@ -414,9 +414,9 @@ impl FileBlockChecksums {
 
     fn bytes_of(&self, group: u64) -> [u8; BLOCK] {
         let mut bytes = [0; BLOCK];
-        for (block, place) in (first_of(group)..).zip(bytes.chunks_exact_mut(SUM_BYTES)) {
+        for (block, place) in (first_of(group)..).zip(bytes.as_chunks_mut::<SUM_BYTES>().0) {
             let sum = self.get(block).unwrap_or(0);
-            place.copy_from_slice(&sum.to_be_bytes());
+            *place = sum.to_be_bytes();
         }
         bytes
     }
@@ -464,8 +464,8 @@ fn read_sums(file: &dyn RandomAccessStateFile, blocks: u64) -> io::Result<Vec<u3
         let mut bytes = [0; BLOCK];
         file.read(checksums_offset(group), &mut bytes)?;
         let left = count - sums.len();
-        let of_group = bytes.chunks_exact(SUM_BYTES).take(left);
-        sums.extend(of_group.map(|sum| u32::from_be_bytes([sum[0], sum[1], sum[2], sum[3]])));
+        let of_group = bytes.as_chunks::<SUM_BYTES>().0.iter().take(left);
+        sums.extend(of_group.map(|sum| u32::from_be_bytes(*sum)));
         group += 1;
     }
     Ok(sums)

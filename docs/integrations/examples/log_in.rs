@@ -15,6 +15,7 @@ use ldap3::{
 };
 use rustls::{
     ClientConfig, RootCertStore,
+    crypto::ring,
     pki_types::{CertificateDer, pem::PemObject as _},
 };
 
@@ -23,7 +24,10 @@ const SERVERS: [&str; 3] = ["ldaps://10.0.0.1", "ldaps://10.0.0.2", "ldaps://10.
 fn tls() -> anyhow::Result<ClientConfig> {
     let mut roots = RootCertStore::empty();
     roots.add(CertificateDer::from_pem_file("/etc/ssl/quorid-ca.crt")?)?;
-    let config = ClientConfig::builder().with_root_certificates(roots);
+    #[expect(deprecated, reason = "the other provider takes much longer to build")]
+    let config = ClientConfig::builder_with_provider(Arc::new(ring::default_provider()))
+        .with_safe_default_protocol_versions()?
+        .with_root_certificates(roots);
     Ok(config.with_no_client_auth())
 }
 

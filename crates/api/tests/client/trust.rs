@@ -75,7 +75,7 @@ async fn serve(
     clients: Arc<dyn ClientCertVerifier>,
 ) -> String {
     let key = PrivateKeyDer::from(PrivatePkcs8KeyDer::from(key.serialize_der()));
-    let mut config = ServerConfig::builder_with_provider(Arc::new(quorid_api::tls::provider()))
+    let mut config = ServerConfig::builder_with_provider(Arc::new(tls::provider()))
         .with_safe_default_protocol_versions()
         .unwrap()
         .with_client_cert_verifier(clients)
@@ -107,7 +107,7 @@ async fn serve(
 fn asks_for(ca: &TestCertificateAuthority) -> Arc<dyn ClientCertVerifier> {
     let mut roots = RootCertStore::empty();
     roots.add(ca.der().clone()).unwrap();
-    let provider = Arc::new(quorid_api::tls::provider());
+    let provider = Arc::new(tls::provider());
     WebPkiClientVerifier::builder_with_provider(Arc::new(roots), provider)
         .build()
         .unwrap()

@@ -50,7 +50,7 @@ pub(crate) async fn try_password(
 /// Test client that guesses passwords for ever. Half of these clients try many passwords for one account, the others
 /// one password for many accounts.
 async fn guess(guesser: Client, number: u16) {
-    for tried in 0_u16.. {
+    for tried in 0_u16..=u16::MAX {
         let at = if number.is_multiple_of(2) {
             number
         } else {

@@ -19,6 +19,7 @@ use tokio::{
 /// Measures how long the server keeps a connection open on which a client sends these bytes and then nothing.
 pub(super) async fn lifetime(protocol: PortProtocolConfig, sent: &[u8]) -> Duration {
     let (mut client, server) = tokio::io::duplex(1 << 16);
+    #[expect(deprecated, reason = "the other provider takes much longer to build")]
     let tls = ServerConfig::builder()
         .with_no_client_auth()
         .with_cert_resolver(Arc::new(ResolvesServerCertUsingSni::new()));

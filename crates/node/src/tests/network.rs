@@ -21,7 +21,7 @@ use quorid_runtime::{
     seams::{BoxFuture, BoxedIo, CallerThreadExecutor, ConnectionListener, Network},
 };
 use quorid_storage::{LogPayload, RaftLogPosition, StoredRaftVote};
-use rustls::RootCertStore;
+use rustls::{RootCertStore, crypto::ring};
 use tokio::{sync::watch, time::timeout};
 
 use crate::{
@@ -75,7 +75,10 @@ pub(super) fn refusing() -> PeerClientFactory {
 }
 
 fn peers(network: &Arc<impl Network>) -> PeerClientFactory {
-    let tls = rustls::ClientConfig::builder()
+    #[expect(deprecated, reason = "the other provider takes much longer to build")]
+    let tls = rustls::ClientConfig::builder_with_provider(Arc::new(ring::default_provider()))
+        .with_safe_default_protocol_versions()
+        .expect("ring supports TLS 1.2 and 1.3")
         .with_root_certificates(RootCertStore::empty())
         .with_no_client_auth();
     let network: Arc<dyn Network> = Arc::clone(network) as _;

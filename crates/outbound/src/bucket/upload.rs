@@ -79,7 +79,8 @@ impl Upload<'_> {
         let bucket = &self.client.bucket;
         let body = bucket
             .complete_multipart_upload(None, &self.key, &self.id, etags)
-            .body();
+            .body()
+            .map_err(|_| Error::Foreign)?;
         let query = [("uploadId", self.id.as_str())];
         let call = Call::new(Method::Post, &self.key)
             .query(&query)

@@ -331,7 +331,7 @@ impl<'a> GroupImporter<'a> {
         let assigned = assigned.map(|attribute| AttributeEdit::assign(&attribute.name));
         let edits: Vec<_> = edits.chain(assigned).collect();
         let fields = edits.iter().map(|edit| edit.attribute.clone()).collect();
-        let etag = Some(group.etag.clone()).filter(|_| !edits.is_empty());
+        let etag = (!edits.is_empty()).then_some(group.etag.clone());
         let change = change_of(line, etag, edits);
         (GroupRequest::Update(change), fields)
     }

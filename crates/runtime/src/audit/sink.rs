@@ -107,14 +107,14 @@ impl AuditLogFile {
         let options = options.read(true).append(true).create(true).mode(0o640);
         let file = options.open(path)?;
         let bytes = file.metadata()?.len();
-        let mut last = [b'\n'];
+        let mut last = *b"\n";
         if let Some(at) = bytes.checked_sub(1) {
             file.read_exact_at(&mut last, at)?;
         }
         Ok(Self {
             path: path.to_owned(),
             file,
-            torn: last != [b'\n'],
+            torn: last != *b"\n",
             bytes_max,
             denied_bytes: 0,
         })

@@ -21,6 +21,7 @@ use ldap3::{
 };
 use rustls::{
     ClientConfig, RootCertStore,
+    crypto::ring,
     pki_types::{CertificateDer, PrivateKeyDer, pem::PemObject as _},
 };
 
@@ -55,7 +56,9 @@ fn control<C: ldap3::controls::ControlParser>(result: &LdapResult, oid: &str) ->
 async fn operations(ca: &str, cert: &str, key: &str, password: &str) -> anyhow::Result<()> {
     let mut roots = RootCertStore::empty();
     roots.add(CertificateDer::from_pem_file(ca)?)?;
-    let tls = ClientConfig::builder()
+    #[expect(deprecated, reason = "the other provider takes much longer to build")]
+    let tls = ClientConfig::builder_with_provider(Arc::new(ring::default_provider()))
+        .with_safe_default_protocol_versions()?
         .with_root_certificates(roots)
         .with_client_auth_cert(
             vec![CertificateDer::from_pem_file(cert)?],

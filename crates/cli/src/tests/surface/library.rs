@@ -184,7 +184,7 @@ impl PublicRustItemCollector {
     /// naming all fields.
     fn has_maker(&self, name: &str) -> bool {
         self.blocks_of(name).any(|block| match &block.trait_ {
-            Some((_, of, _)) => of.is_ident("Default"),
+            Some((of, _)) => of.is_ident("Default"),
             None => block.items.iter().any(|item| match item {
                 ImplItem::Fn(it) => {
                     let makes_it = it.sig.receiver().is_none() && text(&it.sig.output) == "-> Self";
@@ -197,7 +197,7 @@ impl PublicRustItemCollector {
 
     /// Describes an `impl` block: the public methods and constants of a type, or the trait that the type implements.
     fn of_block(&self, block: &ItemImpl, path: &str) -> Vec<String> {
-        if let Some((_, of, _)) = &block.trait_ {
+        if let Some((of, _)) = &block.trait_ {
             let name = last_name(of);
             let mut items = self.modules.values().flatten();
             let is_own = items.any(|item| matches!(item, Item::Trait(it) if it.ident == name));

@@ -12,7 +12,7 @@ use tokio::net::TcpStream;
 use tokio_rustls::{
     TlsConnector,
     client::TlsStream,
-    rustls::{self, ClientConfig, RootCertStore},
+    rustls::{ClientConfig, RootCertStore},
 };
 
 use crate::ISSUER;

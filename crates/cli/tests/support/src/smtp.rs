@@ -14,10 +14,7 @@ use tokio::{
     sync::watch,
     time::timeout,
 };
-use tokio_rustls::{
-    TlsAcceptor,
-    rustls::{self, ServerConfig},
-};
+use tokio_rustls::{TlsAcceptor, rustls::ServerConfig};
 
 /// The only password that the mail server accepts. It also takes mail without a login.
 pub const MAIL_PASSWORD: &str = "sesame-at-the-mail-server";

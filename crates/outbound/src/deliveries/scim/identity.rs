@@ -157,7 +157,7 @@ impl Sender<'_> {
                 Lookup::Unreadable => match self.change(present, &id, None, copy).await {
                     Err(failure) if failure.is(StatusCode::NOT_FOUND) => {
                         self.remote.probe(present.kind).await?;
-                        unseen = Some(id).filter(|_| present.kind == Kind::User);
+                        unseen = (present.kind == Kind::User).then_some(id);
                     }
                     changed => return Ok(changed?),
                 },

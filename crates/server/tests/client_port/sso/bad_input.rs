@@ -113,7 +113,7 @@ async fn other_faults_of_an_authorization_request_are_errors_for_the_app() {
             let state = parameters.get("state").map(String::as_str);
             assert_eq!(
                 state,
-                Some("s&1").filter(|_| changes[0].0 != "state"),
+                (changes[0].0 != "state").then_some("s&1"),
                 "{changes:?}"
             );
         }

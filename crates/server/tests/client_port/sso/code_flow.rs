@@ -48,7 +48,7 @@ async fn every_form_of_a_valid_request_gives_a_code_and_a_signed_id_token() {
                 panic!("{changes:?}: {arrived:?}");
             };
             assert_eq!(address, CALLBACK, "{changes:?}");
-            let state = Some("s&1").filter(|_| !changes.contains(&("state", "")));
+            let state = (!changes.contains(&("state", ""))).then_some("s&1");
             assert_eq!(
                 parameters.get("state").map(String::as_str),
                 state,
@@ -57,7 +57,7 @@ async fn every_form_of_a_valid_request_gives_a_code_and_a_signed_id_token() {
             assert_eq!(parameters["iss"], ISSUER, "{changes:?}");
             let (status, tokens) = gitea.redeem(http, &parameters["code"]).await;
             assert_eq!(status, 200, "{changes:?}: {tokens}");
-            let nonce = Some("n-0S6_WzA2Mj").filter(|_| !changes.contains(&("nonce", "")));
+            let nonce = (!changes.contains(&("nonce", ""))).then_some("n-0S6_WzA2Mj");
             check_id_token(&tokens, &keys, nonce);
         }
     }

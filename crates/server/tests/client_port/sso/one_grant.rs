@@ -175,7 +175,7 @@ async fn end_access(testbed: &SsoTestbed, round: usize, end: TestAccessLossCause
         }
     };
     let ((status, raced), ()) = join(redeemed, ends).await;
-    let raced = Some(raced).filter(|_| status == 200);
+    let raced = (status == 200).then_some(raced);
     let invalid = (400, json!("invalid_grant"));
     for server in http {
         let (status, mut refused) = gitea.redeem(server, &late).await;

@@ -64,12 +64,11 @@ impl RefreshToken {
             .as_bytes()
             .ct_eq(sent.as_bytes())
             .into();
-        Some(Self {
+        has_tag.then_some(Self {
             presented,
             has_tag,
             key: None,
         })
-        .filter(|_| has_tag)
     }
 
     /// Whether the cluster has issued this token for the grant, in any rotation. One from below feature level 14 has no
