@@ -60,7 +60,7 @@ impl RefreshToken {
         }
         let (token, sent) = text.rsplit_once('_')?;
         let presented = PresentedToken::parse(token)?;
-        let has_tag = tag(sso, &presented)
+        let has_tag: bool = tag(sso, &presented)
             .as_bytes()
             .ct_eq(sent.as_bytes())
             .into();
