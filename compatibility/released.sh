@@ -74,6 +74,8 @@ openraft_versions() { # args: lock file
 # a workspace, so the released version replaces today's.
 make_workspace() {
     ln -s "$PWD"/{crates,sim,tests,tools,vendor} "$work"
+    # Only one version of the allocator can be linked.
+    sed -i "s|^mimalloc = .*version.*|$(grep '^mimalloc = .*version' Cargo.toml)|" "$work/source/Cargo.toml"
     # A lock file cannot have two local packages of one name and version.
     sed -e 's/^members = \[/&"program", /' -e 's/^exclude = \[/&"source", /' -e 's/^version = .*/version = "0.0.0"/' \
         -e "s|^openraft = .*version.*|$(grep '^openraft = .*version' "$work/source/Cargo.toml")|" \
