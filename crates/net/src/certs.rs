@@ -206,7 +206,7 @@ fn make_leaf(
     if !options.force {
         refuse_overwriting(&files, "; replace it with --force")?;
     }
-    let key = KeyPair::generate()?;
+    let key = new_key()?;
     let certificate = Authority::read(&options.ca_dir)?.sign(params, &key, expiry(options.days))?;
     write_pair(&files, &key, &to_pem(&certificate), options.force)?;
     Ok(files)
@@ -332,6 +332,11 @@ fn put_in_place(path: &Path, content: &str, mode: u32, force: bool) -> io::Resul
         file.persist_noclobber(path)?;
     }
     Ok(())
+}
+
+/// Generates a P-256 key. The library's default, P-384, makes every handshake several times slower.
+pub(crate) fn new_key() -> Result<KeyPair, rcgen::Error> {
+    KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)
 }
 
 #[cfg(test)]

@@ -341,7 +341,7 @@ fn with_warnings(
 
 fn add_warning(response: &mut Response, warning: &str) {
     let text = format!("299 - \"{}\"", warning.replace(['"', '\\'], "'"));
-    if let Ok(value) = HeaderValue::try_from(text) {
+    if let Ok(value) = HeaderValue::try_from(text.into_bytes()) {
         response.headers_mut().append(header::WARNING, value);
     }
 }

@@ -7,7 +7,7 @@ use std::{sync::Arc, time::Duration};
 use axum::{
     Router,
     extract::{Request, State},
-    response::{IntoResponse as _, Redirect, Response},
+    response::{IntoResponse as _, Response},
     routing::{MethodRouter, get},
 };
 use http::{StatusCode, Uri, header};
@@ -78,7 +78,8 @@ async fn challenge_or_redirect(State(frontend): State<Arc<Frontend>>, uri: Uri) 
     // The target's host never comes from the request.
     let path = uri.path_and_query().map(|path| path.as_str());
     let path = path.filter(|path| path.starts_with('/')).unwrap_or("/");
-    Redirect::permanent(&sso.issuer.url(path)).into_response()
+    let location = [(header::LOCATION, sso.issuer.url(path).into_bytes())];
+    (StatusCode::PERMANENT_REDIRECT, location).into_response()
 }
 
 /// HTTP methods and paths of all endpoints except gRPC, such as `GET /console/accounts/{id}`.

@@ -506,10 +506,10 @@ fn render(answer: Reply, visit: Option<&Visit>, prefix: Option<&ProxyPathPrefix>
         Reply::Text(text) => text.into_response(),
         Reply::Csv { name, content } => {
             let headers = [
-                (header::CONTENT_TYPE, "text/csv; charset=utf-8".to_owned()),
+                (header::CONTENT_TYPE, b"text/csv; charset=utf-8".to_vec()),
                 (
                     header::CONTENT_DISPOSITION,
-                    format!("attachment; filename=\"{name}\""),
+                    format!("attachment; filename=\"{name}\"").into_bytes(),
                 ),
             ];
             (headers, content).into_response()
@@ -525,7 +525,8 @@ fn render(answer: Reply, visit: Option<&Visit>, prefix: Option<&ProxyPathPrefix>
 fn redirect(to: impl Into<String>, cookies: impl IntoIterator<Item = String>) -> Response {
     let mut response = StatusCode::SEE_OTHER.into_response();
     let headers = response.headers_mut();
-    let to = HeaderValue::try_from(to.into()).unwrap_or(HeaderValue::from_static(CONSOLE));
+    let to = HeaderValue::try_from(to.into().into_bytes());
+    let to = to.unwrap_or(HeaderValue::from_static(CONSOLE));
     headers.insert(header::LOCATION, to);
     cookies::with_cookies(response, cookies)
 }

@@ -341,7 +341,9 @@ impl Facts {
         let kind = match value {
             Value::Object(fields) if !fields.is_empty() => {
                 for (key, field) in fields {
-                    let is_word = !field.is_object() && VOCABULARY.contains(&key.as_str());
+                    let is_message = field.as_str().is_some_and(|text| text.contains(": "));
+                    let is_word =
+                        !field.is_object() && !is_message && VOCABULARY.contains(&key.as_str());
                     self.walk(&format!("{path}.{key}"), field, is_fixed || is_word);
                 }
                 return;

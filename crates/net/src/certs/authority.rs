@@ -36,7 +36,7 @@ impl fmt::Debug for Authority {
 impl Authority {
     /// Creates a CA in memory.
     pub fn generate(days: u32) -> Result<Self, CertError> {
-        let key = KeyPair::generate()?;
+        let key = super::new_key()?;
         // The CAs of two clusters need different names, because TLS libraries select one by name.
         #[allow(clippy::disallowed_methods, reason = "no server makes an authority")]
         let common_name = format!("Quorid cluster CA {:08x}", rand::random::<u32>());

@@ -60,7 +60,7 @@ impl Authority {
 
     /// Creates an admin's key and certificate, and replaces any files of that name.
     pub fn issue_admin(&self, name: &str, files: &CertPaths, days: u32) -> Result<(), CertError> {
-        let key = KeyPair::generate()?;
+        let key = super::new_key()?;
         let certificate = self.sign(operator(name)?, &key, expiry(days))?;
         write_pair(files, &key, &to_pem(&certificate), true)
     }
@@ -70,7 +70,7 @@ impl Authority {
 /// private key if the file is missing.
 pub fn key_of(path: &Path) -> Result<Vec<u8>, CertError> {
     if !path.exists() {
-        write_file(path, &KeyPair::generate()?.serialize_pem(), 0o600, false)?;
+        write_file(path, &super::new_key()?.serialize_pem(), 0o600, false)?;
     }
     let key = KeyPair::try_from(&pem::private_key(path)?)?;
     Ok(key.subject_public_key_info())

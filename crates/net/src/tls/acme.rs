@@ -51,7 +51,10 @@ impl AcmeCertificate {
 
 /// Generates the key for a public certificate, as PKCS#8.
 pub fn generate_key() -> Result<Zeroizing<Vec<u8>>, TlsSetupError> {
-    Ok(KeyPair::generate().map_err(refused)?.serialize_der().into())
+    Ok(crate::certs::new_key()
+        .map_err(refused)?
+        .serialize_der()
+        .into())
 }
 
 /// Creates a certificate signing request, as DER.
@@ -90,7 +93,7 @@ pub(crate) fn challenge_config(
     let mut params = params(host)?;
     let digest = Sha256::digest(key_authorization);
     params.custom_extensions = vec![CustomExtension::new_acme_identifier(&digest)];
-    let key = KeyPair::generate().map_err(refused)?;
+    let key = crate::certs::new_key().map_err(refused)?;
     let certificate = params.self_signed(&key).map_err(refused)?;
     let provider = Arc::new(quorid_api::tls::provider());
     let key = pkcs8(key.serialized_der());

@@ -131,7 +131,7 @@ impl Drop for KillableTestRuntime {
 
 /// Creates a certificate authority, and a TLS certificate for each server.
 fn certificates(folder: &TempDir, names: &[String]) {
-    let key = KeyPair::generate().expect("a key");
+    let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).expect("a key");
     let mut ca = CertificateParams::default();
     ca.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
     ca.distinguished_name.push(DnType::CommonName, "test CA");
@@ -139,7 +139,7 @@ fn certificates(folder: &TempDir, names: &[String]) {
     fs::write(folder.path().join("ca.crt"), pem).expect("written");
     let issuer = Issuer::new(ca, key);
     for name in names {
-        let key = KeyPair::generate().expect("a key");
+        let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).expect("a key");
         let mut params = CertificateParams::new(vec![peer_server_name(name)]).expect("names");
         params
             .distinguished_name

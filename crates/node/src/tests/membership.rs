@@ -205,7 +205,7 @@ async fn an_emptied_server_does_not_form_alone_while_members_call_it() {
     let mut config = cluster.config(0);
     config.initial_servers = vec![config.own.clone()];
     config.form_alone = true;
-    let (_, start) = cluster.starting(config).await;
+    let (_emptied, start) = cluster.starting(config).await;
     let hello = || bootstrap::hello(member.config(), member.dialer(), &cluster.servers[0]);
     let waits = async { while !hello().await.is_ok_and(|hello| hello.found_formed) {} };
     timeout(DEADLINE, waits).await.expect("it hears a member");

@@ -130,7 +130,7 @@ async fn send(
         .header("webhook-signature", signatures.join(" "));
     let mut secret = target.secrets[0].0.as_str();
     if let Some((name, value)) = target.header.split_once(": ") {
-        head = head.header(name, value);
+        head = head.header(name, value.as_bytes());
         // The receiver has this secret in the request, so its error may quote it.
         secret = value.rsplit(' ').next().unwrap_or(value);
     }

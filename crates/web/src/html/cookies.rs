@@ -42,7 +42,7 @@ pub(crate) fn with_cookies(
 ) -> Response {
     for cookie in cookies
         .into_iter()
-        .filter_map(|it| HeaderValue::try_from(it).ok())
+        .filter_map(|cookie| HeaderValue::try_from(cookie.into_bytes()).ok())
     {
         response.headers_mut().append(header::SET_COOKIE, cookie);
     }

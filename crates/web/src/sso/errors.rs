@@ -109,7 +109,8 @@ pub(super) fn for_app(answer: Result<Json, GrantError>) -> Response {
             let status = StatusCode::from_u16(error.status()).unwrap_or(StatusCode::BAD_REQUEST);
             let mut response = document_response(status, &error.to_json());
             let challenge = error.www_authenticate();
-            let challenge = challenge.and_then(|value| HeaderValue::from_str(&value).ok());
+            let challenge =
+                challenge.and_then(|value| HeaderValue::try_from(value.into_bytes()).ok());
             if let Some(challenge) = challenge {
                 response
                     .headers_mut()

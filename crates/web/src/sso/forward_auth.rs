@@ -213,7 +213,10 @@ async fn finish(
     let address = forward_auth
         .open_state(&state)
         .unwrap_or_else(|| target::home(callback));
-    let onward = (StatusCode::FOUND, [(header::LOCATION, address)]);
+    let onward = (
+        StatusCode::FOUND,
+        [(header::LOCATION, address.into_bytes())],
+    );
     let expected =
         (!forward_auth.is_legacy(&state, browser)).then(|| forward_auth.nonce(browser, &state));
     let code = sso.verify_code(

@@ -152,7 +152,7 @@ fn shown(page: Page, web: &Web, form_policy: &str) -> Response {
             "same-origin",
         ),
     ] {
-        if let Ok(value) = HeaderValue::from_str(value) {
+        if let Ok(value) = HeaderValue::from_bytes(value.as_bytes()) {
             response.headers_mut().insert(name, value);
         }
     }
@@ -161,7 +161,7 @@ fn shown(page: Page, web: &Web, form_policy: &str) -> Response {
 
 /// Creates a redirect with status 303, which browsers follow by GET.
 pub(super) fn redirect(address: &str) -> Response {
-    let Ok(location) = HeaderValue::from_str(address) else {
+    let Ok(location) = HeaderValue::from_bytes(address.as_bytes()) else {
         return StatusCode::BAD_REQUEST.into_response();
     };
     (StatusCode::SEE_OTHER, [(header::LOCATION, location)]).into_response()

@@ -441,6 +441,7 @@ impl Recorder {
         };
         let client = self.directory.cluster.operator().expect("a client");
         client.change_certificates(acme).await.expect("ACME is on");
+        wait_for(&self.directory, "acme show", |shown| shown["error"] != "").await;
         self.note_all(&[
             "admin recover --dir . --client-dir recovered --identity backup-key.txt",
             "admin take-backup-key --client-dir .",
@@ -523,11 +524,15 @@ fn provider_answer(request: &Request) -> String {
 
 /// Waits until the output of `delivery show wiki` meets a condition.
 pub(super) async fn wait_for_wiki(directory: &CliTestCluster, condition: fn(&Value) -> bool) {
+    wait_for(directory, "delivery show wiki", condition).await;
+}
+
+async fn wait_for(directory: &CliTestCluster, command: &str, condition: fn(&Value) -> bool) {
     let deadline = Instant::now() + PATIENCE;
     let mut polls = tokio::time::interval(Duration::from_millis(100));
     loop {
         polls.tick().await;
-        let shown = run(directory, "delivery show wiki").remove(0);
+        let shown = run(directory, command).remove(0);
         if condition(&shown) {
             return;
         }

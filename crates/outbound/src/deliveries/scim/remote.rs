@@ -211,7 +211,10 @@ impl Remote {
         let mut head = Request::builder()
             .method(method)
             .uri(format!("{}{path}", self.address))
-            .header(header::AUTHORIZATION, format!("Bearer {}", token.as_str()))
+            .header(
+                header::AUTHORIZATION,
+                format!("Bearer {}", token.as_str()).into_bytes(),
+            )
             .header(header::ACCEPT, MEDIA_TYPE)
             .header(header::USER_AGENT, "quorid");
         if !body.is_empty() {

@@ -24,8 +24,8 @@ pub(super) fn without_path(mut answer: Answer, address: &str) -> Answer {
     };
     answer.body = answer.body.map(|body| hide(&body).into_bytes());
     let location = answer.headers.remove(header::LOCATION);
-    if let Some(Ok(location)) = location.map(|value| HeaderValue::try_from(hide(value.as_bytes())))
-    {
+    let location = location.map(|value| hide(value.as_bytes()).into_bytes());
+    if let Some(Ok(location)) = location.map(HeaderValue::try_from) {
         answer.headers.insert(header::LOCATION, location);
     }
     answer

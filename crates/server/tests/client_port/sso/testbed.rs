@@ -80,7 +80,7 @@ impl SsoTestHttpClient {
             .method(method)
             .uri(format!("{ISSUER}{path}"));
         for (name, value) in headers.iter().filter(|(_, value)| !value.is_empty()) {
-            request = request.header(*name, *value);
+            request = request.header(*name, value.as_bytes());
         }
         let request = request.body(body.to_owned()).expect("a valid request");
         let mut requests = self.0.clone();

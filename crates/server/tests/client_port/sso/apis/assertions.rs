@@ -17,7 +17,7 @@ struct Key(KeyPair);
 
 impl Key {
     async fn of(apis: &Apis, machine: &str) -> Self {
-        let pair = KeyPair::generate().expect("a key");
+        let pair = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).expect("a key");
         let public = BASE64_STANDARD.encode(pair.subject_public_key_info());
         apis.set(machine, "client_key", &public).await;
         Self(pair)
