@@ -336,14 +336,18 @@ impl RaftNode {
                 "is a learner, and a learner cannot become the leader",
             ));
         }
-        // A handover stops writes until an election, even if nobody takes over.
-        if let Err(why) = self.supported_by(&target).await {
-            return Err(fails(&why));
-        }
         self.read_barrier().await?;
         // If the leader handed leadership to itself, the cluster would have no leader for a while.
         if target.id == self.state().this {
             return Ok(());
+        }
+        // A handover stops writes until an election, even if nobody takes over.
+        let hello = self
+            .greet_member(&target)
+            .await
+            .map_err(|why| fails(&why))?;
+        if hello.asker_id == 0 {
+            return Err(fails("is still starting; try again"));
         }
         match self.hand_over(&target).await {
             Some(leader) if leader == target.id || to.is_none() => Ok(()),
@@ -398,6 +402,11 @@ impl RaftNode {
         if member.id == self.state().this {
             return Ok(self.config().supports);
         }
+        Ok(bootstrap::level(self.greet_member(member).await?.level))
+    }
+
+    /// Greets another member. The error continues a sentence that begins with its name.
+    async fn greet_member(&self, member: &ClusterMember) -> Result<HelloResponse, String> {
         let server = &member.server;
         let hello = bootstrap::hello(self.config(), self.dialer(), server).await;
         let hello = hello.map_err(|status| {
@@ -414,7 +423,7 @@ impl RaftNode {
                 server.peer_address
             ));
         }
-        Ok(bootstrap::level(hello.level))
+        Ok(hello)
     }
 
     /// Sends a greeting message to a server at these addresses. Checks that the addresses are those

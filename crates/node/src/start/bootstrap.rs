@@ -43,10 +43,9 @@ const ROUND: Duration = Duration::from_millis(100);
 /// round.
 const HELLO_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Number of election time-outs for which the initial servers wait for calls from the members of an
-/// existing cluster. Members also greet each other every second, so a longer wait is pointless.
-const LISTEN_TIMEOUTS: u64 = 3;
-const LISTEN_MAX: Duration = Duration::from_secs(2);
+/// Time for which the initial servers wait for calls from the members of an existing cluster. It
+/// covers two of their greetings, which are the only calls that a learner makes.
+const LISTEN: Duration = Duration::from_millis(2200);
 
 /// Interval of the log lines that name the initial servers which do not answer yet.
 const REPORT: Duration = Duration::from_secs(5);
@@ -211,7 +210,6 @@ async fn agree(
 ) -> Result<Option<FormedCluster>, StartRefusal> {
     let mut reported = Instant::now();
     let mut first = true;
-    let listen = Duration::from_millis(LISTEN_TIMEOUTS * config.timing.election_max_ms);
     let mut complete_since = None;
     loop {
         if let Some(formed) = own.formed() {
@@ -241,7 +239,7 @@ async fn agree(
         }
         if missing.is_empty() {
             let since = complete_since.get_or_insert_with(Instant::now);
-            if since.elapsed() >= listen.min(LISTEN_MAX) {
+            if since.elapsed() >= LISTEN {
                 return Ok(own.formed().cloned());
             }
         } else {

@@ -198,9 +198,11 @@ async fn emptied_initial_servers_form_no_cluster_while_a_later_member_calls_them
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
-async fn an_emptied_server_does_not_form_alone_while_members_call_it() {
+async fn an_emptied_server_does_not_form_alone_while_a_learner_calls_it() {
     let (mut cluster, member, _runtime) = with_a_learner().await;
-    cluster.kill(0);
+    for voter in 0..3 {
+        cluster.kill(voter);
+    }
     cluster.empty_disk(0).await;
     let mut config = cluster.config(0);
     config.initial_servers = vec![config.own.clone()];
