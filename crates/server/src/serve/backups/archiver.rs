@@ -278,12 +278,15 @@ impl Archiver {
         Ok(())
     }
 
-    /// The end of the segments that follow a backup, if it is part of this server's history.
+    /// The end of the segments that follow a backup, if it is part of this server's history. Files
+    /// from before an upgrade cannot prove that, and get the benefit of the doubt: the reported
+    /// point rests on a later backup.
     async fn own_reach(&self, place: &Place<'_>, backup: &Made) -> Result<Option<Point>> {
         let segments = self.store().list(backup.revision).await?;
         let end = reach(backup.point(), &segments);
         let path = file_at(end.revision, backup, &segments);
-        Ok((place.kinship(end.revision, &path).await? == Kinship::Own).then_some(end))
+        let kinship = place.kinship(end.revision, &path).await?;
+        Ok(matches!(kinship, Kinship::Own | Kinship::Unnamed).then_some(end))
     }
 
     /// Resumes at a backup that bridges the gap. Without one, requests a full backup and resumes

@@ -36,12 +36,13 @@ pub(super) struct Proven {
 }
 
 /// How a file relates to this server's history.
-#[derive(PartialEq, Eq)]
 pub(super) enum Kinship {
     Own,
     /// The cluster's data was rolled back after the file was written.
     Abandoned,
-    /// The file names no history, or the log was truncated since.
+    /// The file names no history, as those of version 0.5 do.
+    Unnamed,
+    /// The log was truncated since.
     Unknown,
 }
 
@@ -82,7 +83,7 @@ impl Place<'_> {
         }
         match self.kinship(revision, &path).await? {
             Kinship::Own => self.prove(timeline, revision),
-            Kinship::Unknown => survey.is_doubtful = true,
+            Kinship::Unnamed | Kinship::Unknown => survey.is_doubtful = true,
             Kinship::Abandoned => {
                 survey.timeline = timeline.saturating_add(1);
                 survey.segments.clear();
@@ -110,7 +111,7 @@ impl Place<'_> {
         Ok(match header::history_in(&self.read_header(path).await?) {
             Some(named) if named == own => Kinship::Own,
             Some(_) => Kinship::Abandoned,
-            None => Kinship::Unknown,
+            None => Kinship::Unnamed,
         })
     }
 
