@@ -122,6 +122,7 @@ impl MachineWorkload {
         let api = [
             ("api_address", "https://billing.example.org"),
             ("signing_algorithm", "ES256"),
+            ("open_to", "everybody"),
         ];
         for (name, attributes) in [(API, &api[..]), (MACHINE, &[("calls_api", API)])] {
             let create = async || create_service(&self.operator, name, attributes).await;

@@ -56,7 +56,8 @@ impl SimSpuriousElectionDetector {
     /// Updates the detector with the current term. If there was an election without a cause, returns the time in ms
     /// since the last fault.
     fn broken_by_election(&mut self, now_ms: u64, calm: bool, term: u64) -> Option<u64> {
-        let elected = std::mem::replace(&mut self.term, term) < term;
+        // The first election is always necessary.
+        let elected = (1..term).contains(&std::mem::replace(&mut self.term, term));
         if !calm {
             self.disturbed_ms = now_ms;
         }

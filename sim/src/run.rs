@@ -43,7 +43,7 @@ use crate::{
 pub(crate) const LARGE_GROUPS_DELETED: &str = "large groups deleted";
 
 /// Time at which the test clients start, in simulated ms.
-const CLIENTS_MS: u64 = 1500;
+const CLIENTS_MS: u64 = crate::settings::LISTEN_MS + 1500;
 /// Upper limit in ms for the time from the last fault to the end of the simulation run.
 const AFTER_MS: u64 = 180_000;
 

@@ -22,10 +22,12 @@ pub(crate) const PEER_PORT: u16 = 7401;
 /// Port on which the simulated servers accept HTTP requests from reverse proxies.
 pub(crate) const HTTP_PORT: u16 = 7480;
 
+/// Time in ms for which new servers listen for an existing cluster.
+pub(crate) const LISTEN_MS: u64 = 2200;
 /// Time in ms at which the simulated cluster has formed, if no faults occur earlier.
-const FORMED_MS: u64 = 2500;
+const FORMED_MS: u64 = LISTEN_MS + 2500;
 /// Start time in ms for faults that occur while the simulated cluster forms.
-const FORMING_MS: u64 = 150;
+const FORMING_MS: u64 = LISTEN_MS + 150;
 
 #[derive(Debug, Clone)]
 pub(crate) struct SimulationSettings {
