@@ -62,7 +62,7 @@ TABLE = {
     "Memory and disk with 100,000 users, MiB": {
         "memory_mib": "memory of all three servers under load",
         "search_index_mib": "search index on each server, built by the first search that needs it",
-        "disk_mib": "disk space on each server, including the log",
+        "disk_mib": "allocated disk space on each server, including the log",
     },
     "gRPC, starting with 100,000 users": {
         "creates_1": "creates per second, 1 client",
