@@ -379,6 +379,9 @@ fn denied_as(denied: &AccessDenied) -> GrpcErrorInfo {
         AccessDenied::WrongPassword | AccessDenied::PasswordChanged => {
             info(Code::Unauthenticated, Reason::WrongPassword)
         }
+        AccessDenied::PasswordExpired => {
+            info(Code::Unauthenticated, Reason::WrongPassword).with("password_expired", true)
+        }
         AccessDenied::OwnDeletion => {
             info(Code::PermissionDenied, Reason::NotPermitted).with("role", "user_manager")
         }

@@ -89,6 +89,7 @@ impl From<ServiceError> for LdapError {
                 | AccessDenied::OwnDeletion
                 | AccessDenied::PasswordNeeded => LdapResultCode::InsufficentAccessRights,
                 AccessDenied::WrongPassword
+                | AccessDenied::PasswordExpired
                 | AccessDenied::PasswordChanged
                 | AccessDenied::SecondFactorNeeded
                 | AccessDenied::PasswordOnlyToken
@@ -133,7 +134,8 @@ impl From<ServiceError> for LdapError {
 }
 
 /// Chooses the error code of the LDAP password policy control. Disabled, expired and missing accounts have no code, so
-/// that a failed login does not reveal which accounts exist.
+/// that a failed login does not reveal which accounts exist. Nor has a password that has expired at a source: PAM
+/// modules would offer to change it here.
 fn policy(error: &ServiceError) -> Option<PolicyError> {
     Some(match error {
         ServiceError::TooManyFailures { .. } => PolicyError::AccountLocked,

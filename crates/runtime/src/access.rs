@@ -89,6 +89,12 @@ pub enum AccessDenied {
     /// directory also returns this if there is no such account.
     #[error("the password is wrong, or the account does not exist or cannot log in right now")]
     WrongPassword,
+    /// The password is right, but the LDAP source that checks it demands a new one.
+    #[error(
+        "the password has expired or must be changed; change it in your organization's directory, \
+         and then log in with the new one"
+    )]
+    PasswordExpired,
     /// The password is right, but the person needs a second factor, for which this interface cannot ask.
     #[error(
         "this account requires MFA, so its password alone is not accepted here; create a token in the web console, \

@@ -188,6 +188,7 @@ impl From<ServiceError> for ScimError {
                     | AccessDenied::PasswordNeeded => StatusCode::FORBIDDEN,
                     AccessDenied::LoginNeeded
                     | AccessDenied::WrongPassword
+                    | AccessDenied::PasswordExpired
                     | AccessDenied::PasswordChanged
                     | AccessDenied::SecondFactorNeeded
                     | AccessDenied::PasswordOnlyToken

@@ -104,7 +104,7 @@ pub use self::{
     },
     secret_fingerprint::secret_fingerprint,
     site::{AcmeKeys, ClusterCertificates},
-    sources::{SourceClient, Sources},
+    sources::{BindOutcome, SourceClient, Sources},
 };
 use quorid_directory::Time;
 use quorid_node::RaftNode;

@@ -21,6 +21,17 @@ const BINDS_MAX: usize = 64;
 /// Number of objects that a search reads at once.
 const PAGE: usize = 256;
 
+/// A source's answer to a user's password.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum BindOutcome {
+    /// The user can log in.
+    Accepted,
+    /// The password is right, but it has expired or must be changed first.
+    PasswordExpired,
+    /// The password is wrong, or the source has another reason, which may not depend on it.
+    Denied,
+}
+
 /// The client for LDAP sources. The service itself speaks no wire format.
 pub trait SourceClient: Send + Sync {
     /// Checks the settings without any request. An error has the name of a setting and the cause.
@@ -33,7 +44,7 @@ pub trait SourceClient: Send + Sync {
         secret: &'a str,
     ) -> BoxFuture<'a, Result<Vec<String>, String>>;
 
-    /// Whether the entry with this immutable ID is a user of the source, and accepts the password.
+    /// Binds as the entry with this immutable ID, if it is a user of the source.
     /// `secret` is the password of the source's service account. An error says why no server answers.
     /// `is_sent` is set before the password is sent, which happens at most once.
     fn bind<'a>(
@@ -43,7 +54,7 @@ pub trait SourceClient: Send + Sync {
         key: &'a str,
         password: &'a str,
         is_sent: &'a AtomicBool,
-    ) -> BoxFuture<'a, Result<bool, String>>;
+    ) -> BoxFuture<'a, Result<BindOutcome, String>>;
 }
 
 pub(crate) struct State {
@@ -100,6 +111,12 @@ impl<'a> Sources<'a> {
     /// Returns the sources as this server knows them.
     pub fn stored(self) -> Result<Vec<SyncSource>, ServiceError> {
         Ok(self.service.node.read()?.sources()?)
+    }
+
+    /// Whether an LDAP source checks the passwords of some users.
+    pub fn has_ldap(self) -> Result<bool, ServiceError> {
+        let sources = self.stored()?;
+        Ok(sources.iter().any(|source| source.settings.ldap.is_some()))
     }
 
     /// Returns the current sources to an admin.
@@ -169,7 +186,7 @@ impl<'a> Sources<'a> {
         source: &PasswordSource,
         password: &ClearTextPassword,
         is_sent: &AtomicBool,
-    ) -> Result<bool, ServiceError> {
+    ) -> Result<BindOutcome, ServiceError> {
         let state = &self.service.sources;
         let PasswordSource { name, ldap, key } = source;
         let checked = async {

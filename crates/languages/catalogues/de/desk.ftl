@@ -120,6 +120,7 @@ desk-by-token = Token
 desk-by-client-secret = Client-Geheimnis
 desk-by-session = Sitzung
 desk-failed-wrong-password = falsches Passwort
+desk-failed-password-expired = Passwort ist abgelaufen oder muss im Verzeichnis geändert werden
 desk-failed-no-password = Konto hat kein Passwort
 desk-failed-disabled = Konto deaktiviert
 desk-failed-expired = Konto abgelaufen

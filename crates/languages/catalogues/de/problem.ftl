@@ -16,6 +16,7 @@ problem-too-many-requests = Zu viele Anfragen von Ihrer Adresse sind noch in Bea
 problem-timed-out = Die Anfrage hat zu lange gedauert. Prüfen Sie, ob Ihre Änderung übernommen wurde, bevor Sie sie wiederholen.
 problem-throttled = Zu viele falsche Passwörter. Warten Sie { $duration } und versuchen Sie es dann noch einmal.
 problem-wrong-password = Das Passwort ist falsch.
+problem-password-expired = Das Passwort ist abgelaufen oder muss geändert werden. Ändern Sie es im Verzeichnis Ihrer Organisation und melden Sie sich dann mit dem neuen an.
 problem-forbidden = Ihr Konto darf das nicht. Wenn Sie es brauchen, wenden Sie sich an Ihre Administration.
 problem-log-in-again = Dafür ist eine neue Anmeldung nötig, mit Ihrem zweiten Faktor, falls Sie einen haben. Melden Sie sich erneut an.
 problem-factor-used = Dieser Code oder diese Passkey-Anmeldung wurde schon verwendet oder gilt nicht mehr. Versuchen Sie es noch einmal.

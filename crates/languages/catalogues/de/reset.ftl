@@ -1,7 +1,8 @@
 ### Model-written translation. No native speaker has reviewed it.
 
 reset-title = Passwort vergessen?
-reset-exceptions = Konten mit einer Admin-Rolle und Konten, deren Passwort in einem anderen System verwaltet wird, erhalten keine E-Mail.
+reset-exceptions = Konten mit einer Admin-Rolle und Konten, die sich über einen anderen Dienst anmelden, erhalten keine E-Mail.
+reset-at-source = Wird Ihr Passwort im Verzeichnis Ihrer Organisation verwaltet, etwa Ihr Windows-Passwort, setzen Sie es dort zurück oder fragen Sie Ihre Administration. Ein Link von dieser Website kann es nicht ändern.
 reset-unavailable = Diese Website versendet keine E-Mails zum Zurücksetzen des Passworts. Bitten Sie Ihre Administration um einen Link.
 reset-lead = Sie erhalten eine E-Mail mit einem Link, über den Sie ein neues Passwort festlegen können.
 reset-submit = Link senden

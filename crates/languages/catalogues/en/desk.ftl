@@ -118,6 +118,7 @@ desk-by-token = token
 desk-by-client-secret = client secret
 desk-by-session = session
 desk-failed-wrong-password = wrong password
+desk-failed-password-expired = password expired or must be changed at the source
 desk-failed-no-password = account has no password
 desk-failed-disabled = account disabled
 desk-failed-expired = account expired

@@ -15,6 +15,7 @@ problem-timed-out = The request timed out. Check whether your change was made be
 problem-throttled = Too many wrong passwords. Try again in { $duration }.
 # English pages show the server's own message instead of the following ones.
 problem-wrong-password = The password is wrong.
+problem-password-expired = The password has expired or must be changed. Change it in your organization's directory, and then log in with the new one.
 problem-forbidden = Your account is not allowed to do this. If you need permission, ask your administrator.
 problem-log-in-again = Log in again to do this, with MFA if you have set it up.
 problem-factor-used = This code or passkey login was already used or is no longer valid. Try again with a new one.

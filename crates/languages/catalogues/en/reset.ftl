@@ -1,5 +1,6 @@
 reset-title = Forgot your password?
-reset-exceptions = No email is sent if the account has an admin role, or if its password is managed in another system.
+reset-exceptions = No email is sent if the account has an admin role, or if it logs in with another service.
+reset-at-source = If your organization's directory manages your password, such as your Windows password, reset it there or ask your admin. A link from this site cannot change it.
 reset-unavailable = This site does not send password reset emails. Ask your admin for a reset link.
 reset-lead = You will get an email with a link to set a new password.
 reset-submit = Send the link

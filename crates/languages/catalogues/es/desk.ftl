@@ -120,6 +120,7 @@ desk-by-token = token
 desk-by-client-secret = secreto de cliente
 desk-by-session = sesión
 desk-failed-wrong-password = contraseña incorrecta
+desk-failed-password-expired = la contraseña ha caducado o debe cambiarse en el directorio
 desk-failed-no-password = la cuenta no tiene contraseña
 desk-failed-disabled = cuenta desactivada
 desk-failed-expired = cuenta caducada

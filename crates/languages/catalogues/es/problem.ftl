@@ -16,6 +16,7 @@ problem-too-many-requests = Aún se están procesando demasiadas solicitudes de 
 problem-timed-out = La solicitud ha tardado demasiado. Comprueba si se hizo el cambio antes de repetirlo.
 problem-throttled = Demasiadas contraseñas incorrectas. Inténtalo de nuevo dentro de { $duration }.
 problem-wrong-password = La contraseña es incorrecta.
+problem-password-expired = La contraseña ha caducado o debe cambiarse. Cámbiala en el directorio de tu organización e inicia sesión con la nueva.
 problem-forbidden = Tu cuenta no tiene permiso para hacer esto. Si lo necesitas, consulta a tu administrador.
 problem-log-in-again = Para esto debes volver a iniciar sesión, con tu segundo factor si lo tienes.
 problem-factor-used = Este código o este inicio de sesión con llave de acceso ya se usó o ha caducado. Inténtalo de nuevo.

@@ -1,7 +1,8 @@
 ### Model-written translation. No native speaker has reviewed it.
 
 reset-title = ¿Has olvidado tu contraseña?
-reset-exceptions = No se envía ningún correo a las cuentas con un rol de administración ni a aquellas cuya contraseña se gestiona en otro sistema.
+reset-exceptions = No se envía ningún correo a las cuentas con un rol de administración ni a las que inician sesión con otro servicio.
+reset-at-source = Si el directorio de tu organización gestiona tu contraseña, como la de Windows, restablécela allí o consulta a tu administrador. Un enlace de este sitio no puede cambiarla.
 reset-unavailable = Este sitio no envía correos para restablecer la contraseña. Pide un enlace a tu administrador.
 reset-lead = Recibirás un correo con un enlace para establecer una contraseña nueva.
 reset-submit = Enviar el enlace

@@ -120,6 +120,7 @@ desk-by-token = jeton
 desk-by-client-secret = secret client
 desk-by-session = session
 desk-failed-wrong-password = mot de passe erroné
+desk-failed-password-expired = le mot de passe a expiré ou doit être changé dans l’annuaire
 desk-failed-no-password = le compte n’a pas de mot de passe
 desk-failed-disabled = compte désactivé
 desk-failed-expired = compte expiré

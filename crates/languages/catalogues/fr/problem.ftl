@@ -16,6 +16,7 @@ problem-too-many-requests = Trop de requêtes provenant de votre adresse sont en
 problem-timed-out = La requête a pris trop de temps. Vérifiez si votre modification a été prise en compte avant de recommencer.
 problem-throttled = Trop de mots de passe incorrects. Réessayez dans { $duration }.
 problem-wrong-password = Le mot de passe est incorrect.
+problem-password-expired = Le mot de passe a expiré ou doit être changé. Changez-le dans l’annuaire de votre organisation, puis connectez-vous avec le nouveau.
 problem-forbidden = Votre compte n’est pas autorisé à faire cela. Si vous en avez besoin, contactez votre administrateur.
 problem-log-in-again = Cela nécessite une nouvelle connexion, avec votre second facteur si vous en avez un. Reconnectez-vous.
 problem-factor-used = Ce code ou cette connexion par clé d’accès a déjà servi ou n’est plus valable. Réessayez.

@@ -1,7 +1,8 @@
 ### Model-written translation. No native speaker has reviewed it.
 
 reset-title = Mot de passe oublié ?
-reset-exceptions = Aucun e-mail n’est envoyé pour les comptes ayant un rôle d’administration ou dont le mot de passe est géré dans un autre système.
+reset-exceptions = Aucun e-mail n’est envoyé pour les comptes ayant un rôle d’administration ou qui se connectent avec un autre service.
+reset-at-source = Si l’annuaire de votre organisation gère votre mot de passe, comme celui de Windows, réinitialisez-le dans cet annuaire ou contactez votre administrateur. Un lien de ce site ne peut pas le changer.
 reset-unavailable = Ce site n’envoie pas d’e-mails de réinitialisation du mot de passe. Demandez un lien à votre administrateur.
 reset-lead = Vous recevrez un e-mail avec un lien pour définir un nouveau mot de passe.
 reset-submit = Envoyer le lien

@@ -120,6 +120,7 @@ desk-by-token = token
 desk-by-client-secret = segredo do cliente
 desk-by-session = sessão
 desk-failed-wrong-password = senha incorreta
+desk-failed-password-expired = a senha expirou ou precisa ser alterada no diretório
 desk-failed-no-password = a conta não tem senha
 desk-failed-disabled = conta desativada
 desk-failed-expired = conta expirada

@@ -16,6 +16,7 @@ problem-too-many-requests = Ainda há muitas solicitações do seu endereço em 
 problem-timed-out = A solicitação demorou demais. Verifique se a alteração foi feita antes de repeti-la.
 problem-throttled = Muitas senhas incorretas. Tente novamente em { $duration }.
 problem-wrong-password = A senha está incorreta.
+problem-password-expired = A senha expirou ou precisa ser alterada. Altere-a no diretório da sua organização e entre com a nova senha.
 problem-forbidden = Sua conta não tem permissão para fazer isso. Se precisar, fale com seu administrador.
 problem-log-in-again = Para isso, é preciso entrar novamente, com seu segundo fator, se você tiver um.
 problem-factor-used = Este código ou este acesso por chave já foi usado ou não vale mais. Tente novamente.

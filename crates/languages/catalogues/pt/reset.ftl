@@ -1,7 +1,8 @@
 ### Model-written translation. No native speaker has reviewed it.
 
 reset-title = Esqueceu sua senha?
-reset-exceptions = Nenhum e-mail é enviado para contas com função administrativa ou cuja senha é gerenciada em outro sistema.
+reset-exceptions = Nenhum e-mail é enviado para contas com função administrativa ou que entram com outro serviço.
+reset-at-source = Se o diretório da sua organização gerencia sua senha, como a do Windows, redefina-a lá ou fale com seu administrador. Um link deste site não pode alterá-la.
 reset-unavailable = Este site não envia e-mails de redefinição de senha. Peça um link ao seu administrador.
 reset-lead = Você receberá um e-mail com um link para definir uma nova senha.
 reset-submit = Enviar o link

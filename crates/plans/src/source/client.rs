@@ -16,7 +16,7 @@ use parking_lot::Mutex;
 use quorid_directory::{LdapSource, Schema};
 use quorid_formats::columns::{ImportColumnRules, mapping};
 use quorid_runtime::seams::Network;
-use quorid_service::SourceClient;
+use quorid_service::{BindOutcome, SourceClient};
 use rustls_pki_types::{CertificateDer, pem::PemObject as _};
 use tokio::time::{Instant, timeout};
 use tokio_rustls::rustls::RootCertStore;
@@ -208,16 +208,16 @@ impl SourceClient for Client {
         key: &'a str,
         password: &'a str,
         is_sent: &'a AtomicBool,
-    ) -> BoxFuture<'a, Result<bool, String>> {
+    ) -> BoxFuture<'a, Result<BindOutcome, String>> {
         let checked = async move {
             let find = |url: &'a str| self.find_user(source, url, secret, key);
             let Some((mut server, dn)) = self.first_answer(source, find).await? else {
-                return Ok(false);
+                return Ok(BindOutcome::Denied);
             };
             // No other replica is tried from here on, because each could count a wrong password.
             is_sent.store(true, Ordering::Relaxed);
             let url = server.name().to_owned();
-            within(REPLICA_TIMEOUT, &url, server.accepts(&dn, password)).await
+            within(REPLICA_TIMEOUT, &url, server.check_password(&dn, password)).await
         };
         Box::pin(async { checked.await.map_err(|error| explain(&error)) })
     }

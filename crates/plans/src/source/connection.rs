@@ -4,11 +4,12 @@
     reason = "of a protocol's many messages, only a few can come here"
 )]
 
+mod codec;
+
 use std::{fmt, io, str::FromStr, sync::Arc, time::Duration};
 
 use futures_util::{SinkExt as _, StreamExt as _};
 use ldap3_proto::{
-    LdapCodec,
     control::LdapControl,
     proto::{
         LdapBindCred, LdapBindRequest, LdapDerefAliases, LdapExtendedRequest, LdapFilter, LdapMsg,
@@ -22,6 +23,7 @@ use quorid_formats::{
     ldif::LdifEntry,
 };
 use quorid_runtime::seams::Network;
+use quorid_service::BindOutcome;
 use rustls_pki_types::ServerName;
 use tokio::time::timeout;
 use tokio_rustls::{
@@ -30,13 +32,11 @@ use tokio_rustls::{
 };
 use tokio_util::codec::Framed;
 
+use self::codec::Codec;
 use crate::{Error, ErrorKind, Result};
 
 /// Time-out for the next message of the LDAP server.
 const PATIENCE: Duration = Duration::from_secs(60);
-/// Maximum size of an LDAP message in bytes. The largest message is the entry of a group with all its members.
-const MESSAGE_BYTES_MAX: usize = 64 << 20;
-const DEPTH_MAX: usize = 64;
 /// Number of entries in a page of LDAP search results. Many servers do not return more at a time.
 const PAGE: i64 = 500;
 /// Requests no attributes (RFC 4511, 4.5.1.8).
@@ -115,7 +115,7 @@ impl fmt::Display for LdapServerAddress {
 
 /// An open connection to an LDAP server, on which one request is made at a time.
 pub struct LdapConnection {
-    wire: Framed<BoxedIo, LdapCodec>,
+    wire: Framed<BoxedIo, Codec>,
     /// Name of the LDAP server in error messages.
     server: String,
     last_id: i32,
@@ -168,9 +168,8 @@ impl LdapConnection {
     }
 
     fn over(stream: BoxedIo, server: String) -> Self {
-        let codec = LdapCodec::new(Some(MESSAGE_BYTES_MAX), Some(DEPTH_MAX));
         Self {
-            wire: Framed::new(stream, codec),
+            wire: Framed::new(stream, Codec::new()),
             server,
             last_id: 0,
         }
@@ -183,37 +182,53 @@ impl LdapConnection {
 
     /// Logs in.
     pub async fn bind(&mut self, name: &str, password: &str) -> Result {
-        let result = self.try_bind(name, password).await?;
+        let Some(result) = self.try_bind(name, password).await? else {
+            let why = format!(
+                "{} rejected the bind as `{name}`: its password has expired or must be changed",
+                self.server
+            );
+            return Err(
+                Error::invalid(why).hint("give the account a new password that never expires")
+            );
+        };
         self.check(&result, &format!("the bind as `{name}`"))
     }
 
-    /// Whether a user can log in with this password.
-    pub(super) async fn accepts(&mut self, dn: &str, password: &str) -> Result<bool> {
+    /// Binds as a user.
+    pub(super) async fn check_password(&mut self, dn: &str, password: &str) -> Result<BindOutcome> {
         // Without a password, a bind succeeds as an anonymous one (RFC 4513, 5.1.2).
         if dn.is_empty() || password.is_empty() {
-            return Ok(false);
+            return Ok(BindOutcome::Denied);
         }
-        let result = self.try_bind(dn, password).await?;
+        let Some(result) = self.try_bind(dn, password).await? else {
+            return Ok(BindOutcome::PasswordExpired);
+        };
         match result.code {
             // 389 Directory Server reports locked and inactive users with the last two.
             LdapResultCode::InvalidCredentials
             | LdapResultCode::InappropriateAuthentication
             | LdapResultCode::ConstraintViolation
-            | LdapResultCode::UnwillingToPerform => Ok(false),
-            _ => self.check(&result, "a user's login").map(|()| true),
+            | LdapResultCode::UnwillingToPerform => Ok(BindOutcome::Denied),
+            _ => self
+                .check(&result, "a user's login")
+                .map(|()| BindOutcome::Accepted),
         }
     }
 
-    async fn try_bind(&mut self, dn: &str, password: &str) -> Result<LdapResult> {
+    /// Returns the result of a bind; `None` if the password has expired or must be changed.
+    async fn try_bind(&mut self, dn: &str, password: &str) -> Result<Option<LdapResult>> {
         let request = LdapOp::BindRequest(LdapBindRequest {
             version: 3,
             dn: dn.to_owned(),
             cred: LdapBindCred::Simple(password.to_owned()),
         });
-        match self.ask(request).await? {
-            LdapOp::BindResponse(answer) => Ok(answer.res),
-            _ => Err(self.unexpected()),
-        }
+        let control = LdapControl::PasswordPolicyRequest { criticality: false };
+        self.send(request, vec![control]).await?;
+        let LdapOp::BindResponse(answer) = self.next().await?.op else {
+            return Err(self.unexpected());
+        };
+        let is_expired = self.wire.codec().is_expired(&answer.res);
+        Ok((!is_expired).then_some(answer.res))
     }
 
     /// The DNs of the first entries that match a filter.
@@ -229,15 +244,23 @@ impl LdapConnection {
 
     /// The DN of the entry with this name; `None` if there is none.
     pub(super) async fn resolve(&mut self, name: &str) -> Result<Option<String>> {
-        let mut dn = None;
-        let request = read(name, &[NO_ATTRIBUTES]);
-        let page = self
-            .page(request, Vec::new(), |found| dn = Some(found.dn))
-            .await?;
+        let entry = self.read_entry(name, &[NO_ATTRIBUTES]).await?;
+        Ok(entry.map(|entry| entry.dn))
+    }
+
+    /// Reads attributes of the entry with this name; `None` if there is none.
+    pub(super) async fn read_entry(
+        &mut self,
+        name: &str,
+        attributes: &[&str],
+    ) -> Result<Option<LdifEntry>> {
+        let mut entry = None;
+        let take = |found| entry = Some(into_entry(found));
+        let page = self.page(read(name, attributes), Vec::new(), take).await?;
         if page.result.code != LdapResultCode::NoSuchObject {
             self.check(&page.result, &format!("the request for `{name}`"))?;
         }
-        Ok(dn)
+        Ok(entry)
     }
 
     /// Reads the root DSE. A server may hide it, so a refusal is no error.

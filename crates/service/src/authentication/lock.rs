@@ -14,7 +14,7 @@ use quorid_directory::{
     Principal, Time,
 };
 use quorid_node::{IfNotLeader, PasswordAttemptAtFollower, RaftNode, ServerUnavailable};
-use quorid_runtime::{audit::AuditedRequestOutcome, seams::BoxFuture};
+use quorid_runtime::{access::AccessDenied, audit::AuditedRequestOutcome, seams::BoxFuture};
 use tokio::runtime::Handle;
 use tracing::info;
 
@@ -22,7 +22,9 @@ use super::{
     failure_counters::{LoginTarget, WrongPasswordLimits},
     guard::{LoginAttempt, PasswordCheckResult},
 };
-use crate::{Caller, DirectoryService, LoginFailure, LoginWay, Passwords, ServiceError};
+use crate::{
+    BindOutcome, Caller, DirectoryService, LoginFailure, LoginWay, Passwords, ServiceError,
+};
 
 /// A password check at an LDAP source. A bind that gets no answer, or whose request is cancelled,
 /// counts as a wrong password, because the source may count it towards its own lockout.
@@ -36,13 +38,44 @@ pub(crate) struct SourceCheck<'a> {
 }
 
 impl SourceCheck<'_> {
+    /// Whether the password is right. An expired one is an error, so that it counts as no guess.
     pub(super) async fn bind(&self, password: &ClearTextPassword) -> Result<bool, ServiceError> {
         let sources = self.passwords.service.sources();
-        let is_right = sources
+        let outcome = sources
             .bind(&self.source, password, &self.is_unanswered)
             .await?;
         self.is_unanswered.store(false, Ordering::Relaxed);
-        Ok(is_right)
+        match outcome {
+            BindOutcome::Accepted => Ok(true),
+            BindOutcome::Denied => Ok(false),
+            BindOutcome::PasswordExpired => Err(self.deny_expired()),
+        }
+    }
+
+    fn deny_expired(&self) -> ServiceError {
+        let service = self.passwords.service;
+        let failure = LoginFailure::PasswordExpired;
+        service.logins().failed(
+            self.caller,
+            Some(self.account.id),
+            LoginWay::Password,
+            failure,
+        );
+        service
+            .audit()
+            .record_denied_login(self.caller, self.account, failure.label());
+        // Tools that ban addresses watch `login_failed`, so this event has another name.
+        let login_name = self.account.login_name();
+        let source = &self.source.name;
+        info!(
+            event = "password_expired",
+            address = %self.caller.address.without_port(),
+            login_name,
+            source,
+            "login of {login_name:?} denied: the password has expired or must be changed at the \
+             source {source}"
+        );
+        AccessDenied::PasswordExpired.into()
     }
 }
 

@@ -57,6 +57,7 @@ pub(crate) fn text_in(language: Language, error: &ServiceError) -> String {
             return weak_password(language, *why);
         }
         ServiceError::Denied(AccessDenied::WrongPassword) => "problem-wrong-password",
+        ServiceError::Denied(AccessDenied::PasswordExpired) => "problem-password-expired",
         ServiceError::Unavailable(ServerUnavailable::OutcomeUnknown) => "problem-timed-out",
         ServiceError::SourceUnavailable => "problem-source-unavailable",
         ServiceError::Rejected { rejection, .. } if let Some(id) = rejection_id(rejection) => id,
@@ -342,6 +343,7 @@ mod tests {
             ServerUnavailable::NoQuorum.into(),
             ServerUnavailable::OutcomeUnknown.into(),
             AccessDenied::WrongPassword.into(),
+            AccessDenied::PasswordExpired.into(),
             AccessDenied::BarePassword.into(),
             ServiceError::SourceUnavailable,
             PasswordHashingError::Busy { queue: 1 }.into(),

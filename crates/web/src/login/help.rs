@@ -39,10 +39,17 @@ pub(crate) fn page(web: &Web, language: Language, parameters: &FormValues) -> Pa
 
 fn password(web: &Web, language: Language, next: &str) -> PageSection {
     let section = PageSection::new(language.text("reset-title"));
+    let lead = |id| {
+        if web.service.sources().has_ldap().unwrap_or_default() {
+            format!("{} {}", language.text(id), language.text("reset-at-source"))
+        } else {
+            language.text(id).to_owned()
+        }
+    };
     if !web.sends_reset_email() {
-        return section.lead(language.text("reset-unavailable"));
+        return section.lead(lead("reset-unavailable"));
     }
-    section.lead(language.text("reset-lead")).form(PageForm {
+    section.lead(lead("reset-lead")).form(PageForm {
         to: Url::Forgotten.into(),
         hidden: vec![("next", next.to_owned())],
         fields: vec![HtmlFormField {

@@ -69,6 +69,7 @@ labelled! {
     /// Reason why a login failed. The client itself is told less.
     LoginFailure {
         WrongPassword: "wrong_password", "wrong password";
+        PasswordExpired: "password_expired", "password expired or must be changed at the source";
         NoPassword: "no_password", "account has no password";
         Disabled: "disabled", "account disabled";
         Expired: "expired", "account expired";

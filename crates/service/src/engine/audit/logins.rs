@@ -22,7 +22,7 @@ impl Audit<'_> {
         audit.add(line);
     }
 
-    /// Writes a login to the audit log that was refused for its second factor, or for the lack of one.
+    /// Writes a login to the audit log that was denied for another reason than a wrong password.
     pub fn record_denied_login(self, caller: &Caller, account: &DirectoryObject, reason: &str) {
         let mut line = AuditLine {
             action: "login",

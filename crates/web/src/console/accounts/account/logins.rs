@@ -128,6 +128,7 @@ fn way_message(way: LoginWay) -> &'static str {
 fn failure_message(failure: LoginFailure) -> &'static str {
     match failure {
         LoginFailure::WrongPassword => "desk-failed-wrong-password",
+        LoginFailure::PasswordExpired => "desk-failed-password-expired",
         LoginFailure::NoPassword => "desk-failed-no-password",
         LoginFailure::Disabled => "desk-failed-disabled",
         LoginFailure::Expired => "desk-failed-expired",
