@@ -7,4 +7,5 @@ pub(crate) mod dormancy;
 pub(crate) mod holds;
 pub(crate) mod invitation;
 pub(crate) mod last_login;
+pub(crate) mod login_alias;
 pub(crate) mod name_confirmation;

@@ -4,7 +4,7 @@ use base64::{Engine as _, engine::general_purpose::STANDARD};
 use http::{Extensions, HeaderMap};
 use quorid_api::IF_NOT_LEADER_HEADER;
 use quorid_directory::{
-    ClearTextPassword, ClientAddress, CommonName, LoginName, PresentedToken, TokenPurpose,
+    ClearTextPassword, ClientAddress, CommonName, PresentedToken, TokenPurpose,
 };
 use quorid_net::{ports::Remote, tls::Holder};
 use quorid_runtime::access::AccessDenied;
@@ -86,17 +86,17 @@ pub fn login(header: &str) -> Result<LoginCredentials, AccessDenied> {
     // An invalid login name or password cannot belong to an account, so the client gets the same error as for a wrong
     // password.
     match (
-        LoginName::parse(&login_name),
+        LoginCredentials::parse_name(&login_name),
         ClearTextPassword::presented(&password),
     ) {
-        (Ok(login_name), Ok(password)) => Ok(LoginCredentials::new(login_name, password)),
-        (Err(_), _) | (_, Err(_)) => Err(AccessDenied::WrongPassword),
+        (Some(login_name), Ok(password)) => Ok(LoginCredentials::new(login_name, password)),
+        (None, _) | (_, Err(_)) => Err(AccessDenied::WrongPassword),
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use quorid_directory::{TokenId, TokenSecret};
+    use quorid_directory::{LoginName, TokenId, TokenSecret};
 
     use super::*;
 

@@ -4,7 +4,8 @@ use quorid_api::proto::{
     self, CheckPasswordRequest, CreateAccountRequest, DeleteAccountRequest, GetAccountRequest,
     ListAccountsRequest, ListAccountsResponse, UpdateAccountRequest, accounts_server::Accounts,
 };
-use quorid_directory::InvalidSearchFilter;
+use quorid_directory::{InvalidSearchFilter, ObjectSelector};
+use quorid_service::LoginCredentials;
 
 use super::{
     RequestError,
@@ -155,7 +156,11 @@ impl GrpcCall<'_> {
         self,
         mut request: CheckPasswordRequest,
     ) -> GrpcResult<proto::Account> {
-        let account = convert::account_name(&request.name)?;
+        let name = request.name.strip_prefix("accounts/login:");
+        let account = match name.and_then(LoginCredentials::parse_name) {
+            Some(name) => ObjectSelector::LoginName(name),
+            None => convert::account_name(&request.name)?,
+        };
         let password = convert::needed_password(&mut request.password)?;
         let consistency = convert::consistency(request.read)?;
         let service = self.service;

@@ -420,7 +420,12 @@ impl LdapServerSession {
             }
             LdapBindCred::Simple(password) => {
                 let password = ClearTextPassword::presented(&password).map_err(|_| wrong())?;
-                let login_name = self.ldap.settings.tree.login_name(&parse(&asked.dn)?);
+                // Active Directory accepts `user@domain` and `DOMAIN\user` in place of a DN.
+                let login_name = if asked.dn.contains(['@', '\\']) && !asked.dn.contains('=') {
+                    LoginCredentials::parse_name(&asked.dn)
+                } else {
+                    self.ldap.settings.tree.login_name(&parse(&asked.dn)?)
+                };
                 let login = LoginCredentials::new(login_name.ok_or_else(wrong)?, password);
                 let caller = caller(&self.remote, Interface::Ldap)?.with_login(Some(login));
                 let service = &self.ldap.frontend.service;

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::{
     accounts::{
         holds::{assign_owner, check_last_admin},
+        login_alias::check_username,
         name_confirmation::{check_ssh_keys, confirm_rename},
     },
     apps::{
@@ -531,6 +532,7 @@ pub(crate) fn create<V: StateView>(
     let next = next_number(view, &object, edits)?;
     edit(view, &mut object, edits, next.as_ref())?;
     check_ssh_keys(view, &object.created.actor, None, &object)?;
+    check_username(view, &object.created.actor, None, &object)?;
     let linked = hash_for_link(None, &object, object.version);
     if linked.is_some() {
         object.password_version = Some(object.version);
@@ -606,6 +608,7 @@ pub(crate) fn change<V: StateView>(
     let next = next_number(view, &before, edits)?;
     edit(view, &mut after, edits, next.as_ref())?;
     check_ssh_keys(view, &stamp.actor, Some(&before), &after)?;
+    check_username(view, &stamp.actor, Some(&before), &after)?;
     let verifier = hash_for_link(Some(&before), &after, revision).or(verifier);
     if let Some(home) = before.home_to_keep(&after, edits)
         && view.level()? >= FeatureLevel::RENAME_KEEPS_HOME

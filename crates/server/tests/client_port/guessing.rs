@@ -37,7 +37,7 @@ pub(crate) async fn create(
     operator.create_account(request).await.expect("created");
 }
 
-fn check(login_name: &str, password: &str) -> CheckPasswordRequest {
+pub(crate) fn check(login_name: &str, password: &str) -> CheckPasswordRequest {
     CheckPasswordRequest {
         name: format!("accounts/login:{login_name}"),
         password: password.to_owned(),

@@ -8,8 +8,8 @@ use std::{collections::HashMap, time::Duration};
 
 use parking_lot::Mutex;
 use quorid_directory::{
-    AccountToken, DirectoryObject, LoginName, ObjectId, ObjectSelector, ObjectView as _, Operation,
-    PresentedToken, Principal, TokenId, TokenPurpose,
+    AccountToken, DirectoryObject, LoginName, ObjectId, ObjectView as _, Operation, PresentedToken,
+    Principal, TokenId, TokenPurpose,
 };
 use quorid_runtime::access::AccessDenied;
 use quorid_state::ReadView;
@@ -17,7 +17,7 @@ use subtle::ConstantTimeEq as _;
 use tokio::time::Instant;
 
 use super::Authenticated;
-use super::login_names::is_name_of;
+use super::login_names::{find_by_username_or_alias, is_name_of};
 use crate::{Authenticator, Caller, LoginCredentials, LoginWay, ServiceError};
 
 /// Interval at which the use of the same access token is recorded again.
@@ -205,8 +205,7 @@ pub(crate) fn claimed_account(
 ) -> Result<Option<ObjectId>, ServiceError> {
     Ok(match login {
         LoginCredentials::Password { login_name, .. } => {
-            let named = ObjectSelector::LoginName(login_name.clone());
-            view.find(&named)?.ok().map(|account| account.id)
+            find_by_username_or_alias(view, login_name)?.map(|account| account.id)
         }
         LoginCredentials::Token { token, .. } => view.token(&token.id)?.map(|token| token.account),
         LoginCredentials::Verified { account, .. } => Some(*account),

@@ -13,7 +13,7 @@ use tokio::time::Instant;
 use tracing::info;
 use zeroize::Zeroizing;
 
-use super::login_names::find_by_name_or_mail;
+use super::login_names::find_by_any_name;
 use crate::{Caller, Passwords, Recipient, ServiceError, TokenCreationRequest};
 
 /// Validity of a password link that was sent by mail, in ms.
@@ -62,7 +62,7 @@ impl PasswordResetRateLimiter {
 }
 
 impl Passwords<'_> {
-    /// Creates a password link for the account with this login name or mail address. Returns none
+    /// Creates a password link for the account with this username, email address or alias. Returns none
     /// if the account does not exist, has no mail address, is disabled, expired or not valid yet,
     /// if too many links were requested, or if the command fails.
     pub async fn create_reset_mail(
@@ -84,7 +84,7 @@ impl Passwords<'_> {
         let view = self.service.node.read()?;
         let gets_mail =
             |account: &DirectoryObject| self.may_log_in(account) && !account.text(MAIL).is_empty();
-        let found = find_by_name_or_mail(&view, named)?.filter(gets_mail);
+        let found = find_by_any_name(&view, named)?.filter(gets_mail);
         drop(view);
         let (id, secret) = self.service.tokens().generate();
         let Some(account) = found else {

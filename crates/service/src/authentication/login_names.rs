@@ -1,18 +1,19 @@
-//! Finds the account that a person names on a login page, by login name or mail address.
+//! Finds the account that a user names at a login: by username, email address or login alias, in
+//! this order. Only the login page accepts email addresses.
 
 use data_encoding::HEXLOWER;
 use quorid_directory::{
-    AttributeSyntax, AttributeValue, DirectoryObject, LoginName, MAIL, ObjectSelector,
-    ObjectView as _, UniqueValueKey, aliases,
+    AttributeSyntax, AttributeValue, DirectoryObject, LoginName, MAIL, ObjectId, ObjectSelector,
+    ObjectView as _, UniqueValueKey, alias_key, aliases,
 };
 use quorid_state::ReadView;
 use sha2::{Digest as _, Sha256};
 
-use crate::{Authenticator, Caller, ServiceError};
+use crate::{Authenticator, Caller, LoginCredentials, ServiceError};
 
 impl Authenticator<'_> {
-    /// Returns the login name under which to check a password, so that name and addresses share one count of wrong
-    /// passwords. `None` if the text is neither a name nor an address. The result must not be shown to the client.
+    /// Returns the username under which to check a password, so that all names of a user share one count of wrong
+    /// passwords. `None` if the text cannot name a user. The result must not be shown to the client.
     pub async fn resolve_login_name(
         self,
         caller: &Caller,
@@ -20,12 +21,12 @@ impl Authenticator<'_> {
     ) -> Result<Option<LoginName>, ServiceError> {
         let name = LoginName::parse(typed).ok();
         let normal = name.as_ref().map_or(typed, LoginName::as_str);
-        if !normal.contains('@') {
+        if !is_qualified(normal) {
             return Ok(name);
         }
         self.service.read_barrier(caller).await?;
         let view = self.service.node.read()?;
-        if let Some(account) = find_by_name_or_mail(&view, typed)? {
+        if let Some(account) = find_by_any_name(&view, typed)? {
             return Ok(LoginName::from_stored(account.login_name().to_owned()).ok());
         }
         let folded = fold(typed);
@@ -51,8 +52,48 @@ pub(crate) fn is_name_of(
     if name.as_str() == account.login_name() {
         return Ok(true);
     }
-    let found = view.find(&ObjectSelector::LoginName(name.clone()))?;
-    Ok(found.is_ok_and(|found| found.id == account.id))
+    Ok(find_by_username_or_alias(view, name)?.is_some_and(|found| found.id == account.id))
+}
+
+/// Finds the account of a login at any interface. Another user's email address hides an alias here
+/// too, so that a name never means two users.
+pub(crate) fn find_by_username_or_alias(
+    view: &ReadView,
+    name: &LoginName,
+) -> Result<Option<DirectoryObject>, ServiceError> {
+    if let Ok(account) = view.find(&ObjectSelector::LoginName(name.clone()))? {
+        return Ok(Some(account));
+    }
+    let Some(owner) = alias_owner(view, name.as_str())? else {
+        return Ok(None);
+    };
+    Ok(find_by_any_name(view, name.as_str())?.filter(|account| account.id == owner))
+}
+
+/// Whether a name has a domain, as email addresses and login aliases do.
+fn is_qualified(name: &str) -> bool {
+    name.contains(['@', '\\'])
+}
+
+fn alias_owner(view: &ReadView, typed: &str) -> Result<Option<ObjectId>, ServiceError> {
+    if !is_qualified(typed) {
+        return Ok(None);
+    }
+    match view.unique_value_owner(&alias_key(typed))? {
+        None => Ok(view.unique_value_owner(&alias_key(&fold(typed)))?),
+        owner => Ok(owner),
+    }
+}
+
+impl LoginCredentials {
+    /// Parses the name in a login: a username, or an alias such as `CORP\ana`.
+    #[must_use]
+    pub fn parse_name(typed: &str) -> Option<LoginName> {
+        if typed.contains('\\') && !typed.contains(char::is_control) {
+            return LoginName::from_stored(typed.to_ascii_lowercase()).ok();
+        }
+        LoginName::parse(typed).ok()
+    }
 }
 
 /// The text under which wrong passwords for all spellings of an unknown address are counted.
@@ -73,9 +114,9 @@ fn placeholder_name(address: &str) -> Option<LoginName> {
     LoginName::from_stored(format!("mail:{}", HEXLOWER.encode(&digest[..8]))).ok()
 }
 
-/// Finds an account by its login name, or else by its mail address. Other spellings of either count only if the exact
-/// ones lead to nobody.
-pub(crate) fn find_by_name_or_mail(
+/// Finds an account by its username, or else by its email address. Other spellings of either count only if the exact
+/// ones lead to nobody, and login aliases come last.
+pub(crate) fn find_by_any_name(
     view: &ReadView,
     named: &str,
 ) -> Result<Option<DirectoryObject>, ServiceError> {
@@ -111,5 +152,8 @@ pub(crate) fn find_by_name_or_mail(
             return Ok(view.object(&owner)?);
         }
     }
-    Ok(None)
+    match alias_owner(view, named)? {
+        Some(owner) => Ok(view.object(&owner)?),
+        None => Ok(None),
+    }
 }

@@ -29,7 +29,10 @@ use sha2::Sha256;
 use tokio::time::Instant;
 use zeroize::Zeroizing;
 
-use super::{Authenticated, guard::LoginAttempt, keyed_lock::KeyedLock};
+use super::{
+    Authenticated, guard::LoginAttempt, keyed_lock::KeyedLock,
+    login_names::find_by_username_or_alias,
+};
 use crate::{Authenticator, Caller, LoginCredentials, ReadConsistency, ServiceError};
 
 const REMEMBERED_MAX: usize = 16_384;
@@ -190,7 +193,7 @@ impl<'a> Authenticator<'a> {
     ) -> Result<Authenticated, ServiceError> {
         let view = self.service.node.read()?;
         let named = ObjectSelector::LoginName(login_name.clone());
-        let found = view.find(&named)?.ok();
+        let found = find_by_username_or_alias(&view, login_name)?;
         let attempt = LoginAttempt {
             caller,
             named: &named,

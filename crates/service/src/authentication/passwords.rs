@@ -10,7 +10,9 @@ use quorid_runtime::access::AccessDenied;
 
 use crate::{
     AtRevision, Caller, DirectoryService, FailedLoginCounts, ReadConsistency, ServiceError,
-    VisibleObject, authentication::guard::LoginAttempt, permissions::visibility::Visibility,
+    VisibleObject,
+    authentication::{guard::LoginAttempt, login_names::find_by_username_or_alias},
+    permissions::visibility::Visibility,
 };
 
 /// The service's operations for checking, hashing and resetting passwords.
@@ -48,7 +50,12 @@ impl Passwords<'_> {
         self.service.wait_until_fresh(caller, consistency).await?;
         let view = self.service.node.read()?;
         let revision = view.revision()?;
-        let found = view.find(account)?;
+        let found = match (view.find(account)?, account) {
+            (Err(missing), ObjectSelector::LoginName(name)) => {
+                find_by_username_or_alias(&view, name)?.ok_or(missing)
+            }
+            (found, _) => found,
+        };
         if let Err(missing) = &found
             && (self.service.access.anonymous_can_read() || caller.operator.is_some())
         {

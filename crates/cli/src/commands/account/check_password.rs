@@ -22,7 +22,7 @@ Examples:
 
 #[derive(Args, Debug)]
 pub(crate) struct CheckPasswordArgs {
-    /// Username or UUID of the account
+    /// Username, login alias or UUID of the account
     #[arg(value_name = "USERNAME")]
     login_name: String,
     #[command(flatten)]

@@ -494,6 +494,13 @@ pub(super) fn rows() -> Vec<SchemaAttribute> {
             level: FeatureLevel::SAFE_DEFAULTS,
             ..app_option(135, "allows_plain_http", AttributeSyntax::Flag, 1)
         },
+        SchemaAttribute {
+            values_max: 4,
+            unique: true,
+            level: FeatureLevel::SAFE_DEFAULTS,
+            read_by: ReadAccess::Staff,
+            ..operators(136, "login_alias", AttributeSyntax::Line { bytes_max: 256 })
+        },
     ]
 }
 

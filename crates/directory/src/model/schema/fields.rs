@@ -310,7 +310,8 @@ mod tests {
                 "dormancy_deadline",
                 "holds",
                 "password_source",
-                "source_password_time"
+                "source_password_time",
+                "login_alias"
             ]
         );
     }

@@ -273,3 +273,5 @@ pub const INTROSPECTS_OWN_AUDIENCE: AttributeNumber = AttributeNumber(133);
 pub const SOURCE_PASSWORD_TIME: AttributeNumber = AttributeNumber(134);
 /// Number of the attribute that lets a service have `http://` URLs on hosts other than loopback.
 pub const ALLOWS_PLAIN_HTTP: AttributeNumber = AttributeNumber(135);
+/// Number of the attribute with the other names that a user logs in with, such as a UPN.
+pub const LOGIN_ALIAS: AttributeNumber = AttributeNumber(136);
