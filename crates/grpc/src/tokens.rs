@@ -36,7 +36,7 @@ impl GrpcCall<'_> {
         let created = self.service.tokens().create(self.caller, new).await?;
         Ok(created.map(|created| {
             let url = self.frontend.password_link(&created.text, with_names);
-            convert::password_link(url, &created.shown)
+            convert::password_link(url, &created)
         }))
     }
 

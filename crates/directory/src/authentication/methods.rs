@@ -6,7 +6,7 @@ use super::{
     token::TokenPurpose,
 };
 use crate::{
-    engine::{command::Principal, view::StateView},
+    engine::{command::Principal, level::FeatureLevel, view::StateView},
     model::{Time, object::DirectoryObject},
     permissions::{Action, authorize},
     providers::{bound_to, has_usable_link, links},
@@ -30,6 +30,7 @@ pub struct WorkingMethods {
     /// Whether an active identity provider can log the user in.
     pub provider: bool,
     /// Whether the user gets a password reset email. It sets a first password too, but skips no MFA.
+    /// If a source checks the password, its link only confirms MFA methods.
     pub reset_email: bool,
     /// Number of passkeys that work at the present host.
     pub passkeys: usize,
@@ -67,7 +68,7 @@ impl WorkingMethods {
         let provider = has_usable_link(view, now, allowed)?;
         let request = Action::CreateToken(user, TokenPurpose::PasswordLink);
         let reset_email = support.sends_email
-            && !has_source
+            && (!has_source || view.level()? >= FeatureLevel::SAFE_DEFAULTS)
             && authorize(view, now, &Principal::Unauthenticated, request)?.is_ok();
         let has_first_step = password || provider || reset_email;
 

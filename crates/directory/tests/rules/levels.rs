@@ -11,11 +11,12 @@ use quorid_directory::{
 
 use crate::{
     site_attributes::badge,
+    sources::add_source,
     staged::{commit, finish, stage},
     support::{
         CommandExecutingTestDirectory, START, account_id, by_login, change, change_verifier,
         command, create, create_group, create_token, create_with, create_with_password, delete,
-        free_name, logged_in, members, new_token, operator, purge, rename, request_at,
+        free_name, logged_in, members, names, new_token, operator, purge, rename, request_at,
         request_timed, restore, revoke_tokens, set, set_real_name, token_id, verifier, with_token,
     },
 };
@@ -370,7 +371,7 @@ fn operations() -> Vec<(Operation, FeatureLevel)> {
             change(by_login("ana"), vec![set("holds", "import:hr")]),
             FeatureLevel(15),
         ),
-        (crate::sources::add_source(), FeatureLevel(15)),
+        (add_source(), FeatureLevel(15)),
         (raise(FeatureLevel::SUPPORTED), FeatureLevel::BASE),
         (raise(NEWER), FeatureLevel::BASE),
     ]
@@ -541,4 +542,38 @@ fn names_that_older_servers_cannot_look_up_need_level_10() {
 
     assert_eq!(create(1, "ana@example.org").level(), FeatureLevel(1));
     assert_eq!(create(1, "ana#ext#@example.org").level(), FeatureLevel(10));
+}
+
+#[test]
+fn login_aliases_and_confirmation_links_need_level_16() {
+    let link = |number| NewTokenSpec {
+        purpose: TokenPurpose::PasswordLink,
+        ..new_token(number, TokenScope::Write)
+    };
+    for (level, is_accepted) in [(FeatureLevel(15), false), (FeatureLevel(16), true)] {
+        let mut log = log_at(level);
+        for operation in [
+            add_source(),
+            create_with(
+                1,
+                [names("ana", "Ana"), vec![set("password_source", "ad:1")]].concat(),
+                None,
+            ),
+            create(2, "ben"),
+            create_token(by_login("ben"), link(2)),
+        ] {
+            run(&mut log, &operator(), operation).expect("accepted");
+        }
+        for (principal, operation) in [
+            (
+                operator(),
+                change(by_login("ana"), vec![set("login_alias", "ana@corp")]),
+            ),
+            (operator(), create_token(by_login("ana"), link(1))),
+            (with_token(2, 2), revoke_tokens(by_login("ben"), Some(2))),
+        ] {
+            let result = run(&mut log, &principal, operation);
+            assert_eq!(result.is_ok(), is_accepted, "{level:?}: {result:?}");
+        }
+    }
 }

@@ -98,7 +98,7 @@ fn codes_count_only_if_a_first_step_leads_to_them() {
 }
 
 #[test]
-fn a_source_replaces_the_reset_email_and_its_removal_takes_the_password() {
+fn a_source_keeps_the_emailed_link_and_its_removal_takes_the_password() {
     let mut log = Log::new();
     run(&mut log, create_with_password(ANA, "ana", "x"));
     assert_eq!(methods(&log, ANA, FULL).gap, Some(NoReset));
@@ -106,7 +106,7 @@ fn a_source_replaces_the_reset_email_and_its_removal_takes_the_password() {
     run(&mut log, add_source());
     for (operation, password, reset_email) in [
         (modify("ana", "mail", "ana@example.org"), true, true),
-        (modify("ana", "password_source", "ad:1"), true, false),
+        (modify("ana", "password_source", "ad:1"), true, true),
         (remove_source, false, true),
     ] {
         run(&mut log, operation);

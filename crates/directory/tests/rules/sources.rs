@@ -9,8 +9,8 @@ use quorid_directory::{
 use crate::{
     delegation::{Site, add, configure},
     support::{
-        account_id, by_login, change, change_verifier, create_token, create_with, names, new_token,
-        set, verifier,
+        account_id, by_login, change, change_verifier, create, create_token, create_with, names,
+        new_token, operator, rename, revoke_tokens, set, verifier, with_token,
     },
 };
 
@@ -96,12 +96,78 @@ fn each_new_link_replaces_the_password() {
     site.log.directory.assert_invariants();
 }
 
-#[test]
-fn nobody_sets_a_password_that_a_source_checks() {
-    let reset_link = NewTokenSpec {
+fn reset_link() -> NewTokenSpec {
+    NewTokenSpec {
         purpose: TokenPurpose::PasswordLink,
         ..new_token(1, TokenScope::Write)
+    }
+}
+
+#[test]
+fn the_link_of_a_sources_user_sets_no_password_and_is_used_once() {
+    let mut site = Site::new();
+    site.operate(add_source());
+    site.operate(link("ad:1"));
+    assert_eq!(
+        site.run(MONA, create_token(by_login("ana"), reset_link())),
+        Ok(())
+    );
+    let holder = with_token(1, ANA);
+
+    let set_password = change_verifier(by_login("ana"), HashChange::Set(verifier("new")));
+    let result = site.run_as(holder.clone(), set_password);
+    assert_eq!(violation(result), Some(SchemaViolation::PasswordAtSource));
+
+    site.operate(create_token(
+        by_login("ana"),
+        new_token(2, TokenScope::Read),
+    ));
+    for (token, is_revoked) in [
+        (None, false),
+        (Some(2), false),
+        (Some(1), true),
+        (Some(1), false),
+    ] {
+        let result = site.run_as(holder.clone(), revoke_tokens(by_login("ana"), token));
+        assert_eq!(result.is_ok(), is_revoked, "{token:?}: {result:?}");
+    }
+}
+
+#[test]
+fn only_admins_give_login_aliases_and_nobody_takes_one_as_a_username() {
+    let mut site = Site::new();
+    let alias = |user| {
+        change(
+            by_login(user),
+            vec![set("login_alias", "Ben.Okri@corp.example")],
+        )
     };
+    for client in [ANA, MONA] {
+        let result = site.run(client, alias("ana"));
+        assert!(
+            matches!(result, Err(Rejection::NotPermitted { .. })),
+            "{result:?}"
+        );
+    }
+    site.operate(alias("ben"));
+
+    let take = rename(by_login("ana"), "ben.okri@corp.example");
+    for result in [
+        site.run_as(operator(), alias("ana")),
+        site.run(ANA, take.clone()),
+        site.run(MONA, create(9, "ben.okri@corp.example")),
+    ] {
+        assert!(
+            matches!(result, Err(Rejection::ValueTaken { .. })),
+            "{result:?}"
+        );
+    }
+    let source = Principal::Operator(settings().author());
+    assert_eq!(site.run_as(source, take), Ok(()));
+}
+
+#[test]
+fn nobody_sets_a_password_that_a_source_checks() {
     let set_password = change_verifier(by_login("ana"), HashChange::Set(verifier("new")));
     let unlink = AttributeEdit {
         attribute: PASSWORD_SOURCE,
@@ -118,7 +184,7 @@ fn nobody_sets_a_password_that_a_source_checks() {
             (ANA, set_password.clone()),
             (MONA, set_password.clone()),
             (MONA, change_verifier(by_login("ana"), HashChange::Remove)),
-            (MONA, create_token(by_login("ana"), reset_link.clone())),
+            (ANA, create_token(by_login("ana"), reset_link())),
         ] {
             let result = site.run(client, operation);
             assert_eq!(violation(result), Some(SchemaViolation::PasswordAtSource));

@@ -5,7 +5,7 @@ use quorid_api::proto::{
     revoke_tokens_request::Tokens,
 };
 use quorid_directory::{TokenLabel, TokenPurpose, TokenScope, TokenSecret, TokenSelector};
-use quorid_service::{TokenCreationRequest, TokenWithLoginName};
+use quorid_service::{NewTokenWithSecret, TokenCreationRequest, TokenWithLoginName};
 use zeroize::Zeroizing;
 
 use super::{RequestError, account_name, request_id, shown, timestamp};
@@ -95,10 +95,11 @@ pub(crate) fn new_password_link(
 }
 
 /// Creates the gRPC response with a password link.
-pub(crate) fn password_link(url: String, shown: &TokenWithLoginName) -> CreatePasswordLinkResponse {
+pub(crate) fn password_link(url: String, link: &NewTokenWithSecret) -> CreatePasswordLinkResponse {
     CreatePasswordLinkResponse {
         url,
-        expire_time: shown.token.expires.map(timestamp),
+        expire_time: link.shown.token.expires.map(timestamp),
+        only_confirms_mfa: link.only_confirms,
     }
 }
 

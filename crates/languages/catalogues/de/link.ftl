@@ -4,6 +4,7 @@ link-welcome = Willkommen
 link-welcome-to = Willkommen bei { $site }
 link-welcome-lead = Nur noch ein Schritt: Richten Sie Ihre Anmeldung ein.
 link-new-password = Neues Passwort festlegen
+link-confirm-lead = Dieser Link ändert Ihr Passwort nicht. Er bestätigt den zweiten Faktor, den Sie innerhalb einer Stunde im selben Browser verwenden oder hinzufügen.
 link-login-name = Benutzername
 link-login-name-help = Mit diesem Namen melden Sie sich an. Er darf Buchstaben, Ziffern und Zeichen wie . - _ enthalten.
 link-real-name = Vollständiger Name

@@ -8,6 +8,7 @@ reset-lead = Sie erhalten eine E-Mail mit einem Link, über den Sie ein neues Pa
 reset-submit = Link senden
 reset-sent = Wenn es dieses Konto gibt, ist ein Link an seine E-Mail-Adresse unterwegs. Er gilt eine Stunde lang. Wenn Sie keinen erhalten, wenden Sie sich an Ihre Administration.
 reset-subject = Setzen Sie Ihr Passwort für { $site } zurück
+reset-source-subject = Ihr Konto bei { $site }
 reset-email-lead = Für Ihr Konto bei { $site } wurde ein neues Passwort angefordert.
 reset-email-button = Passwort zurücksetzen
 reset-email-note = Wenn Sie das nicht angefordert haben, können Sie diese E-Mail ignorieren. Ihr Passwort bleibt unverändert.

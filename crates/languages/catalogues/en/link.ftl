@@ -2,6 +2,7 @@ link-welcome = Welcome
 link-welcome-to = Welcome to { $site }
 link-welcome-lead = One step is left: set up your login.
 link-new-password = Set a new password
+link-confirm-lead = This link does not change your password. It confirms the MFA method that you use or add within an hour, in the same browser.
 link-login-name = Username
 link-login-name-help = The name you log in with. It can contain letters, digits, and symbols such as . - _
 link-real-name = Full name

@@ -6,6 +6,7 @@ reset-lead = You will get an email with a link to set a new password.
 reset-submit = Send the link
 reset-sent = If this account exists, a link is on its way to its email address. The link is valid for an hour. If you do not receive the email, ask your administrator.
 reset-subject = Reset your password for { $site }
+reset-source-subject = Your account at { $site }
 reset-email-lead = We received a request to set a new password for your account at { $site }.
 reset-email-button = Reset password
 reset-email-note = If you did not request this, you can ignore this email. Your password will not change.

@@ -4,6 +4,7 @@ link-welcome = Te damos la bienvenida
 link-welcome-to = Te damos la bienvenida a { $site }
 link-welcome-lead = Solo falta un paso: configura tu inicio de sesión.
 link-new-password = Establecer una contraseña nueva
+link-confirm-lead = Este enlace no cambia tu contraseña. Confirma el segundo factor que uses o añadas en el plazo de una hora, en el mismo navegador.
 link-login-name = Nombre de usuario
 link-login-name-help = El nombre con el que inicias sesión. Puede tener letras, cifras y signos como . - _
 link-real-name = Nombre completo

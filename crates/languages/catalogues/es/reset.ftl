@@ -8,6 +8,7 @@ reset-lead = Recibirás un correo con un enlace para establecer una contraseña 
 reset-submit = Enviar el enlace
 reset-sent = Si esta cuenta existe, se ha enviado un enlace a su dirección de correo. Es válido durante una hora. Si no lo recibes, consulta a tu administrador.
 reset-subject = Restablece tu contraseña de { $site }
+reset-source-subject = Tu cuenta de { $site }
 reset-email-lead = Hemos recibido una solicitud para establecer una contraseña nueva en tu cuenta de { $site }.
 reset-email-button = Restablecer la contraseña
 reset-email-note = Si no lo has solicitado, puedes ignorar este correo. Tu contraseña no cambiará.

@@ -4,6 +4,7 @@ link-welcome = Bienvenue
 link-welcome-to = Bienvenue sur { $site }
 link-welcome-lead = Plus qu’une étape : configurez votre connexion.
 link-new-password = Définir un nouveau mot de passe
+link-confirm-lead = Ce lien ne change pas votre mot de passe. Il confirme le second facteur que vous utilisez ou ajoutez dans l’heure, dans le même navigateur.
 link-login-name = Identifiant
 link-login-name-help = Le nom avec lequel vous vous connectez. Il peut contenir des lettres, des chiffres et des signes tels que . - _
 link-real-name = Nom complet

@@ -8,6 +8,7 @@ reset-lead = Vous recevrez un e-mail avec un lien pour définir un nouveau mot d
 reset-submit = Envoyer le lien
 reset-sent = Si ce compte existe, un lien vient d’être envoyé à son adresse e-mail. Il est valable une heure. Si vous ne recevez rien, contactez votre administrateur.
 reset-subject = Réinitialisez votre mot de passe { $site }
+reset-source-subject = Votre compte { $site }
 reset-email-lead = Nous avons reçu une demande de nouveau mot de passe pour votre compte { $site }.
 reset-email-button = Réinitialiser le mot de passe
 reset-email-note = Si vous n’êtes pas à l’origine de cette demande, ignorez cet e-mail. Votre mot de passe restera inchangé.

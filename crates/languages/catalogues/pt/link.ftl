@@ -4,6 +4,7 @@ link-welcome = Boas-vindas
 link-welcome-to = Boas-vindas a { $site }
 link-welcome-lead = Falta só um passo: configure seu acesso.
 link-new-password = Definir uma nova senha
+link-confirm-lead = Este link não altera sua senha. Ele confirma o segundo fator que você usar ou adicionar em até uma hora, no mesmo navegador.
 link-login-name = Nome de usuário
 link-login-name-help = O nome com que você entra. Pode ter letras, dígitos e sinais como . - _
 link-real-name = Nome completo

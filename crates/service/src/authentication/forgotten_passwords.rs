@@ -34,6 +34,8 @@ pub struct PasswordResetLinkMail {
     pub code: Zeroizing<String>,
     /// Time at which the password link expires.
     pub expires: Time,
+    /// Whether the link only confirms MFA methods, because an LDAP source checks the password.
+    pub only_confirms: bool,
 }
 
 /// Times of recent requests for password links, by client address.
@@ -122,6 +124,7 @@ impl Passwords<'_> {
             recipient: Recipient::new(&account),
             code: secret.text(id),
             expires: now.after(LIFETIME_MS),
+            only_confirms: self.service.sources().password_source(&account)?.is_some(),
         }))
     }
 }

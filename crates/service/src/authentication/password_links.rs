@@ -4,11 +4,14 @@
 //! The password change is a normal request that is authenticated by the link's token. The
 //! replicated rules limit what the token allows, and revoke the token together with the old
 //! password. So a link works only once, even if it is used at several servers at the same time.
+//!
+//! If an LDAP source checks the password, the link cannot set one. It only
+//! [confirms MFA methods](super::factors), and revokes itself.
 
 use quorid_directory::{
-    Action, ChangeAuthor, DirectoryObject, ObjectSelector, PasswordAction, PresentedToken,
-    Principal, RequestId, TokenId, TokenLabel, TokenPurpose, TokenScope, TokenSecret, authorize,
-    is_newcomer,
+    Action, ChangeAuthor, DirectoryObject, ObjectSelector, PasswordAction, PasswordSource,
+    PresentedToken, Principal, RequestId, TokenId, TokenLabel, TokenPurpose, TokenScope,
+    TokenSecret, authorize, is_newcomer,
 };
 
 use crate::{Caller, Passwords, ServiceError, TokenCreationRequest};
@@ -29,6 +32,8 @@ pub struct PasswordResetLinkAccount {
     pub is_self_made: bool,
     /// Whether the account has no way to log in yet.
     pub is_newcomer: bool,
+    /// Whether the link only confirms MFA methods, because an LDAP source checks the password.
+    pub only_confirms: bool,
 }
 
 impl TokenCreationRequest {
@@ -88,6 +93,7 @@ impl Passwords<'_> {
         Ok(Some(PasswordResetLinkAccount {
             id: token.id,
             is_newcomer: is_newcomer(&view, &account)?,
+            only_confirms: PasswordSource::find(&view, &account)?.is_some(),
             may_rename_itself: self
                 .service
                 .permissions()

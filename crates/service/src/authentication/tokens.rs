@@ -2,8 +2,8 @@
 
 use quorid_directory::{
     AccountToken, Action, Effect, LOGIN_NAME, NewTokenSpec, ObjectKind, ObjectSelector,
-    ObjectView as _, Operation, Principal, Rejection, RequestId, StateView as _, TokenId,
-    TokenLabel, TokenPurpose, TokenScope, TokenSecret, TokenSelector,
+    ObjectView as _, Operation, PasswordSource, Principal, Rejection, RequestId, StateView as _,
+    TokenId, TokenLabel, TokenPurpose, TokenScope, TokenSecret, TokenSelector,
 };
 use quorid_state::{ApiTokenCursor, ReadView};
 use quorid_storage::Fault;
@@ -65,6 +65,8 @@ pub struct NewTokenWithSecret {
     /// Text of the access token, for the program that will use it. The text contains the secret and
     /// cannot be read again later.
     pub text: Zeroizing<String>,
+    /// Whether an LDAP source checks the account's password, so that a link only confirms MFA methods.
+    pub only_confirms: bool,
 }
 
 /// Access token with the login name of its account.
@@ -153,7 +155,11 @@ impl Tokens<'_> {
         };
         let (id, account) = (token.id, token.account);
         info!(event = "token_created", token = %id, purpose, %account, %by, "{by} created the token {id} for account {account}");
+        let source = view
+            .object(&account)?
+            .map(|account| PasswordSource::find(&view, &account));
         Ok(created.answer(NewTokenWithSecret {
+            only_confirms: source.transpose()?.flatten().is_some(),
             text: secret.text(id),
             shown: TokenWithLoginName::of(&view, token)?,
         }))

@@ -16,6 +16,8 @@ pub struct AllowedObjectActions {
     pub attributes: BTreeSet<AttributeNumber>,
     /// Whether the user may set a new password for the account.
     pub password: bool,
+    /// Whether the user may create a link that confirms the MFA methods of an LDAP source's user.
+    pub confirmation_link: bool,
     /// Whether the user may reset the second factors of the account.
     pub factors: bool,
     /// Whether the user may change the members of the object, if it is a group.
@@ -69,15 +71,16 @@ impl Permissions<'_> {
         let create = Action::CreateToken(object, TokenPurpose::Program);
         let history = may(Action::ReadHistory(Some(object.id)))?.is_ok();
         let sessions = object.kind.is_account() && may(Action::RevokeTokens(object))?.is_ok();
+        let password = !is_itself && may(Action::Change(object, &[], PasswordAction::Set))?.is_ok();
+        let has_source = self.service.sources().password_source(object)?.is_some();
         let mut allowed = AllowedObjectActions {
             tokens: match confirmed {
                 Some((principal, time)) => authorize(&view, time, &principal, create)?.is_ok(),
                 None => false,
             },
             attributes: BTreeSet::new(),
-            password: !is_itself
-                && self.service.sources().password_source(object)?.is_none()
-                && may(Action::Change(object, &[], PasswordAction::Set))?.is_ok(),
+            password: password && !has_source,
+            confirmation_link: password && has_source,
             factors: !is_itself && may(Action::ChangeFactors(object))?.is_ok(),
             members: may(Action::ChangeMembers(object))?.is_ok(),
             delete: (!is_itself || self.service.access.anonymous_can_write())

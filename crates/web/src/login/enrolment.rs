@@ -34,15 +34,23 @@ pub(crate) fn how_to_confirm(
     let gets_mail = web
         .working_methods(&user.account.id)
         .is_ok_and(|methods| methods.reset_email);
+    let source = web.service.sources().password_source(&user.account);
+    let has_source = source.is_ok_and(|source| source.is_some());
+    let get_link = match (has_source, gets_mail) {
+        (false, true) => "factors-confirm-by-mail",
+        (false, false) => "factors-confirm-by-administrator",
+        (true, true) => "factors-confirm-source-by-mail",
+        (true, false) => "factors-confirm-source-by-administrator",
+    };
     let lead = language.text("factors-confirm-lead");
     let section = PageSection::new(language.text("factors-confirm"))
         .lead(lead)
-        .item(if gets_mail {
-            language.text("factors-confirm-by-mail")
+        .item(language.text(get_link))
+        .item(language.text(if has_source {
+            "factors-confirm-source-open"
         } else {
-            language.text("factors-confirm-by-administrator")
-        })
-        .item(language.text("factors-confirm-open"))
+            "factors-confirm-open"
+        }))
         .item(if has_second_factor(&user.account) {
             language.text("factors-confirm-log-in")
         } else {

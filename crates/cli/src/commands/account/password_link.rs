@@ -18,7 +18,7 @@ Examples:
   quorid password-link --new-admin           for a new admin who has no account yet
 
 Anyone who has the link can use it once, so send it only to the account's owner. Creating a new link invalidates the
-previous one.";
+previous one. If an LDAP source checks the user's password, the link only confirms their MFA methods.";
 
 const WEEK: Duration = Duration::from_secs(7 * 24 * 60 * 60);
 
@@ -80,6 +80,11 @@ pub(crate) fn show(link: &CreatePasswordLinkResponse, context: &Context) -> Comm
         time(link.expire_time)
     );
     context.out.note(&note);
+    if link.only_confirms_mfa {
+        context.out.note(
+            "the link only confirms the user's MFA methods; reset the password at the LDAP source",
+        );
+    }
     context.out.line(escape(&link.url))
 }
 

@@ -49,7 +49,13 @@ impl<V: StateView> OperationExecution<'_, V> {
             });
         }
         if new.purpose == TokenPurpose::PasswordLink {
-            crate::sources::check_local_password(self.view, &account)?;
+            // If a source checks the password, the link only confirms MFA methods. One that the
+            // user creates would confirm nothing.
+            if self.stamp.actor == ChangeAuthor::Account(account.id)
+                || self.view.level()? < FeatureLevel::SAFE_DEFAULTS
+            {
+                crate::sources::check_local_password(self.view, &account)?;
+            }
             let bar = account.bar(self.stamp.time);
             if matches!(bar, Some(AccountBar::Disabled | AccountBar::Expired))
                 && self.view.level()? >= FeatureLevel::SAFE_DEFAULTS
@@ -371,7 +377,7 @@ pub(crate) fn find_tokens<V: StateView>(
     }
 }
 
-/// Whether a client revokes the grant or the session with which it has authenticated. That needs no rights, and works
+/// Whether a client revokes the grant, session or link with which it has authenticated. That needs no rights, and works
 /// after a time-out too, so that the session's apps are told.
 pub(crate) fn revokes_itself(
     level: FeatureLevel,
@@ -384,6 +390,9 @@ pub(crate) fn revokes_itself(
     };
     match selected {
         [token] if token.purpose == TokenPurpose::Grant => token.id == *id,
+        [token] if token.purpose == TokenPurpose::PasswordLink => {
+            level >= FeatureLevel::SAFE_DEFAULTS && *named == TokenSelector::Id(*id)
+        }
         [token, ..] if token.purpose == TokenPurpose::Session => {
             level >= FeatureLevel::GRANT_STATES
                 && *named == TokenSelector::Id(*id)

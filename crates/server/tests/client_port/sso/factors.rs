@@ -12,6 +12,7 @@ mod recent_logins;
 mod requirements;
 pub(super) mod restore;
 mod roles;
+mod source_users;
 mod step_up;
 
 use quorid_factors::{TestAuthenticator, TotpSeed};

@@ -4,7 +4,8 @@
 //! Adding a factor, or logging in with one, together with the receipt confirms the account's factors.
 
 use quorid_directory::{
-    LoginRequirement, ObjectId, ObjectView as _, Revision, StateView as _, has_confirmed_factor,
+    LoginRequirement, ObjectId, ObjectView as _, Operation, Principal, Revision, StateView as _,
+    TokenSelector, has_confirmed_factor,
 };
 use zeroize::Zeroizing;
 
@@ -12,7 +13,7 @@ use super::{
     Factors,
     sealed::{SecondFactorStep, SecondFactorStepState},
 };
-use crate::{PasswordResetLinkAccount, ServiceError, SsoApp};
+use crate::{Caller, PasswordResetLinkAccount, ServiceError, SsoApp};
 
 impl Factors<'_> {
     /// Whether a login with a factor of this person counts as `mfa` at this app. An operator who requires a factor for
@@ -32,7 +33,7 @@ impl Factors<'_> {
         Ok(has_confirmed_factor(&view.tokens_at(user, None)?))
     }
 
-    /// Returns the receipt for a link that has set the password at `revision`. There is none for a link that the account
+    /// Returns the receipt for a used link, valid with the password of `revision`. There is none for a link that the account
     /// made itself, or without single sign-on.
     #[must_use]
     pub fn link_receipt(
@@ -49,6 +50,24 @@ impl Factors<'_> {
             data: Zeroizing::default(),
         };
         self.seal_step(SecondFactorStep::LinkUsed, &state).ok()
+    }
+
+    /// Uses up a link without setting a password, and returns its receipt.
+    pub async fn redeem_link(
+        self,
+        caller: &Caller,
+        link: &PasswordResetLinkAccount,
+    ) -> Result<Option<String>, ServiceError> {
+        let principal = Principal::Token {
+            id: link.id,
+            account: link.account.id,
+        };
+        let tokens = TokenSelector::Id(link.id);
+        self.service
+            .propose_any(caller, principal, None, Operation::RevokeTokens { tokens })
+            .await?;
+        let version = link.account.password_version;
+        Ok(version.and_then(|version| self.link_receipt(link, version)))
     }
 
     /// Whether a receipt is recent, and for the current password of this person.

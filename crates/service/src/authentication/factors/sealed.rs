@@ -21,7 +21,7 @@ pub(super) enum SecondFactorStep {
     /// A newcomer makes a passkey at a password link. The data begins with the id of the link.
     FirstPasskey,
     TotpEnrolment,
-    /// The password was set by a link.
+    /// A password link was used.
     LinkUsed,
 }
 

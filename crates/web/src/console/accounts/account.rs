@@ -133,6 +133,12 @@ fn with_links(
             Url::SetPassword(account.id),
         );
     }
+    if allowed.confirmation_link {
+        page = page.link(
+            visit.language.text("desk-confirm-title"),
+            Url::SetPassword(account.id),
+        );
+    }
     if allowed.factors && has_second_factor(account) {
         page = page.link(
             visit.language.text("desk-reset-factors"),
@@ -206,6 +212,15 @@ pub(crate) async fn password_page(
     let Subject {
         object, allowed, ..
     } = Subject::read(visit, named).await?;
+    if allowed.confirmation_link {
+        let page = action_page(visit.language, "desk-confirm-title", &object);
+        let lead = visit.language.text("desk-confirm-lead");
+        return Ok(page.section(
+            PageSection::default()
+                .lead(lead)
+                .form(links::form(visit, &object)),
+        ));
+    }
     let page = action_page(visit.language, "desk-new-password", &object);
     if !allowed.password {
         return Ok(page.lead(visit.language.text("desk-no-password-right")));

@@ -1,5 +1,6 @@
 //! Password links: one-time links with which the owner of an account sets a new password without a login. A person
-//! who has no way to log in yet may choose a passkey or a provider instead.
+//! who has no way to log in yet may choose a passkey or a provider instead. If an LDAP source checks the password, the
+//! link only confirms MFA methods.
 //!
 //! Opening a password link does not use it up, because mail scanners open links too. Only sending the form does. If the
 //! response is lost, the form can be sent again: the link is invalid then, but the password in the form is the current
@@ -49,6 +50,13 @@ pub(crate) fn section(visit: &Visit, account: &DirectoryObject) -> PageSection {
     } else {
         "desk-link-lead-first"
     });
+    PageSection::new(visit.language.text("desk-link-title"))
+        .lead(lead)
+        .form(form(visit, account))
+}
+
+/// Creates the form that creates a link.
+pub(crate) fn form(visit: &Visit, account: &DirectoryObject) -> PageForm {
     let address = account.text(MAIL);
     let may_mail = visit.web.mail().is_some() && !address.is_empty();
     let ways = may_mail.then(|| HtmlFormField {
@@ -63,14 +71,20 @@ pub(crate) fn section(visit: &Visit, account: &DirectoryObject) -> PageSection {
         ]),
         ..HtmlFormField::new("way", visit.language.text("desk-link-delivery"), "")
     });
-    PageSection::new(visit.language.text("desk-link-title"))
-        .lead(lead)
-        .form(PageForm {
-            to: Url::PasswordLink(account.id).into(),
-            fields: ways.into_iter().collect(),
-            submit: visit.language.text("desk-link-create"),
-            ..PageForm::default()
-        })
+    PageForm {
+        to: Url::PasswordLink(account.id).into(),
+        fields: ways.into_iter().collect(),
+        submit: visit.language.text("desk-link-create"),
+        ..PageForm::default()
+    }
+}
+
+fn title(link: &NewTokenWithSecret) -> &'static str {
+    if link.only_confirms {
+        "desk-confirm-title"
+    } else {
+        "desk-link-title"
+    }
 }
 
 /// Creates a password link for an account, and shows the link once or sends it by mail.
@@ -95,10 +109,13 @@ pub(crate) async fn create(visit: &Visit, named: &ObjectSelector) -> Result<Repl
             visit.translated_time(expires),
         );
     }
-    let lead = visit
-        .language
-        .format("desk-link-give", &[("name", &shown.login_name)]);
-    let page = Page::translated(visit.language, "desk-link-title").lead(lead);
+    let lead = if created.value.only_confirms {
+        "desk-confirm-give"
+    } else {
+        "desk-link-give"
+    };
+    let lead = visit.language.format(lead, &[("name", &shown.login_name)]);
+    let page = Page::translated(visit.language, title(&created.value)).lead(lead);
     let to = path(named.kind(), shown.token.account);
     let page = page
         .section(section)
@@ -127,6 +144,7 @@ async fn send(
         recipient: account.as_ref().map(Recipient::new).unwrap_or_default(),
         code: created.text.clone(),
         expires: token.expires.unwrap_or(token.created.time),
+        only_confirms: created.only_confirms,
     };
     let sent = password_reset::post(&visit.web, mail, &link).await;
     Ok(sent.map(|()| {
@@ -134,7 +152,7 @@ async fn send(
             .language
             .format("desk-link-sent", &[("address", &link.recipient.address)]);
         let to = path(named.kind(), token.account);
-        let page = Page::translated(visit.language, "desk-link-title").with_success(&text);
+        let page = Page::translated(visit.language, title(created)).with_success(&text);
         page.link(visit.language.text("desk-back"), to)
     }))
 }
@@ -172,6 +190,8 @@ pub(crate) async fn follow(
         with_names: kind == WELCOME,
     };
     match &form {
+        None if link.holder.only_confirms => Ok(Reply::Page(link.confirmation_page())),
+        Some(_) if link.holder.only_confirms => link.confirm(&caller, headers).await,
         // Another site could otherwise have a visitor's account at the provider linked to the holder of its link.
         None if query.find(PROVIDER).is_some() && is_same_origin(headers, &parts.uri) => Ok(link
             .go_to_provider(&caller, headers, query.get(PROVIDER))
@@ -201,6 +221,41 @@ struct OpenLink<'a> {
 }
 
 impl OpenLink<'_> {
+    fn confirmation_page(&self) -> Page {
+        let language = self.language;
+        let section = PageSection::default()
+            .fact(
+                language.text("link-login-name"),
+                self.holder.account.login_name(),
+            )
+            .form(PageForm {
+                to: Url::NewPassword.into(),
+                hidden: vec![("code", self.code.to_owned())],
+                submit: language.text("login-continue"),
+                ..PageForm::default()
+            });
+        Page::translated(language, "factors-confirm")
+            .lead(language.text("link-confirm-lead"))
+            .section(section)
+    }
+
+    /// Exchanges the link for its receipt, and asks for the login at which the receipt counts.
+    async fn confirm(&self, caller: &Caller, headers: &HeaderMap) -> Result<Reply, ServiceError> {
+        let factors = self.web.service.factors();
+        let Some(receipt) = factors.redeem_link(caller, &self.holder).await? else {
+            return Ok(Reply::Page(invalid_link_page(self.language)));
+        };
+        let own_methods = Url::Factors.to_string();
+        let next = session::return_path(headers).unwrap_or(&own_methods);
+        let forms = LoginForms::of_console(self.web, self.language, next).again();
+        let page = forms.first_page(self.holder.account.login_name());
+        let cookies = [
+            session::receipt_cookie(&receipt),
+            session::return_cookie(None),
+        ];
+        Ok(Reply::Page(page).with_cookies(cookies))
+    }
+
     async fn set_password(
         &self,
         caller: Caller,

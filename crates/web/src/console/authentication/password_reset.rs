@@ -84,14 +84,18 @@ pub(crate) async fn post(
     let language = mail.language(&link.recipient.locale);
     let brand = mail.brand(&web.service);
     let site = [("site", brand.name.as_str())];
-    let email = Email::new(language, &language.format("reset-subject", &site))
+    let (subject, lead, button) = if link.only_confirms {
+        let lead = ["password-at-source", "link-confirm-lead"].map(|id| language.text(id));
+        ("reset-source-subject", lead.join(" "), "factors-confirm")
+    } else {
+        let lead = language.format("reset-email-lead", &site);
+        ("reset-subject", lead, "reset-email-button")
+    };
+    let email = Email::new(language, &language.format(subject, &site))
         .greet(&link.recipient.name)
-        .paragraph(&language.format("reset-email-lead", &site))
+        .paragraph(&lead)
         .fact(language.text("email-username"), &link.recipient.login_name)
-        .button(
-            language.text("reset-email-button"),
-            &web.mailed_link(&link.code),
-        )
+        .button(language.text(button), &web.mailed_link(&link.code))
         .expiry(link.expires, mail.time_left_ms(link.expires))
         .note(language.text("reset-email-note"));
     let sent = mail.send(&link.recipient.address, &brand, &email).await;

@@ -21,8 +21,8 @@ use crate::{
     support::with_login,
 };
 
-const MFA: (&str, &str) = ("acr_values", "mfa");
-const REFUSED: &str = "Gitea requires a confirmed MFA method";
+pub(super) const MFA: (&str, &str) = ("acr_values", "mfa");
+pub(super) const REFUSED: &str = "Gitea requires a confirmed MFA method";
 
 fn link_request(login_name: &str) -> CreatePasswordLinkRequest {
     CreatePasswordLinkRequest {
@@ -44,7 +44,7 @@ async fn acr(testbed: &SsoTestbed, browser: &mut SsoTestBrowser) -> Value {
     login_claims(testbed, &code).await[0].clone()
 }
 
-async fn assert_no_step_up(testbed: &SsoTestbed, browser: &mut SsoTestBrowser) {
+pub(super) async fn assert_no_step_up(testbed: &SsoTestbed, browser: &mut SsoTestBrowser) {
     assert_page(
         browser.open(&testbed.gitea.authorization(&[MFA])).await,
         403,
