@@ -6,6 +6,7 @@
 //!
 //! **Invariant:** referrals are never followed, and any other incomplete result is an error.
 
+mod aliases;
 mod client;
 pub mod connection;
 pub mod filter;

@@ -9,6 +9,7 @@ use quorid_formats::{
 
 use super::{
     Client,
+    aliases::Aliases,
     client::{columns, explain, query},
     groups::Groups,
     report::RunReport,
@@ -67,7 +68,9 @@ impl Client {
         let columns = columns(ldap, &import.schema).map_err(Error::invalid)?;
         let converter = LdifImportConverter::new(columns, Box::<ImportBlocksInMemory>::default());
         let mut server = self.connect(ldap, secret).await?;
-        let entries = query(ldap)?.read(&mut server, converter).await?;
+        let mut query = query(ldap)?;
+        query.aliases = Aliases::read(&mut server, import).await?;
+        let entries = query.read(&mut server, converter).await?;
         drop(server);
         for referral in &entries.referrals {
             report.note(format!("warning: {referral}"));

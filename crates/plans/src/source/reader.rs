@@ -9,7 +9,7 @@ use quorid_formats::{
     ldap::RootDse,
 };
 
-use super::{connection::LdapConnection, filter};
+use super::{aliases::Aliases, connection::LdapConnection, filter};
 use crate::{Error, Result};
 
 /// The default filter for users.
@@ -34,6 +34,8 @@ pub struct Query {
     pub base: Option<String>,
     pub(super) users: LdapFilter,
     groups: LdapFilter,
+    /// Only a live source sets these.
+    pub(super) aliases: Aliases,
 }
 
 /// What a server holds.
@@ -53,6 +55,7 @@ impl Query {
             base,
             users: parse_filter(users)?,
             groups: parse_filter(groups)?,
+            aliases: Aliases::default(),
         })
     }
 
@@ -69,7 +72,8 @@ impl Query {
         let mut count = 0;
         let mut urls = BTreeSet::new();
         for filter in [self.users, self.groups] {
-            let take = |entry| {
+            let take = |mut entry| {
+                self.aliases.add_to(&mut entry);
                 count += 1;
                 let position = FilePosition {
                     line: count,
