@@ -614,6 +614,19 @@ fn sources(facts: &Facts) -> Finding {
         let summary = summaries.collect::<Vec<_>>().join("; ");
         return problem(Status::Warning, summary, fix(first));
     }
+    let rejections = facts.sources.iter().filter_map(|source| {
+        let rejected = source.last_run.as_ref()?.rejected;
+        (rejected > 0).then_some((source, rejected))
+    });
+    if let Some((first, _)) = rejections.clone().next() {
+        let summaries = rejections.map(|(source, rejected)| {
+            let name = &source.settings.name;
+            let entries = if rejected == 1 { "entry" } else { "entries" };
+            format!("the last sync of {name} rejected {rejected} {entries}")
+        });
+        let summary = summaries.collect::<Vec<_>>().join("; ");
+        return problem(Status::Warning, summary, fix(first));
+    }
     Ok("no source is overdue or failing".to_owned())
 }
 
