@@ -8,6 +8,7 @@ use crate::{
     engine::{
         event::StateChangeEvent,
         execute::{ExecutionError, OperationExecution, RuleResult, reject},
+        level::FeatureLevel,
         rejection::Rejection,
         view::StateView,
     },
@@ -76,6 +77,8 @@ pub struct LdapSource {
     pub group_filter: String,
     /// Additional attributes to read, as `LDAP_ATTRIBUTE=FIELD`.
     pub mappings: Vec<String>,
+    /// LDAP attributes that are not read.
+    pub ignored: Vec<String>,
     /// Whether a login stores a hash of the password, for use after the source is removed.
     pub stores_passwords: bool,
 }
@@ -254,6 +257,16 @@ impl SourceStep {
             | Self::Request { name, .. }
             | Self::Record { name, .. } => name,
         }
+    }
+
+    pub(crate) fn level(&self) -> FeatureLevel {
+        if let Self::Set(settings) = self
+            && let Some(ldap) = &settings.ldap
+            && !ldap.ignored.is_empty()
+        {
+            return FeatureLevel::SAFE_DEFAULTS;
+        }
+        FeatureLevel::SOURCES
     }
 }
 

@@ -66,6 +66,8 @@ pub struct ParsedAccount {
     pub cleared: Vec<String>,
     /// Names of attributes whose JSON value is `null`. Only a sync removes them.
     pub nulls: Vec<String>,
+    /// Names of attributes that the line has, but that a later request sets.
+    pub deferred: Vec<String>,
     /// Names of groups that get the account as a member.
     pub groups: Vec<String>,
     /// For each invalid value that the account is imported without, a message that names it.
@@ -315,9 +317,10 @@ impl ParsedAccount {
         self.password.as_deref().is_some_and(is_bare_digest)
     }
 
-    /// Drops the clear-text password, so that an existing account keeps its own.
+    /// Drops the password or its hash, so that an existing account keeps its own.
     pub fn drop_password(&mut self) {
         self.password = None;
+        self.password_hash = None;
         self.invalid_attributes.push("password".to_owned());
     }
 

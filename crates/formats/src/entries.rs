@@ -4,6 +4,7 @@ mod account;
 mod active_directory;
 mod compressed_lines;
 mod dn_index;
+mod identities;
 mod names;
 mod tracking;
 
@@ -24,7 +25,10 @@ use active_directory::PrimaryGroups;
 use compressed_lines::CompressedImportLines;
 pub use compressed_lines::{ImportBlockStorage, ImportBlocksInMemory};
 use dn_index::{LdifDnIndex, NameDigest, ObjectNamedByDn, digest};
+use identities::Identities;
+pub use identities::Namesakes;
 use names::{AttributeMapping, ImportTarget};
+pub use tracking::ID_ATTRIBUTES;
 use tracking::Maintained;
 
 /// LDAP object classes of groups, in lower case.
@@ -62,6 +66,8 @@ pub struct LdifImportConverter<'s> {
     accounts: CompressedImportLines,
     groups: Vec<LdifGroup>,
     dns: LdifDnIndex,
+    identities: Identities,
+    namesakes: Namesakes,
     /// For each account with a POSIX number (`uidNumber`), the key that its private group would have.
     private_groups: HashSet<NameDigest>,
     /// Primary groups of the accounts of the LDIF file, except private groups of their own.
@@ -107,6 +113,8 @@ pub struct LdifRemainder {
     pub groups: Vec<LdifGroup>,
     /// Primary groups of accounts that the LDIF file has no entry for. The directory may have them.
     pub primary_groups: Vec<PrimaryGroupMembership>,
+    /// The entries of a server that share a name.
+    pub namesakes: Namesakes,
     /// Numbers of ignored LDIF entries and values.
     pub passed_over: IgnoredLdifItemCounts,
     /// Whether the import deletes the users without an entry, and removes the members that a
@@ -122,7 +130,7 @@ pub struct PrimaryGroupMembership {
     pub position: FilePosition,
     /// POSIX number of the group.
     pub number: String,
-    /// Login name of the account.
+    /// Username of the account, or its [handle](Namesakes::handle).
     pub login_name: String,
 }
 
@@ -196,6 +204,8 @@ pub struct LdifGroup {
     pub members: Vec<String>,
     /// The immutable ID of an LDAP entry; empty without one.
     pub key: String,
+    /// The `sAMAccountName`, which is unique in a domain, unlike the `cn`; empty without one.
+    pub other_name: String,
 }
 
 /// Key of the private group of an account: a group with the account's name and POSIX number.
@@ -327,6 +337,8 @@ impl<'s> LdifImportConverter<'s> {
             accounts: CompressedImportLines::new(storage),
             groups: Vec::new(),
             dns: LdifDnIndex::default(),
+            identities: Identities::default(),
+            namesakes: Namesakes::default(),
             private_groups: HashSet::new(),
             first_groups: Vec::new(),
             windows_groups: PrimaryGroups::default(),
@@ -356,6 +368,9 @@ impl<'s> LdifImportConverter<'s> {
             Err(why) => return self.account(position, Err(InvalidImportLine::invalid("", why))),
         };
         let said = ParsedLdifEntry::by(&entry);
+        if !self.is_new(&said) {
+            return;
+        }
         if self.is_false_user(&said) {
             self.passed_over.entries += 1;
             return;
@@ -415,7 +430,7 @@ impl<'s> LdifImportConverter<'s> {
         if self.names.origin != Origin::File && self.dns.resolve(said.dn).as_ref() == Some(&named) {
             return;
         }
-        if let Err(why) = self.dns.claim(said.dn, named) {
+        if let Err(why) = self.claim(position.line, said, named) {
             let name = format!("group:{name}");
             return self.account(position, Err(InvalidImportLine::invalid(&name, why)));
         }
@@ -448,6 +463,7 @@ impl<'s> LdifImportConverter<'s> {
             line,
             members,
             key: tracking::id(said).unwrap_or_default(),
+            other_name: said.texts("samaccountname").take(1).collect(),
         });
     }
 
@@ -499,6 +515,7 @@ impl<'s> LdifImportConverter<'s> {
             others: LdifRemainder {
                 groups: self.groups,
                 primary_groups: self.first_groups,
+                namesakes: self.namesakes,
                 passed_over: self.passed_over,
                 deletes_others: false,
                 warning: None,
@@ -508,6 +525,12 @@ impl<'s> LdifImportConverter<'s> {
 
     fn resolve_members(&mut self) {
         for group in &mut self.groups {
+            // A `memberUid` means every entry with that username.
+            let usernames = group.line.members.iter();
+            let namesakes: Vec<_> = usernames
+                .flat_map(|name| self.namesakes.users(name))
+                .collect();
+            group.line.members.extend(namesakes.into_iter().cloned());
             let members = std::mem::take(&mut group.members);
             for member in members {
                 match self.dns.resolve(&member) {
@@ -547,18 +570,19 @@ impl<'s> LdifImportConverter<'s> {
         for _ in self.groups.len()..before {
             self.passed_over.value("private groups of accounts");
         }
-        let numbered = self.groups.iter().enumerate();
-        let numbered = numbered.filter_map(|(index, group)| Some((number(group)?, index)));
-        let numbered: HashMap<_, _> = numbered.collect();
-        self.first_groups.retain(|membership| {
-            let index = numbered.get(&membership.number);
-            if let Some(index) = index {
-                self.groups[*index]
-                    .line
-                    .members
-                    .push(membership.login_name.clone());
+        let mut numbered = HashMap::<_, Vec<_>>::new();
+        for (index, group) in self.groups.iter().enumerate() {
+            if let Some(number) = number(group) {
+                numbered.entry(number).or_default().push(index);
             }
-            index.is_none()
+        }
+        self.first_groups.retain(|membership| {
+            let indexes = numbered.get(&membership.number);
+            for &index in indexes.into_iter().flatten() {
+                let members = &mut self.groups[index].line.members;
+                members.push(membership.login_name.clone());
+            }
+            indexes.is_none()
         });
     }
 

@@ -201,6 +201,7 @@ impl Frontend {
             user_filter: wanted.user_filter,
             group_filter: wanted.group_filter,
             mappings: wanted.mappings,
+            ignored: wanted.ignored,
             stores_passwords: wanted.store_passwords,
         };
         let schema = self.service.objects().schema();
@@ -253,6 +254,7 @@ fn ldap_message(source: LdapSource) -> proto::LdapSourceSettings {
         user_filter: source.user_filter,
         group_filter: source.group_filter,
         mappings: source.mappings,
+        ignored: source.ignored,
         store_passwords: source.stores_passwords,
     }
 }

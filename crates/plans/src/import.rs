@@ -11,6 +11,7 @@ mod ledger;
 mod memberships;
 mod pace;
 mod references;
+mod refusal;
 pub mod report;
 pub mod sync;
 mod turns;
@@ -113,9 +114,7 @@ impl Import {
             importer.leave_out_namesakes(&mut others.groups);
             report.begin_groups();
             report.pass_over(others.passed_over);
-            groups.remove = others.deletes_others;
             groups.import(others.groups, report).await?;
-            groups.remove = false;
         }
         let rejected = take(&mut memberships.rejected);
         memberships.import(&groups, report).await?;

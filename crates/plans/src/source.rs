@@ -10,9 +10,9 @@ mod aliases;
 mod client;
 pub mod connection;
 pub mod filter;
-mod groups;
 mod live;
 pub mod reader;
+mod replicas;
 mod report;
 
 pub use self::client::Client;

@@ -41,6 +41,8 @@ pub struct SourceSpec {
     pub group_filter: Option<String>,
     /// Additional attributes to read, as `LDAP_ATTRIBUTE=FIELD`.
     pub mappings: Option<Vec<String>>,
+    /// LDAP attributes that are not read.
+    pub ignored: Option<Vec<String>>,
     /// Whether a login stores a hash of the password, for use after the source is removed.
     pub store_passwords: Option<bool>,
     /// Interval between syncs, such as 1h. The default is 15m for LDAP, and 1d for a file.
@@ -101,6 +103,7 @@ impl SourceSpec {
             user_filter: self.user_filter.clone().unwrap_or(kept.user_filter),
             group_filter: self.group_filter.clone().unwrap_or(kept.group_filter),
             mappings: self.mappings.clone().unwrap_or(kept.mappings),
+            ignored: self.ignored.clone().unwrap_or(kept.ignored),
             store_passwords: self.store_passwords.unwrap_or(kept.store_passwords),
         };
         if self.secret.is_some() && ldap.bind_dn.is_empty() {
@@ -147,6 +150,7 @@ impl From<SourceSettings> for SourceSpec {
             user_filter: non_default(ldap.user_filter),
             group_filter: non_default(ldap.group_filter),
             mappings: non_default(ldap.mappings),
+            ignored: non_default(ldap.ignored),
             store_passwords: non_default(ldap.store_passwords),
             every: non_default(settings.every_minutes).map(format_interval),
             paused: non_default(settings.paused),

@@ -56,6 +56,7 @@ stored_struct! {
 stored_struct! {
     LdapSource as LdapSource {
         urls, ca, without_tls, bind_dn, secret, base, user_filter, group_filter, mappings, stores_passwords,
+        ignored,
     }
 }
 stored_struct! {

@@ -39,8 +39,9 @@ Users are copied with their password hashes, if the --bind user can read them. G
 Attributes are mapped in the same way as in an LDIF import with `quorid import`.
 
 You can repeat the migration until you switch to Quorid. Users are matched by the immutable ID of their LDAP entry
-(objectGUID, nsUniqueId or entryUUID), even after a rename. Users who are gone from the LDAP server are disabled.
-Nothing is deleted without --delete, and no password is replaced without --replace-passwords.
+(objectGUID, nsUniqueId or entryUUID), even after a rename. Users who are gone from the LDAP server are disabled,
+and the values and memberships that it no longer has are removed.
+No user is deleted without --delete, and no password is replaced without --replace-passwords.
 If entries are rejected, the rest is still imported and the exit code is 7.";
 
 #[derive(Debug, Subcommand)]
@@ -99,8 +100,9 @@ pub(crate) struct LdapMigrationArgs {
     /// are not in the corresponding LDAP group
     #[arg(long)]
     delete: bool,
-    /// Allow up to this many users to be disabled as missing, or to regain a role. Required if more
-    /// than two users and more than 10% of users are missing, or if anyone would regain a role
+    /// Allow up to this many users to be disabled as missing, leave a group or regain a role.
+    /// Required if that affects more than two users and more than 10% of users, or if anyone would
+    /// regain a role
     #[arg(long, value_name = "NUMBER")]
     approve: Option<usize>,
     /// Disable or delete missing users even if the LDAP server returns referrals to other servers,
@@ -112,7 +114,8 @@ pub(crate) struct LdapMigrationArgs {
     #[arg(long, value_name = "NAME", default_value = "ldap", value_parser = source_name)]
     source: String,
     /// After the first run, allow LDAP entries to take over existing accounts that have
-    /// credentials. Also allows an account to be both renamed and enabled in one run
+    /// credentials. Also allows an account to be both renamed and enabled in one run, and users to
+    /// swap usernames
     #[arg(long)]
     adopt: bool,
 }

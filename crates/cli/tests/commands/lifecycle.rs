@@ -200,16 +200,16 @@ async fn a_damaged_file_is_not_synchronised() {
         (whole.replace("lisbon", ""), "--approve 5"),
         (whole.replace("p4,P", "p4,P,Q"), "line 6"),
         (whole.replace("e4", "e3"), "has the same user"),
-        (whole.replace("e4", "e9"), "different employee number"),
+        (format!("{whole}p4,P,e9,,\n"), "different employee number"),
         (format!("{whole}kim,Kim,,,\n"), "managed by keycloak:office"),
         (whole.replace("e4,Sales,lisbon", "e4"), "3 of 5 fields"),
-        (whole.replace("p4,P,e4", "a b!,P,e7"), "line 6"),
+        (whole.replace("p4,P,e4", ",P,"), "line 6"),
         (
             format!("{whole}n1,N,e7,,\nn2,N,e7,,\n"),
             "the same employee number",
         ),
         (
-            format!("{}sam,S,e7,,\n", whole.replace("p4", "sam")),
+            format!("{whole}sam,S,e7,,\nsam,T,e8,,\n"),
             "the same username",
         ),
         (with_column(&whole, "expires", "2020-01-01"), "--approve 5"),
@@ -388,8 +388,8 @@ async fn terminations_apply_despite_bad_rows_and_rehires_are_listed() {
     run(&sync_command(&directory, &file(&[ana, ben, cy, boss])));
     run("group create admins --set role=operator --member boss");
 
-    // A new hire has no username yet, so the missing ben stays.
-    let (code, said) = sync(&file(&[ana_left, cy, boss, ",N,5,true,"]));
+    // A row with neither a username nor a number could be that of the missing ben.
+    let (code, said) = sync(&file(&[ana_left, cy, boss, ",N,,true,"]));
     assert_eq!(code, Some(2), "{said}");
     assert_eq!(["ana", "ben"].map(is_disabled), [true, false]);
 

@@ -55,6 +55,7 @@ mod ssh_keys;
 mod sso;
 mod standard_names;
 mod surface;
+mod syncs;
 mod timed_members;
 mod tokens;
 mod unread;

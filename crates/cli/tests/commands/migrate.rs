@@ -100,14 +100,18 @@ async fn a_repeated_migration_copies_later_changes() {
     from.succeed(&["modify", "ana", "--real-name", "Ana Okri"]);
     from.succeed(&["group", "remove", "staff", "ana"]);
     from.succeed(&["delete", "ben"]);
-    assert_eq!(migration.counts(&[]), ([0, 1, 1, 0], [0, 0, 2]));
+    to.succeed(&["group", "add", "dev", "ana"]);
+    assert_eq!(migration.counts(&[]), ([0, 1, 1, 0], [0, 2, 0]));
     assert_eq!(to.lookup("ana")["real_name"], "Ana Okri");
-    assert_eq!(to.lookup("ana")["groups"], json!(["staff"]));
+    assert_eq!(to.groups_of("ben"), [""; 0]);
+    let members = to.succeed(&["group", "members", "staff"]);
+    assert!(!members.contains("ana"), "{members}");
+    assert_eq!(to.groups_of("ana"), ["dev", "staff"], "added in Quorid");
 
     for options in [&["--delete", "--dry-run"][..], &["--delete"]] {
         assert_eq!(
             migration.counts(options),
-            ([0, 0, 2, 2], [0, 2, 0]),
+            ([0, 0, 2, 2], [0, 1, 1]),
             "{options:?}"
         );
     }

@@ -287,7 +287,7 @@ impl Operation {
             Operation::DefineAttribute { definition: _ } => FeatureLevel::SITE_ATTRIBUTES,
             Operation::Invitations(_) => FeatureLevel::INVITATIONS,
             Operation::Delegation(_) => FeatureLevel::DELEGATION,
-            Operation::Source(_) => FeatureLevel::SOURCES,
+            Operation::Source(step) => step.level(),
             Operation::ChangeSourceMembers(_) => FeatureLevel::ORIGINS,
             Operation::AddTimedMembers(_) | Operation::Join(_) | Operation::PassDeadline => {
                 FeatureLevel::DEADLINES

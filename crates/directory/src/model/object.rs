@@ -637,8 +637,10 @@ pub(crate) fn time_value(time: Time) -> AttributeValue {
     AttributeValue::Text(humantime::format_rfc3339_seconds(at).to_string())
 }
 
+/// Whether an account or a group with this name can have a POSIX number.
+///
 /// The rule for the first character excludes `.` and `..`, whose default home directories would be `/home` and `/`.
-fn is_posix_name(name: &str, level: FeatureLevel) -> bool {
+pub fn is_posix_name(name: &str, level: FeatureLevel) -> bool {
     let marks = if level >= FeatureLevel::POSIX_DOTS {
         "_-."
     } else {

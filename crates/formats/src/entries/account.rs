@@ -6,14 +6,17 @@ use quorid_directory::{LOGIN_NAME, ObjectKind, Time};
 use quorid_passwords::{has_hash_scheme, is_hash};
 
 use super::{
-    LdifImportConverter, ObjectNamedByDn, ParsedLdifEntry, PrimaryGroupMembership,
-    active_directory::hides_status,
+    LdifImportConverter, ObjectNamedByDn, Origin, ParsedLdifEntry, PrimaryGroupMembership,
+    active_directory::{hides_expiry, hides_status},
     further,
     names::{self, ImportTarget, POSIX_NUMBER},
     private_group_key, tracking,
 };
 use crate::{
-    FilePosition, account::ParsedAccount, columns::AccountField, ldap::LOCKED_FOR_GOOD,
+    FilePosition,
+    account::{ParsedAccount, left_out},
+    columns::AccountField,
+    ldap::LOCKED_FOR_GOOD,
     lines::InvalidImportLine,
 };
 
@@ -89,13 +92,17 @@ impl<'s> LdifImportConverter<'s> {
                 read access, or add --ignore userAccountControl";
             return Err(InvalidImportLine::invalid(&line.login_name, why));
         }
-        let claimed = self
-            .dns
-            .claim(said.dn, ObjectNamedByDn::Account(line.login_name.clone()));
-        claimed.map_err(|why| InvalidImportLine::invalid(&line.login_name, why))?;
-        self.remember_numbers(position, &line, first_group);
+        if self.names.reads_windows_attribute("accountexpires") && hides_expiry(said) {
+            let why = "its accountExpires is not readable, so the account may have expired; use port \
+                636 or 389 of a domain controller instead of the global catalog";
+            return Err(InvalidImportLine::invalid(&line.login_name, why));
+        }
+        let named = ObjectNamedByDn::Account(line.login_name.clone());
+        let claimed = self.claim(position.line, said, named);
+        let handle = claimed.map_err(|why| InvalidImportLine::invalid(&line.login_name, why))?;
+        self.remember_numbers(position, &line, &handle, first_group);
         if self.names.reads_windows_attribute("primarygroupid") {
-            self.windows_groups.add_user(said, &line.login_name);
+            self.windows_groups.add_user(said, &handle);
         }
         if let Some(maintained) = &mut self.maintained {
             maintained.add(self.names.schema, &line);
@@ -125,7 +132,17 @@ impl<'s> LdifImportConverter<'s> {
                 self.passed_over.value("Windows home folders");
             }
             ImportTarget::Fields(fields) => {
-                let texts = texts()?;
+                let texts = match texts() {
+                    Err(_)
+                        if self.names.origin != Origin::File && fields.iter().all(is_optional) =>
+                    {
+                        let message = left_out(name, "?", "it is not valid UTF-8");
+                        reading.line.left_out.push(message);
+                        let texts = values.iter().map(|value| str::from_utf8(value));
+                        texts.flatten().collect()
+                    }
+                    texts => texts?,
+                };
                 reading.has_own_lock |=
                     LOCKS.contains(&name) && texts.iter().any(|it| !it.is_empty());
                 for field in fields {
@@ -166,6 +183,7 @@ impl<'s> LdifImportConverter<'s> {
         &mut self,
         position: FilePosition,
         line: &ParsedAccount,
+        handle: &str,
         first_group: Option<String>,
     ) {
         let name = &line.login_name;
@@ -179,10 +197,18 @@ impl<'s> LdifImportConverter<'s> {
             self.first_groups.push(PrimaryGroupMembership {
                 position,
                 number: group,
-                login_name: name.clone(),
+                login_name: handle.to_owned(),
             });
         }
     }
+}
+
+/// Whether a user can be synced without this field: it neither names nor locks the account.
+fn is_optional(field: &AccountField<'_>) -> bool {
+    let AccountField::Attribute(row) = field else {
+        return false;
+    };
+    row.number != LOGIN_NAME && !LOCKS.contains(&row.name.replace('_', "-").as_str())
 }
 
 impl<'s> AccountBuilder<'s> {

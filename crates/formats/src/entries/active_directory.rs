@@ -57,6 +57,14 @@ pub(super) fn hides_status(entry: &ParsedLdifEntry<'_>) -> bool {
     entry.has_class(&["user"]) && entry.first("useraccountcontrol").is_none()
 }
 
+/// Whether a user's entry is a partial copy, which has the replication metadata but not the expiry
+/// date. The global catalog returns such entries.
+pub(super) fn hides_expiry(entry: &ParsedLdifEntry<'_>) -> bool {
+    entry.has_class(&["user"])
+        && entry.first("usnchanged").is_some()
+        && entry.first("accountexpires").is_none()
+}
+
 /// Memberships that only `primaryGroupID` records: the group's `member` does not list them.
 #[derive(Default)]
 pub(super) struct PrimaryGroups {

@@ -182,6 +182,7 @@ impl From<EncodedAccount> for ParsedAccount {
             invalid_attributes: it.invalid_attributes,
             invalid_date: None,
             nulls: Vec::new(),
+            deferred: Vec::new(),
             attributes: attributes
                 .map(|(name, values)| Attribute { name, values })
                 .collect(),
@@ -214,6 +215,7 @@ mod tests {
             invalid_attributes: vec![text("invalid")],
             invalid_date: None,
             nulls: Vec::new(),
+            deferred: Vec::new(),
             login_name: text("login"),
             real_name: Some(text("real")),
             service: Some(number.is_multiple_of(2)),

@@ -67,6 +67,15 @@ impl LdifDnIndex {
         Ok(())
     }
 
+    /// Makes a DN refer to an object, unless it is the DN of another entry.
+    pub(super) fn link(&mut self, dn: &str, named: ObjectNamedByDn) {
+        let normal = compared(dn);
+        let owner = named_by_uid(dn).and_then(|usual| self.dn_of(&usual));
+        if owner.is_none_or(|owner| compared(&owner) != normal) {
+            self.by_dn.entry(digest(&normal)).or_insert(named);
+        }
+    }
+
     /// Returns the account or group to which a DN in an LDIF file refers. The DN of an account can contain the login
     /// name, so the account need not be in the file.
     pub(super) fn resolve(&self, dn: &str) -> Option<ObjectNamedByDn> {

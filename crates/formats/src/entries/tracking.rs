@@ -12,10 +12,10 @@ use crate::account::ParsedAccount;
 
 /// Attributes with an entry's immutable id, in lower case. 389 Directory Server can add
 /// `entryUUID` to existing entries later, so its `nsUniqueId` comes first.
-const ID_ATTRIBUTES: [&str; 3] = ["objectguid", "nsuniqueid", "entryuuid"];
+pub const ID_ATTRIBUTES: [&str; 3] = ["objectguid", "nsuniqueid", "entryuuid"];
 
-/// The attributes that an LDAP server maintains: those that any of its users has. A server that
-/// has no departments at all must not remove the ones that were entered in Quorid.
+/// The attributes that an LDAP server maintains: those that any of its users has. They stand in for
+/// `source_attributes` in an account that does not have it yet.
 #[derive(Default)]
 pub(super) struct Maintained(BTreeSet<String>);
 

@@ -339,11 +339,10 @@ fn real_name(account: &mut ParsedAccount) -> String {
 
 impl Person {
     /// Keeps the login name that the account has here, because another account has the new one.
-    pub fn keep_name(&mut self, login_name: &str) {
+    pub fn keep_name(&mut self, login_name: &str, why: &str) {
         let new = std::mem::replace(&mut self.account.login_name, login_name.to_owned());
-        self.account.left_out.push(format!(
-            "the new username `{new}` was left out: another account has it"
-        ));
+        let message = format!("the new username `{new}` was left out: {why}");
+        self.account.left_out.push(message);
     }
 
     /// The mail address, if the account gets one.
@@ -358,11 +357,10 @@ impl Person {
     }
 
     /// Leaves out the mail address, because another account has it.
-    pub fn lose_mail(&mut self) {
+    pub fn lose_mail(&mut self, why: &str) {
         self.account.attributes.retain(|it| it.name != "mail");
-        self.account
-            .left_out
-            .push("the email address was left out: another account has it".to_owned());
+        let message = format!("the email address was left out: {why}");
+        self.account.left_out.push(message);
     }
 
     /// Value of `migrated_state`: short digests of the names and attributes, of `enabled`, of the password, and of the

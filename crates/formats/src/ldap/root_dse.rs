@@ -18,11 +18,14 @@ pub struct RootDse {
     pub bases: Vec<String>,
     /// Whether the server is a domain controller of Windows or Samba.
     pub is_active_directory: bool,
+    /// The name of a domain controller. It tells apart the replicas behind one URL.
+    pub host: Option<String>,
 }
 
 impl RootDse {
     /// Attributes to request.
-    pub const ATTRIBUTES: [&str; 3] = [
+    pub const ATTRIBUTES: [&str; 4] = [
+        "dnsHostName",
         "namingContexts",
         "defaultNamingContext",
         "supportedCapabilities",
@@ -51,6 +54,7 @@ impl RootDse {
         Self {
             bases,
             is_active_directory,
+            host: values("dnsHostName").pop(),
         }
     }
 

@@ -21,8 +21,10 @@ use crate::{
 };
 
 /// Attributes that other parts of a file or other programs set, by their usual names.
-const FOREIGN: [&str; 21] = [
+const FOREIGN: [&str; 23] = [
     "source_id",
+    "source_attributes",
+    "source_revocations",
     "migrated_values",
     "tried_redirect_uri",
     "tried_logout_uri",

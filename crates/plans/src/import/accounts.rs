@@ -1,6 +1,7 @@
 //! Imports single lines: creates the account of a line, updates it, or finds it unchanged.
 
 mod mfa;
+mod partial;
 
 use std::{
     collections::HashSet,
@@ -59,6 +60,8 @@ pub(super) struct AccountImporter {
     pub(super) closed_rules: PrivilegedRules,
     /// The rules of a sync, whose lines have an id exactly if their account exists.
     pub(super) writer: Option<Writer>,
+    /// The unique attributes from which a sync first removes a value, each with the account's id.
+    pub(super) released: HashSet<(String, String)>,
     /// The group for users whose MFA methods could not be imported.
     pub(super) mfa_group: MfaGroup,
     /// Values of references whose accounts are known to exist.
@@ -81,6 +84,7 @@ impl AccountImporter {
             rejects_denied: import.rejects_denied,
             closed_rules: PrivilegedRules::default(),
             writer: None,
+            released: HashSet::new(),
             mfa_group: MfaGroup::Shared(tokio::sync::Mutex::default()),
             existing: Mutex::default(),
             namesakes: Mutex::default(),
@@ -99,19 +103,8 @@ impl AccountImporter {
     pub(super) async fn import(&self, mut line: ParsedAccount) -> LineOutcome {
         match self.import_account(&mut line).await {
             Ok((object, references)) => LineOutcome::Done(object, Box::new(line), references),
-            Err(failure) => {
-                if self.writer.is_some() && !self.has_name(&line).await {
-                    self.add_namesake(&line.login_name);
-                }
-                self.failed(line.login_name, failure)
-            }
+            Err(failure) => self.failed(line.login_name, failure),
         }
-    }
-
-    /// Whether the account of a sync's line is known to have the line's username.
-    async fn has_name(&self, line: &ParsedAccount) -> bool {
-        let found = self.find(line).await;
-        matches!(found, Ok(Some(account)) if account.login_name == normal_name(&line.login_name))
     }
 
     async fn import_account(&self, line: &mut ParsedAccount) -> Result<(Imported, Vec<Attribute>)> {
@@ -121,7 +114,13 @@ impl AccountImporter {
             &line.attributes,
         ));
         let mut references = self.take_unknown_references(line).await?;
-        let (effect, fields, account) = self.write_with_mfa(line).await?;
+        let (mut effect, mut fields, account) = self.write_with_mfa(line).await?;
+        if let Some(writer) = &self.writer {
+            fields.retain(|field| !writer.is_bookkeeping(field));
+            if fields.is_empty() {
+                effect = Effect::Unchanged;
+            }
+        }
         if effect == Effect::Unchanged {
             // An import that was interrupted has created the account, but not set its references.
             let missing = line
@@ -163,6 +162,12 @@ impl AccountImporter {
         } else {
             match self.write_whole(line).await {
                 Err(error) if error.is_rejection(&Reason::WeakPassword) => error.message,
+                Err(error)
+                    if error.is_rejection(&Reason::InvalidPasswordHash)
+                        && self.writer.is_some() =>
+                {
+                    error.message
+                }
                 result => return result,
             }
         };
@@ -185,8 +190,10 @@ impl AccountImporter {
         Ok((effect, fields, account))
     }
 
-    async fn write_whole(&self, line: &ParsedAccount) -> Result<AccountImportResult> {
-        if self.update {
+    async fn write_whole(&self, line: &mut ParsedAccount) -> Result<AccountImportResult> {
+        if let Some(writer) = &self.writer {
+            self.update_partially(writer, line).await
+        } else if self.update {
             self.update(line).await
         } else {
             self.create(line).await
@@ -213,6 +220,8 @@ impl AccountImporter {
         }
         line.attributes
             .retain(|attribute| !unknown.contains(attribute));
+        line.deferred
+            .extend(unknown.iter().map(|attribute| attribute.name.clone()));
         Ok(unknown)
     }
 
@@ -246,7 +255,12 @@ impl AccountImporter {
 
     /// Creates the account of a line, together with its second factors and links.
     async fn send_new(&self, line: &ParsedAccount) -> Result<Account, ApiError> {
-        let new = new_account(line);
+        let mut new = new_account(line);
+        let ownership = self
+            .writer
+            .as_ref()
+            .and_then(|writer| writer.first_ownership(line));
+        new.attributes.extend(ownership);
         match &line.credentials {
             Some(it) => {
                 self.paced(
@@ -449,11 +463,6 @@ impl AccountImporter {
         );
         self.namesakes.lock().insert(name);
         Err(Error::new(ErrorKind::Refused(Reason::LoginNameTaken), why))
-    }
-
-    /// Keeps the account with this name out of the source's groups.
-    pub(super) fn add_namesake(&self, name: &str) {
-        self.namesakes.lock().insert(normal_name(name));
     }
 
     /// Marks the members as unknown whose names belong to other accounts.

@@ -6,7 +6,9 @@ use quorid_api::{
     Account, AccountName, Attribute, AttributeEdit, Password, PasswordChange, UpdateAccount,
     proto::ReferencedAccount,
 };
-use quorid_directory::{AttributeSyntax, DISABLED, HOLDS, SECOND_FACTORS, Schema, is_true};
+use quorid_directory::{
+    AttributeSyntax, DISABLED, HOLDS, SECOND_FACTORS, Schema, SchemaAttribute, is_true,
+};
 use quorid_formats::{
     SERVICE,
     account::{POSIX_NUMBER_NAME, ParsedAccount},
@@ -28,8 +30,19 @@ impl AccountDiff {
     /// they are. So does an existing password, because it cannot be compared and its owner may have chosen it since.
     /// A person who has chosen a passkey instead gets none. With `replaces_password`, the line sets it.
     pub(super) fn of(schema: &Schema, account: &Account, line: &ParsedAccount) -> Self {
+        Self::clearing(schema, account, line, &line.cleared)
+    }
+
+    /// Like [`of`](Self::of), but removes these attributes instead of those that the line names.
+    pub(super) fn clearing(
+        schema: &Schema,
+        account: &Account,
+        line: &ParsedAccount,
+        cleared: &[String],
+    ) -> Self {
         let edits = line.attributes.iter();
-        let edits = edits.filter(|asked| !has(schema, account, asked));
+        let edits = edits
+            .filter(|asked| !is_stored(schema, &account.attributes, &account.referenced, asked));
         let edits = edits
             .map(|attribute| AttributeEdit::replace(&attribute.name, attribute.values.clone()));
         let assigns = line.assign_posix_number && !has_posix_number(account);
@@ -40,8 +53,7 @@ impl AccountDiff {
                 .iter()
                 .any(|attribute| attribute.name == **name)
         };
-        let cleared = line
-            .cleared
+        let removals = cleared
             .iter()
             .filter(is_there)
             .map(|name| AttributeEdit::clear(name));
@@ -54,7 +66,7 @@ impl AccountDiff {
             (Some(password), _) => PasswordChange::Set(Password::from(password.as_str())),
             (None, Some(hash)) => PasswordChange::SetHash(Password::from(hash.as_str())),
             (None, None)
-                if account.has_password && line.cleared.iter().any(|name| name == "password") =>
+                if account.has_password && cleared.iter().any(|name| name == "password") =>
             {
                 PasswordChange::Remove
             }
@@ -68,9 +80,9 @@ impl AccountDiff {
             real_name: line
                 .real_name
                 .clone()
-                .or_else(|| derived_real_name(account, line))
+                .or_else(|| derived_real_name(account, line, cleared))
                 .filter(|name| !is_real_name(account, name)),
-            edits: edits.chain(assigned).chain(cleared).collect(),
+            edits: edits.chain(assigned).chain(removals).collect(),
             password,
         }
     }
@@ -163,23 +175,25 @@ pub(super) fn is_missing_reference(schema: &Schema, account: &Account, asked: &A
 }
 
 /// The real name that follows from the line's given and family name, if the account's real name consists of its own.
-fn derived_real_name(account: &Account, line: &ParsedAccount) -> Option<String> {
-    let joined = |attributes: &[&[Attribute]]| {
-        let parts = ["given_name", "family_name"]
-            .into_iter()
-            .filter_map(|name| {
-                let attribute = attributes
-                    .iter()
-                    .copied()
-                    .flatten()
-                    .find(|attribute| attribute.name == name)?;
-                attribute.values.first().cloned()
-            });
-        parts.collect::<Vec<_>>().join(" ")
+fn derived_real_name(
+    account: &Account,
+    line: &ParsedAccount,
+    cleared: &[String],
+) -> Option<String> {
+    const PARTS: [&str; 2] = ["given_name", "family_name"];
+    let stored = |name| values(&account.attributes, name).first();
+    let join = |parts: [Option<&String>; 2]| {
+        let parts: Vec<_> = parts.into_iter().flatten().map(String::as_str).collect();
+        (!parts.is_empty()).then(|| parts.join(" "))
     };
-    let before = joined(&[&account.attributes]);
-    let is_derived = !before.is_empty() && is_real_name(account, &before);
-    is_derived.then(|| joined(&[&line.attributes, &account.attributes]))
+    if !is_real_name(account, &join(PARTS.map(stored))?) {
+        return None;
+    }
+    let wanted = PARTS.map(|name| match values(&line.attributes, name).first() {
+        None if cleared.iter().any(|cleared| cleared == name) => None,
+        stated => stated.or(stored(name)),
+    });
+    join(wanted).or_else(|| Some(line.login_name.clone()).filter(|name| !name.is_empty()))
 }
 
 fn has_posix_number(account: &Account) -> bool {
@@ -187,7 +201,7 @@ fn has_posix_number(account: &Account) -> bool {
     attributes.any(|attribute| attribute.name == POSIX_NUMBER_NAME)
 }
 
-fn is_real_name(account: &Account, name: &str) -> bool {
+pub(super) fn is_real_name(account: &Account, name: &str) -> bool {
     if name.is_empty() {
         return account.real_name.is_empty();
     }
@@ -202,6 +216,41 @@ fn is(syntax: AttributeSyntax, text: &str, there: &str) -> bool {
 
 pub(super) fn has(schema: &Schema, account: &Account, asked: &Attribute) -> bool {
     has_values(schema, &account.attributes, &account.referenced, asked)
+}
+
+/// Whether writing an attribute would change nothing, not even the case or the order of its values.
+pub(super) fn is_stored(
+    schema: &Schema,
+    stored: &[Attribute],
+    referenced: &[ReferencedAccount],
+    asked: &Attribute,
+) -> bool {
+    let present = values(stored, &asked.name);
+    if present == asked.values {
+        return true;
+    }
+    let Ok(row) = schema.by_name(&asked.name) else {
+        return false;
+    };
+    if row.syntax.is_reference() {
+        return has_values(schema, stored, referenced, asked);
+    }
+    let mut keys = BTreeSet::new();
+    let mut wanted = Vec::new();
+    for text in &asked.values {
+        let Ok(value) = row.syntax.parse(text) else {
+            return false;
+        };
+        if keys.insert(row.syntax.key(&value)) {
+            wanted.push(row.syntax.fold(&value.to_string()));
+        }
+    }
+    present.iter().map(|text| row.syntax.fold(text)).eq(wanted)
+}
+
+/// The key under which all spellings of a value are equal. `None` if the value is invalid.
+pub(super) fn value_key(row: &SchemaAttribute, text: &str) -> Option<Vec<u8>> {
+    Some(row.syntax.folded_key(&row.syntax.parse(text).ok()?))
 }
 
 /// Whether an object has exactly the requested values of an attribute, in any order.

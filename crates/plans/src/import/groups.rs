@@ -27,8 +27,6 @@ use crate::{
 /// Imports groups with their attributes and members.
 pub(super) struct GroupImporter<'a> {
     import: &'a Import,
-    /// Whether the import removes members of existing groups that the group's line does not list.
-    pub(super) remove: bool,
     /// Origin of the members that a sync adds; empty for none. A sync sets no attributes.
     pub(super) origin: &'a str,
 }
@@ -75,11 +73,7 @@ impl GroupRequest {
 
 impl<'a> GroupImporter<'a> {
     pub(super) fn new(import: &'a Import) -> Self {
-        Self {
-            import,
-            remove: false,
-            origin: "",
-        }
+        Self { import, origin: "" }
     }
 
     /// Imports all groups of the import source, with their members.
@@ -245,13 +239,9 @@ impl<'a> GroupImporter<'a> {
             let missing = members.iter().filter(|member| !there.contains(member));
             missing.cloned().map(Member::name).collect()
         };
-        let stay: HashSet<_> = now.iter().chain(later).collect();
-        let extra = there
-            .iter()
-            .filter(|member| self.remove && !stay.contains(member));
         let members = MemberChanges {
             add: missing(&now),
-            remove: extra.cloned().map(Member::name).collect(),
+            remove: Vec::new(),
         };
         let later = missing(later);
         let (request, fields) = self.request(line, group.as_ref());
@@ -265,7 +255,7 @@ impl<'a> GroupImporter<'a> {
             content: content_hash(line),
             ..Imported::new(effect, shown(line), fields)
         };
-        let asked = members.add.len() + members.remove.len();
+        let asked = members.add.len();
         let (changed, refused) = self.put(line, request, members).await?;
         if refused.len() < asked {
             object.adds("members");

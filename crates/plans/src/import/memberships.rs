@@ -37,6 +37,7 @@ impl Memberships {
                 .entry(group_name.to_ascii_lowercase())
                 .or_insert_with(|| LdifGroup {
                     key: String::new(),
+                    other_name: String::new(),
                     position,
                     line: ParsedGroup {
                         group_name,

@@ -13,7 +13,7 @@ use quorid_formats::{
 
 use super::{
     accounts::{AccountImporter, already_exists},
-    difference::has,
+    difference::{has, value_key},
     report::{Imported, Recorder, Rejection, Report},
     turns::Turns,
 };
@@ -144,7 +144,7 @@ fn unique_key(schema: &Schema, attribute: &str, value: &str) -> Option<UniqueVal
     let row = schema.by_name(attribute).ok().filter(|row| row.unique)?;
     Some(UniqueValueKey {
         attribute: row.number,
-        key: row.syntax.folded_key(&row.syntax.parse(value).ok()?),
+        key: value_key(row, value)?,
     })
 }
 
@@ -154,6 +154,7 @@ impl DeferredReferences {
     async fn set(&mut self, importer: &AccountImporter, planned: &[String]) -> Result<Vec<String>> {
         let name = AccountName::Login(self.login_name.clone());
         let mut references = std::mem::take(&mut self.references);
+        let mut stored = Vec::new();
         if self.unreported.is_some()
             && let Some(account) = importer.account(&name).await?
         {
@@ -167,6 +168,7 @@ impl DeferredReferences {
             if !importer.update && references.iter().any(has_other) {
                 return Err(already_exists(&account));
             }
+            stored = account.attributes;
         }
         let mut edits = Vec::new();
         let mut messages = Vec::new();
@@ -179,7 +181,10 @@ impl DeferredReferences {
                     messages.push(left_out(&name, &value, "there is no such account"))
                 }
             }
-            if !known.is_empty() {
+            // A sync does not keep a reference that its source has replaced.
+            let is_outdated =
+                importer.writer.is_some() && stored.iter().any(|other| other.name == name);
+            if !known.is_empty() || is_outdated {
                 self.unreported
                     .iter_mut()
                     .for_each(|object| object.adds(&name));

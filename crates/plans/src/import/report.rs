@@ -1,7 +1,7 @@
 //! The results of an import, and the interface that shows them.
 
 use std::{
-    collections::{BTreeSet, HashMap},
+    collections::{BTreeSet, HashMap, HashSet},
     ops::{Deref, DerefMut},
 };
 
@@ -57,15 +57,18 @@ pub trait Report {
         Ok(())
     }
 
-    /// A sync is about to disable a user, or to remove them from groups.
+    /// A sync has disabled a user, or removed them from groups.
     fn loses(&mut self, _login_name: &str, _loss: &Loss) -> Result<(), Self::Error> {
         Ok(())
     }
 
-    /// A sync has enabled or adopted a user.
+    /// A sync has enabled or adopted a user, or adopted a group.
     fn gains(&mut self, _login_name: &str, _gain: Gain) -> Result<(), Self::Error> {
         Ok(())
     }
+
+    /// A sync has added a group to another one, or removed it.
+    fn nests(&mut self, _inner: &str, _outer: &str, _is_added: bool) {}
 }
 
 /// The access that a sync takes from a user.
@@ -92,6 +95,10 @@ pub struct Recorder<R> {
     ledger: Option<Ledger>,
     /// Gains to report if their lines are imported.
     gains: HashMap<FilePosition, Gain>,
+    /// The fields that a sync has changed ahead of each line.
+    changed: HashMap<FilePosition, Vec<String>>,
+    /// The groups of a file whose members a sync changes itself, as reports name them.
+    changed_groups: HashSet<String>,
 }
 
 impl<R: Report> Recorder<R> {
@@ -102,11 +109,25 @@ impl<R: Report> Recorder<R> {
             report,
             ledger: is_dry_run.then(|| Ledger::new(import.schema.clone(), import.update)),
             gains: HashMap::new(),
+            changed: HashMap::new(),
+            changed_groups: HashSet::new(),
         }
     }
 
     /// Reports an account or a group. A dry run rejects it if an earlier line would take one of its values.
-    pub fn record(&mut self, position: FilePosition, object: Imported) -> Result<(), R::Error> {
+    pub fn record(&mut self, position: FilePosition, mut object: Imported) -> Result<(), R::Error> {
+        if let Some(changed) = self.changed.remove(&position) {
+            changed.iter().for_each(|field| object.adds(field));
+            // A dry run finds the same fields in another order.
+            object.fields.sort();
+        }
+        if object.name.starts_with(GROUP)
+            && self
+                .changed_groups
+                .contains(&object.name.to_ascii_lowercase())
+        {
+            object.adds("members");
+        }
         let entered = match &mut self.ledger {
             Some(ledger) => ledger.enter(position.line, object),
             None => Ok(object),
@@ -143,6 +164,17 @@ impl<R: Report> Recorder<R> {
     /// Reports a gain together with the result of its line, unless that is rejected.
     pub(super) fn expect(&mut self, position: FilePosition, gain: Gain) {
         self.gains.insert(position, gain);
+    }
+
+    /// Counts these fields as changed by a line, whose own request then finds them up to date.
+    pub(super) fn has_changed(&mut self, position: FilePosition, fields: Vec<String>) {
+        self.changed.entry(position).or_default().extend(fields);
+    }
+
+    /// Counts the members of a group as changed, even if the importer has none to add.
+    pub(super) fn changes_members(&mut self, group: &str) {
+        let name = format!("{GROUP}{group}");
+        self.changed_groups.insert(name.to_ascii_lowercase());
     }
 
     /// Whether a dry run would have created the account with this login name.

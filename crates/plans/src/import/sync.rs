@@ -7,27 +7,37 @@
 //!
 //! **Invariant:** nothing changes before the whole source was read and matched.
 //!
-//! **Invariant:** a source lifts only the restrictions that it has set (`status`).
+//! **Invariant:** a source lifts only the restrictions that it has set (`status`), and removes the
+//! attributes that it has written and no longer has (`ownership`).
 //!
-//! **Invariant:** a bad record blocks only its own user and what follows from absence. It never
-//! blocks another user's termination.
+//! **Invariant:** the order of the records does not matter (`conflicts`, `groups::naming`).
+//!
+//! **Invariant:** a bad value costs only that value, and a bad record blocks only its own user. A
+//! record that is rejected for what it grants still takes access away (`withdrawals`).
+//!
+//! **Invariant:** access that one replica has revoked does not return through another (`replicas`).
 //!
 //! **Invariant:** a user with a role is enabled again only with approval.
 //!
 //! **Invariant:** an unchanged user costs no request.
 
+mod conflicts;
 mod deletions;
 mod file;
+mod groups;
 mod matching;
 mod members;
+mod ownership;
 mod plan;
 mod planner;
 mod privileges;
 mod realm;
+mod replicas;
 mod returning;
 mod run;
 mod snapshot;
 mod status;
+mod withdrawals;
 mod writer;
 
 use quorid_api::{Attribute, AttributeEdit};
@@ -35,6 +45,7 @@ use quorid_directory::{
     AttributeNumber, AttributeSyntax, EXTERNAL_ID, MANAGED_BY, PASSWORD_SOURCE, Schema,
 };
 
+pub(crate) use self::replicas::{Doubt, Replica};
 pub use self::{
     plan::Plan,
     planner::Planner,
@@ -56,7 +67,7 @@ pub struct Source {
     /// How far the source is authoritative.
     pub mode: Mode,
     /// Whether the run may hand over accounts that have credentials: adopt one after the first
-    /// run, or rename and enable one.
+    /// run, rename and enable one, or swap usernames.
     pub adopts: bool,
     /// Whether an inactive record without an account is skipped instead of created.
     pub skips_inactive: bool,
@@ -83,10 +94,14 @@ pub enum Mode {
 }
 
 impl Mode {
-    /// Whether an admin runs the source until it is replaced. Only missing users then count
-    /// toward the deletion threshold, and the planner leaves its groups to the reader.
+    /// Whether an admin runs the source until it is replaced. Its terminations and dynamic groups
+    /// then do not count toward the deletion threshold.
     fn is_migration(self) -> bool {
         matches!(self, Self::Migration | Self::Realm)
+    }
+
+    fn is_ldap(self) -> bool {
+        matches!(self, Self::Migration | Self::Live)
     }
 }
 
@@ -131,8 +146,7 @@ impl Source {
 
     fn is_own_id(&self, key: &str) -> bool {
         let rest = key.strip_prefix(self.key_prefix());
-        matches!(self.mode, Mode::Migration | Mode::Live)
-            && rest.is_some_and(|rest| rest.starts_with(':'))
+        self.mode.is_ldap() && rest.is_some_and(|rest| rest.starts_with(':'))
     }
 
     /// Whether an earlier run has claimed the account with these attributes.
@@ -152,6 +166,11 @@ fn text<'a>(schema: &Schema, attributes: &'a [Attribute], number: AttributeNumbe
 
 fn set(schema: &Schema, number: AttributeNumber, value: &str) -> AttributeEdit {
     AttributeEdit::replace(&schema.name(number).name, [value.to_owned()])
+}
+
+/// A name that an account or a group has while its old one passes to another. It is a POSIX name.
+fn interim_name(id: &str) -> String {
+    format!("swap-{}", &id[id.len().saturating_sub(24)..])
 }
 
 fn group_key(name: &str) -> String {

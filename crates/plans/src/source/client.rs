@@ -56,14 +56,21 @@ impl Client {
         }
     }
 
-    /// Connects to the first replica that answers, and binds as the service account.
+    /// Connects to the first replica that answers, and binds as the service account. Also returns
+    /// the replica's name.
     pub(super) async fn connect(
         &self,
         source: &LdapSource,
         secret: &str,
-    ) -> Result<LdapConnection> {
-        self.first_answer(source, |url| self.open(source, url, secret))
-            .await
+    ) -> Result<(LdapConnection, String)> {
+        let connect = async |url| {
+            let mut server = self.open(source, url, secret).await?;
+            // Without a bind, this is the first request that the replica has to answer.
+            let host = server.root_dse().await?.host;
+            let name = host.unwrap_or_else(|| server.name().to_owned());
+            Ok((server, name))
+        };
+        self.first_answer(source, |url| connect(url)).await
     }
 
     /// Tries the replicas in turn. The error has the failure of each.
@@ -231,7 +238,8 @@ pub(super) fn columns<'a>(
     let mappings = source.mappings.iter();
     let mappings = mappings.map(|text| mapping(text).map_err(|why| format!("`{text}`: {why}")));
     // Users can write this attribute, and an invalid value would make their entries unreadable.
-    let ignored = vec!["userPassword".to_owned()];
+    let mut ignored = vec!["userPassword".to_owned()];
+    ignored.extend_from_slice(&source.ignored);
     let mappings = mappings.collect::<Result<_, _>>()?;
     Ok(ImportColumnRules::new(schema, mappings, ignored, true)?.ignoring_others(true))
 }

@@ -6,7 +6,7 @@
 
 mod codec;
 
-use std::{fmt, io, str::FromStr, sync::Arc, time::Duration};
+use std::{collections::HashSet, fmt, io, str::FromStr, sync::Arc, time::Duration};
 
 use futures_util::{SinkExt as _, StreamExt as _};
 use ldap3_proto::{
@@ -119,6 +119,10 @@ pub struct LdapConnection {
     /// Name of the LDAP server in error messages.
     server: String,
     last_id: i32,
+    /// Maximum number of entries, referrals and pages in the result of one search.
+    entries_max: usize,
+    /// Their number in the present search.
+    entries: usize,
 }
 
 /// The response to one search request.
@@ -172,7 +176,14 @@ impl LdapConnection {
             wire: Framed::new(stream, Codec::new()),
             server,
             last_id: 0,
+            entries_max: usize::MAX,
+            entries: 0,
         }
+    }
+
+    /// Makes a search fail that returns more entries than this.
+    pub(super) fn limit_entries(&mut self, entries_max: usize) {
+        self.entries_max = entries_max;
     }
 
     /// The URL of the server, for messages.
@@ -255,12 +266,15 @@ impl LdapConnection {
         attributes: &[&str],
     ) -> Result<Option<LdifEntry>> {
         let mut entry = None;
-        let take = |found| entry = Some(into_entry(found));
+        let take = |found| entry = Some(found);
         let page = self.page(read(name, attributes), Vec::new(), take).await?;
         if page.result.code != LdapResultCode::NoSuchObject {
             self.check(&page.result, &format!("the request for `{name}`"))?;
         }
-        Ok(entry)
+        match entry {
+            Some(found) => self.complete(found).await.map(Some),
+            None => Ok(None),
+        }
     }
 
     /// Reads the root DSE. A server may hide it, so a refusal is no error.
@@ -285,8 +299,11 @@ impl LdapConnection {
         let mut referrals = Vec::new();
         let mut partial = Vec::new();
         let mut cookie = Vec::new();
+        let mut first_dns = HashSet::new();
         loop {
+            let mut first_dn = None;
             let sort = |found: LdapSearchResultEntry| {
+                first_dn.get_or_insert_with(|| found.dn.clone());
                 let mut ranges = found
                     .attributes
                     .iter()
@@ -303,6 +320,10 @@ impl LdapConnection {
             cookie = page.cookie;
             if cookie.is_empty() {
                 break;
+            }
+            if first_dn.is_some_and(|dn| !first_dns.insert(dn)) {
+                let why = format!("{} returns the same page of entries again", self.server);
+                return Err(lost(why));
             }
         }
         for found in partial {
@@ -370,6 +391,9 @@ impl LdapConnection {
         cookie: Vec<u8>,
         mut take: impl FnMut(LdapSearchResultEntry),
     ) -> Result<Page> {
+        if cookie.is_empty() {
+            self.entries = 0;
+        }
         let control = LdapControl::SimplePagedResults { size: PAGE, cookie };
         let controls = match request.scope {
             LdapSearchScope::Base => Vec::new(),
@@ -381,6 +405,15 @@ impl LdapConnection {
         let mut referrals = Vec::new();
         loop {
             let message = self.next().await?;
+            // The end of a page counts too, or empty pages could go on forever.
+            self.entries += 1;
+            if self.entries > self.entries_max {
+                let why = format!(
+                    "{} returns more than {} results",
+                    self.server, self.entries_max
+                );
+                return Err(Error::invalid(why).hint("a narrower --base, or narrower filters"));
+            }
             match message.op {
                 LdapOp::SearchResultEntry(found) => take(found),
                 LdapOp::SearchResultReference(reference) => referrals.extend(reference.uris),
@@ -560,6 +593,33 @@ fn handshake_failure(address: &LdapServerAddress, error: &io::Error) -> Error {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[tokio::test]
+    async fn a_search_ends_at_its_limit_even_within_one_page() {
+        for (entries_max, expected) in [(4, Ok(())), (3, Err("dc1 returns more than 3 results"))] {
+            let (client, server) = tokio::io::duplex(4096);
+            let mut server = Framed::new(server, ldap3_proto::LdapCodec::default());
+            let entry = LdapOp::SearchResultEntry(LdapSearchResultEntry {
+                dn: "uid=ana".to_owned(),
+                attributes: Vec::new(),
+            });
+            let done = LdapOp::SearchResultDone(LdapResult {
+                code: LdapResultCode::Success,
+                matcheddn: String::new(),
+                message: String::new(),
+                referral: Vec::new(),
+            });
+            for op in [entry.clone(), entry.clone(), entry, done] {
+                server.send(LdapMsg::new(1, op)).await.unwrap();
+            }
+            let mut client = LdapConnection::over(Box::new(client), "dc1".to_owned());
+            client.limit_entries(entries_max);
+            let filter = LdapFilter::Present("uid".to_owned());
+            let found = client.search("", filter, &[], drop).await;
+            let found = found.map(drop).map_err(|error| error.message);
+            assert_eq!(found, expected.map_err(str::to_owned));
+        }
+    }
 
     #[test]
     fn addresses_are_read_as_people_write_them() {

@@ -1,42 +1,62 @@
 //! One sync of a stored LDAP source.
 
+use std::{collections::HashSet, io::Empty, time::Duration};
+
 use quorid_api::Read;
-use quorid_directory::{LdapSource, SourceRun, SyncRequest};
+use quorid_directory::{LdapSource, SourceRun, SyncRequest, SyncSource};
 use quorid_formats::{
-    entries::{ImportBlocksInMemory, LdifImportConverter, normal_name},
+    entries::{ImportBlocksInMemory, LdifImportConverter},
     lines::AccountImportFileReader,
 };
+use tokio::time::timeout;
 
 use super::{
     Client,
     aliases::Aliases,
     client::{columns, explain, query},
-    groups::Groups,
+    connection::LdapConnection,
+    reader::Entries,
     report::RunReport,
 };
 use crate::{
-    Error, Result,
+    Error, ErrorKind, Result,
     import::{
         Import,
         report::Recorder,
-        sync::{Planner, Source},
+        sync::{Doubt, Plan, Planner, Replica, Source},
     },
     schema,
 };
 
 /// Number of changes that a sync sends at the same time. Logins must not wait behind it.
 const IN_FLIGHT: usize = 16;
+/// Time limit for reading a replica.
+const READ_TIMEOUT: Duration = Duration::from_secs(30 * 60);
+/// Maximum number of results of the search for users, and of that for groups.
+const ENTRIES_MAX: usize = 1_000_000;
+
+/// A sync and what it works with.
+pub(super) struct Run<'a> {
+    pub(super) client: &'a Client,
+    source: &'a SyncSource,
+    pub(super) ldap: &'a LdapSource,
+    pub(super) secret: &'a str,
+    request: SyncRequest,
+    pub(super) import: Import,
+}
 
 impl Client {
-    /// Reads a source, and makes the directory follow it through `directory`.
+    /// Reads a source with these LDAP settings, and makes the directory follow it through
+    /// `directory`.
     pub async fn sync(
         &self,
         directory: quorid_api::Client,
-        (name, source): (&str, &LdapSource),
+        source: &SyncSource,
+        ldap: &LdapSource,
         secret: &str,
-        request: &SyncRequest,
     ) -> SourceRun {
         let mut report = RunReport::default();
+        let request = source.request.clone().unwrap_or_default();
         let synced = async {
             let import = Import {
                 schema: schema::read(&directory, Read::Linearizable).await?,
@@ -50,46 +70,63 @@ impl Client {
                 creates_groups: true,
                 rejects_denied: true,
             };
-            self.follow(&import, (name, source), secret, request, &mut report)
-                .await
+            let run = Run {
+                client: self,
+                source,
+                ldap,
+                secret,
+                request,
+                import,
+            };
+            run.execute(&mut report).await
         };
         let error = synced.await.err();
         report.finish(error.as_ref().map(explain).unwrap_or_default())
     }
+}
 
-    async fn follow(
-        &self,
-        import: &Import,
-        (name, ldap): (&str, &LdapSource),
-        secret: &str,
-        request: &SyncRequest,
-        report: &mut RunReport,
-    ) -> Result {
-        let columns = columns(ldap, &import.schema).map_err(Error::invalid)?;
-        let converter = LdifImportConverter::new(columns, Box::<ImportBlocksInMemory>::default());
-        let mut server = self.connect(ldap, secret).await?;
-        let mut query = query(ldap)?;
-        query.aliases = Aliases::read(&mut server, import).await?;
-        let entries = query.read(&mut server, converter).await?;
-        drop(server);
-        for referral in &entries.referrals {
+impl Run<'_> {
+    async fn execute(&self, report: &mut RunReport) -> Result {
+        let (mut plan, replica, mut referrals) = self.plan(("", HashSet::new())).await?;
+        let settled = self.settle(&replica, plan.doubts()).await;
+        if !settled.is_empty() {
+            (plan, _, referrals) = self.plan((&replica, settled)).await?;
+        }
+        for referral in referrals {
             report.note(format!("warning: {referral}"));
         }
-        let mut lines = AccountImportFileReader::<std::io::Empty>::of(entries.content);
-        let source = Source::live(name, request.adopts);
-        let mut groups = Groups::read(import, &source).await?;
-        let others = lines.others.take().expect("entries come with their groups");
-        let groups_of = groups.prepare(others, report).await?;
+        let mut recorder = Recorder::new(&mut *report, &self.import);
+        let outcome = plan.run(&self.import, &mut recorder).await?;
+        report.held_back = outcome.held_back;
+        outcome.failure.map_or(Ok(()), Err)
+    }
 
-        let mut planner = Planner::new(import, source.clone()).await?;
+    /// Plans from the first replica that answers, and also returns its name and its referrals.
+    /// `settled` has the doubts that do not apply to a certain replica.
+    async fn plan(&self, settled: (&str, HashSet<Doubt>)) -> Result<(Plan, String, Vec<String>)> {
+        let (server, replica) = self.client.connect(self.ldap, self.secret).await?;
+        let entries = self.read(server).await?;
+        let source = Source::live(&self.source.settings.name, self.request.adopts);
+        let mut planner = Planner::new(&self.import, source).await?;
         planner.has_referrals = !entries.referrals.is_empty();
+        planner.replica = Some(Replica {
+            name: replica.clone(),
+            last_success: self.source.last_success.unwrap_or_default(),
+            settled: if settled.0 == replica {
+                settled.1
+            } else {
+                HashSet::new()
+            },
+        });
+        let mut lines = AccountImportFileReader::<Empty>::of(entries.content);
+        planner.read_groups(lines.others.take().unwrap_or_default());
         let mut has_users = false;
+        let mut first_problem = None;
         for line in lines {
-            let mut line = line.map_err(|error| Error::input(error.to_string()))?;
-            if let Ok(user) = &mut line.content {
-                has_users = true;
-                let groups = groups_of.get(&normal_name(&user.login_name));
-                user.groups = groups.cloned().unwrap_or_default();
+            let line = line.map_err(|error| Error::input(error.to_string()))?;
+            match &line.content {
+                Ok(_) => has_users = true,
+                Err(bad) => drop(first_problem.get_or_insert_with(|| bad.message.clone())),
             }
             planner.add(line);
         }
@@ -98,16 +135,35 @@ impl Client {
                 "the source returned no valid users under `{}`",
                 entries.base
             );
-            return Err(Error::input(why).hint("check the base, the user filter and the bind DN"));
+            return Err(match first_problem {
+                Some(problem) => Error::input(format!("{why}; of the first entry, {problem}")),
+                None => Error::input(why).hint("check the base, the user filter and the bind DN"),
+            });
         }
-        let plan = planner.finish(import, request.approved as usize).await?;
-        let needs_approval = plan.needs_approval();
-        let mut recorder = Recorder::new(&mut *report, import);
-        let outcome = plan.run(import, None, &mut recorder).await?;
-        report.held_back = outcome.held_back;
-        if !needs_approval {
-            groups.nest(report).await?;
-        }
-        outcome.failure.map_or(Ok(()), Err)
+        let plan = planner
+            .finish(&self.import, self.request.approved as usize)
+            .await?;
+        Ok((plan, replica, entries.referrals))
+    }
+
+    /// Reads a replica, within the limits on time and entries.
+    pub(super) async fn read(&self, mut server: LdapConnection) -> Result<Entries> {
+        let columns = columns(self.ldap, &self.import.schema).map_err(Error::invalid)?;
+        let converter = LdifImportConverter::new(columns, Box::<ImportBlocksInMemory>::default());
+        server.limit_entries(ENTRIES_MAX);
+        let read = timeout(READ_TIMEOUT, async {
+            let mut query = query(self.ldap)?;
+            query.aliases = Aliases::read(&mut server, &self.import).await?;
+            query.read(&mut server, converter).await
+        });
+        read.await.unwrap_or_else(|_| {
+            let minutes = READ_TIMEOUT.as_secs() / 60;
+            let why = format!(
+                "{} did not return all entries within {minutes} minutes",
+                server.name()
+            );
+            Err(Error::new(ErrorKind::Unreachable, why)
+                .hint("a narrower --base, or narrower filters"))
+        })
     }
 }

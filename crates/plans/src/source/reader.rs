@@ -5,8 +5,9 @@ use std::collections::BTreeSet;
 use ldap3_proto::LdapFilter;
 use quorid_formats::{
     FilePosition,
-    entries::{LdifContent, LdifImportConverter},
+    entries::{ID_ATTRIBUTES, LdifContent, LdifImportConverter},
     ldap::RootDse,
+    ldif::LdifEntry,
 };
 
 use super::{aliases::Aliases, connection::LdapConnection, filter};
@@ -60,6 +61,9 @@ impl Query {
     }
 
     /// Reads all entries. Finding none is an error.
+    ///
+    /// The searches share no snapshot, and a group shows the new DN of a member that moves between
+    /// them. So the IDs and DNs are also listed before and after.
     pub async fn read(
         self,
         server: &mut LdapConnection,
@@ -71,17 +75,42 @@ impl Query {
         let mut converter = converter.for_server(&root);
         let mut count = 0;
         let mut urls = BTreeSet::new();
-        for filter in [self.users, self.groups] {
-            let take = |mut entry| {
-                self.aliases.add_to(&mut entry);
-                count += 1;
-                let position = FilePosition {
-                    line: count,
-                    bytes: 0,
-                };
-                converter.add(position, Ok(entry));
+        let mut add = |converter: &mut LdifImportConverter<'_>, mut entry| {
+            self.aliases.add_to(&mut entry);
+            count += 1;
+            let position = FilePosition {
+                line: count,
+                bytes: 0,
             };
+            converter.add(position, Ok(entry));
+        };
+        let mut earlier: Vec<LdifEntry> = Vec::new();
+        let list = |entry| earlier.push(entry);
+        server
+            .search(&base, self.groups.clone(), &ID_ATTRIBUTES, list)
+            .await?;
+        let filters = [self.users, self.groups];
+        for filter in filters.clone() {
+            let take = |entry| add(&mut converter, entry);
             urls.extend(server.search(&base, filter, &ASKED_FOR, take).await?);
+        }
+        // An entry that moves can also slip between the pages of one search.
+        let mut missed = Vec::new();
+        for filter in filters {
+            let locate = |entry: LdifEntry| {
+                if !converter.locate(&entry) {
+                    missed.push(entry.dn);
+                }
+            };
+            server.search(&base, filter, &ID_ATTRIBUTES, locate).await?;
+        }
+        for dn in missed {
+            if let Some(entry) = server.read_entry(&dn, &ASKED_FOR).await? {
+                add(&mut converter, entry);
+            }
+        }
+        for entry in earlier {
+            converter.locate(&entry);
         }
         urls.retain(|url| root.may_hide_users(url));
         let referrals: Vec<_> = urls

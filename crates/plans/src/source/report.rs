@@ -14,11 +14,12 @@ pub(super) struct RunReport {
     updated: u32,
     unchanged: u32,
     losses: u32,
-    /// Users with a role whose return needs approval too.
+    /// Users and groups whose gains need approval too.
     pub(super) held_back: usize,
     rejected: u32,
     /// Losses, gains, rejections and warnings. They come first, because the list may be cut.
     notable: Vec<String>,
+    left_out: Vec<String>,
     routine: Vec<String>,
 }
 
@@ -27,21 +28,23 @@ impl RunReport {
         self.notable.push(line);
     }
 
-    pub(super) fn reject(&mut self, name: &str, why: &str) {
+    fn reject(&mut self, name: &str, why: &str) {
         self.rejected += 1;
         self.note(format!("rejected {name}: {why}"));
     }
 
-    pub(super) fn change(&mut self, line: String) {
+    fn change(&mut self, line: String) {
         self.routine.push(line);
     }
 
     pub(super) fn finish(mut self, error: String) -> SourceRun {
+        let left_out = self.left_out.len();
+        self.notable.append(&mut self.left_out);
         self.notable.append(&mut self.routine);
         SourceRun {
             error,
             summary: format!(
-                "users: {} created, {} updated, {} unchanged, {} losing access; rejected entries: {}",
+                "users: {} created, {} updated, {} unchanged, {} losing access; rejected entries: {}; values left out: {left_out}",
                 self.created, self.updated, self.unchanged, self.losses, self.rejected
             ),
             losses: self.losses.saturating_add(self.held_back.try_into().unwrap_or(u32::MAX)),
@@ -60,7 +63,10 @@ impl Report for &mut RunReport {
         let Imported { name, fields, .. } = &object;
         match (object.effect, name.strip_prefix(GROUP)) {
             (Effect::Unchanged, Some(_)) => {}
-            (_, Some(group)) => self.change(format!("add members to group {group}")),
+            (Effect::Created, Some(group)) => self.change(format!("create group {group}")),
+            (Effect::Updated, Some(group)) => {
+                self.change(format!("update group {group}: {}", fields.join(", ")));
+            }
             (Effect::Unchanged, None) => self.unchanged += 1,
             (Effect::Created, None) => {
                 self.created += 1;
@@ -76,15 +82,16 @@ impl Report for &mut RunReport {
 
     fn rejected(&mut self, _: FilePosition, line: Rejection) -> Result {
         let name = match line.login_name.as_str() {
-            "" => "an entry",
-            name => name,
+            "" => "an entry".to_owned(),
+            name => shown(name),
         };
-        self.reject(name, &line.error.message);
+        self.reject(&name, &line.error.message);
         Ok(())
     }
 
     fn left_out(&mut self, _: FilePosition, name: &str, message: String) -> Result {
-        self.change(format!("warning for {name}: {message}"));
+        self.left_out
+            .push(format!("warning for {}: {message}", shown(name)));
         Ok(())
     }
 
@@ -109,9 +116,23 @@ impl Report for &mut RunReport {
     fn gains(&mut self, name: &str, gain: Gain) -> Result {
         for (applies, verb) in [(gain.is_adopted, "adopt"), (gain.is_enabled, "enable")] {
             if applies {
-                self.note(format!("{verb} {name}"));
+                self.note(format!("{verb} {}", shown(name)));
             }
         }
         Ok(())
     }
+
+    fn nests(&mut self, inner: &str, outer: &str, is_added: bool) {
+        self.note(if is_added {
+            format!("add group {inner} to {outer}")
+        } else {
+            format!("remove group {inner} from {outer}")
+        });
+    }
+}
+
+/// A username, or `group` and the name of a group.
+fn shown(name: &str) -> String {
+    let group = name.strip_prefix(GROUP);
+    group.map_or_else(|| name.to_owned(), |group| format!("group {group}"))
 }

@@ -1,15 +1,22 @@
-//! The leader's syncs of LDAP sources: on their schedules, and when an admin asks.
+//! The leader's syncs of LDAP sources: on their schedules, and when an admin asks. Each source has a
+//! task of its own, so that a slow one delays no other.
 
 use std::{
+    collections::HashMap,
     sync::{Arc, Weak},
     time::Duration,
 };
 
-use quorid_directory::{ClientAddress, SourceRun, SourceStep, SyncSource};
+use quorid_directory::{ClientAddress, SourceRun, SourceSettings, SourceStep, SyncSource};
 use quorid_frontend::Frontend;
 use quorid_plans::source::Client;
 use quorid_service::{Caller, IfNotLeader};
-use tokio::{runtime::Handle, sync::oneshot, task::spawn_blocking, time::sleep};
+use tokio::{
+    runtime::Handle,
+    sync::oneshot,
+    task::{AbortHandle, JoinSet, spawn_blocking},
+    time::sleep,
+};
 use tracing::{info, warn};
 
 /// Interval at which the clock and the state are checked. A long timer would miss a clock change.
@@ -19,41 +26,51 @@ const RETRY_AFTER: Duration = Duration::from_secs(10);
 
 /// Runs until the server stops.
 pub(super) async fn run(frontend: Weak<Frontend>, client: Client) {
+    // Dropping the set ends all syncs.
+    let mut tasks = JoinSet::new();
+    let mut running = HashMap::<String, AbortHandle>::new();
     while let Some(frontend) = frontend.upgrade() {
-        let mut pause = TICK;
-        if let Some(source) = next_due(&frontend)
-            && !sync(&frontend, &client, source).await
-        {
-            pause = RETRY_AFTER;
+        while tasks.try_join_next().is_some() {}
+        running.retain(|_, task| !task.is_finished());
+        for source in due(&frontend) {
+            running
+                .entry(source.settings.name.clone())
+                .or_insert_with(|| {
+                    let (frontend, client) = (Arc::clone(&frontend), client.clone());
+                    tasks.spawn(async move {
+                        let is_stored = sync(&frontend, &client, source).await;
+                        drop(frontend);
+                        if !is_stored {
+                            sleep(RETRY_AFTER).await;
+                        }
+                    })
+                });
         }
         drop(frontend);
-        sleep(pause).await;
+        sleep(TICK).await;
     }
 }
 
-/// The source that an admin waits for, or else the one that has waited longest.
-fn next_due(frontend: &Frontend) -> Option<SyncSource> {
+fn due(frontend: &Frontend) -> Vec<SyncSource> {
     let service = &frontend.service;
     if !service.cluster().watch().borrow().leads() {
-        return None;
+        return Vec::new();
     }
-    let sources = service.sources().stored().ok()?.into_iter();
-    let due = sources.filter(|source| source.is_due(frontend.clock.now()));
-    due.min_by_key(|source| {
-        let last = source.last_run.as_ref().map(|run| run.ended);
-        (source.request.is_none(), last)
-    })
+    let mut sources = service.sources().stored().unwrap_or_default();
+    sources.retain(|source| source.is_due(frontend.clock.now()));
+    sources
 }
 
-/// Returns whether the result was stored. If this server stops leading, the sync ends where it is,
-/// and the next leader repeats it.
+/// Returns false if there is a result that was not stored. If this server stops leading, the sync
+/// ends where it is, and the next leader repeats it.
 async fn sync(frontend: &Arc<Frontend>, client: &Client, source: SyncSource) -> bool {
-    let name = source.settings.name.clone();
+    let settings = source.settings.clone();
+    let request = source.request.clone();
     let mut caller = Caller::new(ClientAddress::server());
-    caller.operator = Some(source.settings.author());
+    caller.operator = Some(settings.author());
     caller.if_not_leader = IfNotLeader::Refuse;
     // Dropping the sender ends the sync, also if this task is aborted.
-    let (_running, cancelled) = oneshot::channel::<()>();
+    let (running, cancelled) = oneshot::channel::<()>();
     let work = read_and_apply(Arc::clone(frontend), client.clone(), caller.clone(), source);
     // Converting and comparing the entries takes a processor for seconds.
     let runtime = Handle::current();
@@ -67,12 +84,23 @@ async fn sync(frontend: &Arc<Frontend>, client: &Client, source: SyncSource) -> 
     });
     let mut cluster = frontend.service.cluster().watch();
     let run = tokio::select! {
-        run = job => run,
+        run = job => run.ok().flatten(),
+        run = interruption(frontend, &settings) => match run {
+            Some(run) => Some(run),
+            None => return true,
+        },
         _ = async { cluster.wait_for(|cluster| !cluster.leads()).await.map(drop) } => return true,
     };
-    let Ok(Some(run)) = run else {
+    drop(running);
+    let Some(run) = run else {
         return false;
     };
+    let run = SourceRun {
+        request: request.as_ref().map(|request| request.revision),
+        is_dry_run: request.is_some_and(|request| request.is_dry_run),
+        ..run
+    };
+    let name = settings.name;
     match (run.error.as_str(), run.is_dry_run) {
         (_, true) => {}
         ("", false) => info!(
@@ -100,6 +128,27 @@ async fn sync(frontend: &Arc<Frontend>, client: &Client, source: SyncSource) -> 
         .is_ok()
 }
 
+/// Waits until a source is paused, removed, or read differently. Only a pause has a result: with new
+/// settings, the source is still due.
+async fn interruption(frontend: &Frontend, settings: &SourceSettings) -> Option<SourceRun> {
+    let mut was_paused = settings.is_paused;
+    loop {
+        sleep(TICK).await;
+        let Ok(sources) = frontend.service.sources().stored() else {
+            continue;
+        };
+        let mut all = sources.into_iter().map(|source| source.settings);
+        let present = all.find(|other| other.name == settings.name)?;
+        if present.is_paused && !was_paused {
+            return Some(failure("the source was paused during the sync"));
+        }
+        if present.ldap != settings.ldap {
+            return None;
+        }
+        was_paused = present.is_paused;
+    }
+}
+
 /// The sync as a closure, because its future need not be `Send`.
 fn read_and_apply(
     frontend: Arc<Frontend>,
@@ -109,22 +158,19 @@ fn read_and_apply(
 ) -> impl AsyncFnOnce() -> Option<SourceRun> + Send {
     async move || {
         let ldap = source.settings.ldap.as_ref()?;
-        let request = source.request.clone().unwrap_or_default();
-        let run = match frontend.service.sources().bind_password(ldap) {
+        Some(match frontend.service.sources().bind_password(ldap) {
             Ok(secret) => {
                 let directory = quorid_grpc::local_client(quorid_grpc::router(&frontend), caller);
-                let named = (source.settings.name.as_str(), ldap);
-                Box::pin(client.sync(directory, named, &secret, &request)).await
+                Box::pin(client.sync(directory, &source, ldap, &secret)).await
             }
-            Err(why) => SourceRun {
-                error: why.to_owned(),
-                ..SourceRun::default()
-            },
-        };
-        Some(SourceRun {
-            request: source.request.as_ref().map(|request| request.revision),
-            is_dry_run: request.is_dry_run,
-            ..run
+            Err(why) => failure(why),
         })
+    }
+}
+
+fn failure(why: &str) -> SourceRun {
+    SourceRun {
+        error: why.to_owned(),
+        ..SourceRun::default()
     }
 }

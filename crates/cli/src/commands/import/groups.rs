@@ -99,6 +99,7 @@ pub(crate) async fn import_groups(
         };
         match line.content {
             Ok(line) => groups.push(LdifGroup {
+                other_name: String::new(),
                 key: String::new(),
                 position,
                 line,

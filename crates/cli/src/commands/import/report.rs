@@ -71,6 +71,8 @@ struct SyncResults {
     enabled: Vec<String>,
     adopted: Vec<String>,
     skipped: usize,
+    /// Number of users who were disabled or left a group.
+    losses: u32,
     /// Why a part of the source was not applied.
     failure: Option<CommandFailure>,
 }
@@ -238,6 +240,7 @@ impl ImportProgressReporter {
         quorid_api::proto::SourceRun {
             error: error.unwrap_or_default(),
             summary: self.counts(),
+            losses: self.sync.as_ref().map_or(0, |sync| sync.losses),
             rejected: self.accounts.rejected.try_into().unwrap_or(u32::MAX),
             ..Default::default()
         }
@@ -249,8 +252,11 @@ impl ImportProgressReporter {
         let groups = self.groups.map(|groups| format!("; groups: {groups}"));
         let skipped = self.sync.as_ref().filter(|sync| sync.skipped > 0);
         let skipped = skipped.map(|sync| format!(", {} skipped", sync.skipped));
+        let losses = self.sync.as_ref().filter(|sync| sync.losses > 0);
+        let losses = losses.map(|sync| format!(", {} losing access", sync.losses));
         accounts
             + &skipped.unwrap_or_default()
+            + &losses.unwrap_or_default()
             + &deleted.unwrap_or_default()
             + &groups.unwrap_or_default()
     }
@@ -294,6 +300,7 @@ impl ImportProgressReporter {
             summary["enabled"] = json!(sync.enabled);
             summary["adopted"] = json!(sync.adopted);
             summary["skipped"] = json!(sync.skipped);
+            summary["losses"] = json!(sync.losses);
         }
         summary
     }
@@ -439,6 +446,7 @@ impl Report for ImportProgressReporter {
     }
 
     fn loses(&mut self, login_name: &str, loss: &Loss) -> Result<(), CommandFailure> {
+        self.sync.get_or_insert_default().losses += 1;
         let text = if self.out.is_json() {
             let action = if loss.is_disabled { "disable" } else { "leave" };
             to_json(&json!({"login_name": login_name, "action": action, "groups": loss.groups}))?

@@ -34,7 +34,7 @@ pub(crate) struct SyncOptions {
     #[arg(long, value_name = "NUMBER", requires = "sync")]
     approve: Option<usize>,
     /// With --sync, allow rows to take over existing accounts that have credentials. Also allows an
-    /// account to be both renamed and enabled in one run
+    /// account to be both renamed and enabled in one run, and users to swap usernames
     #[arg(long, requires = "sync")]
     adopt: bool,
     /// With --sync, do not create users who are inactive or whose end date has passed
@@ -111,10 +111,9 @@ async fn follow(
     let mode = source.mode;
     let mut planner = Planner::new(import, source).await?;
     planner.has_referrals = options.has_referrals;
-    planner.deletes_missing = lines
-        .others
-        .as_ref()
-        .is_some_and(|others| others.deletes_others);
+    if mode == Mode::Migration {
+        planner.read_groups(lines.others.take().unwrap_or_default());
+    }
     // A thread of its own, so that an interrupted program does not wait for standard input.
     let (running, ended) = oneshot::channel::<()>();
     let reader = std::thread::spawn(move || {
@@ -129,13 +128,13 @@ async fn follow(
         if lines.has_guessed_encoding() {
             out.note(GUESSED_ENCODING);
         }
-        read.map(|()| (planner, lines.others))
+        read.map(|()| planner)
     });
     let _ = ended.await;
-    let (planner, others) = reader.join().unwrap_or_else(|panic| resume_unwind(panic))?;
+    let planner = reader.join().unwrap_or_else(|panic| resume_unwind(panic))?;
     let plan = planner.finish(import, options.approve.unwrap_or(0)).await?;
     report.begin_sync();
-    let outcome = plan.run(import, others, report).await?;
+    let outcome = plan.run(import, report).await?;
     report.end_sync(outcome);
     Ok(())
 }

@@ -98,6 +98,9 @@ struct SourceOptions {
     /// Read an additional LDAP attribute; repeatable. Replaces all stored mappings; '' for none
     #[arg(long = "map", value_name = "ATTR=FIELD")]
     mappings: Option<Vec<String>>,
+    /// Do not read this LDAP attribute; repeatable. Replaces the stored list; '' for none
+    #[arg(long = "ignore", value_name = "ATTR")]
+    ignored: Option<Vec<String>>,
     /// Interval between syncs, such as 1h [default: 15m for LDAP, 1d for a file]
     #[arg(long, value_name = "DURATION")]
     every: Option<String>,
@@ -173,10 +176,10 @@ fn with_hint(error: Error) -> CommandFailure {
 
 impl SourceOptions {
     fn spec(&self, name: &str, stored_bind_dn: &str) -> CommandResult<SourceSpec> {
-        let mut mappings = self.mappings.clone();
-        if let Some(mappings) = &mut mappings {
-            mappings.retain(|mapping| !mapping.is_empty());
-        }
+        let non_empty = |texts: &Vec<String>| {
+            let texts = texts.iter().filter(|text| !text.is_empty());
+            texts.cloned().collect()
+        };
         let ca_file = self.ldap_ca.as_ref().filter(|path| !path.is_empty());
         Ok(SourceSpec {
             name: name.to_owned(),
@@ -188,7 +191,8 @@ impl SourceOptions {
             base: self.base.clone(),
             user_filter: self.user_filter.clone(),
             group_filter: self.group_filter.clone(),
-            mappings,
+            mappings: self.mappings.as_ref().map(non_empty),
+            ignored: self.ignored.as_ref().map(non_empty),
             store_passwords: self.store_passwords,
             every: self.every.clone(),
             ..SourceSpec::default()

@@ -95,6 +95,7 @@ fn push_ldap(rows: &mut Fields, ldap: &LdapSourceSettings) {
     rows.push("user filter", &ldap.user_filter);
     rows.push("group filter", &ldap.group_filter);
     rows.all("mapping", &ldap.mappings);
+    rows.all("ignored", &ldap.ignored);
     let stores = if ldap.store_passwords { "yes" } else { "no" };
     rows.push("store passwords", stores);
 }
@@ -111,6 +112,7 @@ pub(super) fn to_json(source: &Source) -> Value {
             "user_filter": ldap.user_filter,
             "group_filter": ldap.group_filter,
             "mappings": ldap.mappings,
+            "ignored": ldap.ignored,
             "store_passwords": ldap.store_passwords,
         })
     });

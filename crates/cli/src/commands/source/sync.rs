@@ -26,11 +26,12 @@ pub(crate) struct SyncArgs {
     /// Change nothing, and print what would be done
     #[arg(long)]
     dry_run: bool,
-    /// Allow up to this many users to lose access beyond the deletion threshold, or to regain a
-    /// role
+    /// Allow up to this many users to lose access beyond the deletion threshold, to regain a role,
+    /// or to regain access that another replica has revoked
     #[arg(long, value_name = "N")]
     approve: Option<u32>,
-    /// Let the source take over existing accounts that can already log in
+    /// Let the source take over existing accounts that can already log in, and let users swap
+    /// usernames
     #[arg(long)]
     adopt: bool,
 }

@@ -501,7 +501,20 @@ pub(super) fn rows() -> Vec<SchemaAttribute> {
             read_by: ReadAccess::Staff,
             ..operators(136, "login_alias", AttributeSyntax::Line { bytes_max: 256 })
         },
+        sync_state(137, "source_attributes", 8192),
+        sync_state(138, "source_revocations", 512),
     ]
+}
+
+/// An attribute in which syncs keep their state for an account or a group. Only staff read it.
+fn sync_state(number: u32, name: &'static str, bytes_max: usize) -> SchemaAttribute {
+    SchemaAttribute {
+        kinds: ObjectKind::ALL,
+        values_max: 16,
+        level: FeatureLevel::SAFE_DEFAULTS,
+        read_by: ReadAccess::Staff,
+        ..operators(number, name, AttributeSyntax::Line { bytes_max })
+    }
 }
 
 /// An option of apps that needs feature level 15.

@@ -311,7 +311,9 @@ mod tests {
                 "holds",
                 "password_source",
                 "source_password_time",
-                "login_alias"
+                "login_alias",
+                "source_attributes",
+                "source_revocations"
             ]
         );
     }

@@ -44,12 +44,12 @@ pub const EXTERNAL_ID: AttributeNumber = AttributeNumber(24);
 /// Number of the attribute that disables an account. A disabled account cannot log in.
 pub const DISABLED: AttributeNumber = AttributeNumber(19);
 /// Number of the attribute for the time from which an account can log in.
-pub(crate) const VALID_FROM: AttributeNumber = AttributeNumber(20);
+pub const VALID_FROM: AttributeNumber = AttributeNumber(20);
 /// Number of the attribute for the time from which an account can no longer log in.
 pub const EXPIRES: AttributeNumber = AttributeNumber(21);
 /// Number of the attribute for the time at which the lock of an account ends. Accounts are locked after too many wrong
 /// passwords.
-pub(crate) const LOCKED_UNTIL: AttributeNumber = AttributeNumber(25);
+pub const LOCKED_UNTIL: AttributeNumber = AttributeNumber(25);
 
 /// Number of the attribute for an app's redirect URIs, to which a browser may return after a login.
 /// A service account with a redirect URI is an app.
@@ -275,3 +275,7 @@ pub const SOURCE_PASSWORD_TIME: AttributeNumber = AttributeNumber(134);
 pub const ALLOWS_PLAIN_HTTP: AttributeNumber = AttributeNumber(135);
 /// Number of the attribute with the other names that a user logs in with, such as a UPN.
 pub const LOGIN_ALIAS: AttributeNumber = AttributeNumber(136);
+/// Number of the attribute that lists, for each source, the attributes that it has written.
+pub const SOURCE_ATTRIBUTES: AttributeNumber = AttributeNumber(137);
+/// Number of the attribute that lists the LDAP replicas which have reported a loss of access.
+pub const SOURCE_REVOCATIONS: AttributeNumber = AttributeNumber(138);

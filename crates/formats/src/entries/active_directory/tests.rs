@@ -27,8 +27,8 @@ fn user(name: &str, rid: u32, values: &[(&str, &str)]) -> LdifEntry {
 
 fn read(entries: &[LdifEntry], options: &[&str]) -> ConvertedLdif {
     let root = RootDse {
-        bases: Vec::new(),
         is_active_directory: true,
+        ..RootDse::default()
     };
     let mut converter = converter(options).for_server(&root);
     for (line, entry) in (1..).zip(entries) {
@@ -132,5 +132,19 @@ fn a_user_whose_status_is_hidden_is_rejected() {
     let why = &accounts(&read(&entries, &[]))[0];
     assert!(why.contains("userAccountControl is not readable"), "{why}");
     let found = read(&entries, &["userAccountControl"]);
+    assert_eq!(accounts(&found), ["ana|ana|source_password_time=7"]);
+}
+
+#[test]
+fn a_user_from_the_global_catalog_is_rejected() {
+    let in_catalog = [
+        ("objectClass", "user"),
+        ("userAccountControl", "512"),
+        ("uSNChanged", "9"),
+    ];
+    let why = &accounts(&read(&[user("ana", 1100, &in_catalog)], &[]))[0];
+    assert!(why.contains("accountExpires is not readable"), "{why}");
+    let whole = [&in_catalog[..], &[("accountExpires", "0")]].concat();
+    let found = read(&[user("ana", 1100, &whole)], &[]);
     assert_eq!(accounts(&found), ["ana|ana|source_password_time=7"]);
 }

@@ -67,6 +67,17 @@ pub(super) fn find(
     };
     let account = &found.account;
     let name = &account.login_name;
+    let stored_key = source.key(schema, &account.attributes);
+    if let (Some(new), Some(old)) = (&key, &stored_key)
+        && found.is_by_name
+        && is_same_number(new, old)
+    {
+        return Err(format!(
+            "`{name}` has the {} {old}, but the row has {new}; spreadsheets drop leading zeros, so \
+             export the file again, or format the column as text",
+            source.key_name()
+        ));
+    }
     if found.is_by_name && record.has_derived_name {
         return Err(format!(
             "the derived username `{name}` is taken; if this is the same user, give that account the row's {}; \
@@ -87,7 +98,7 @@ pub(super) fn find(
         return Ok(Some(found));
     }
     // A successor with the username of a leaver must not get the leaver's account.
-    if key.is_some() && source.key(schema, &account.attributes).is_some() {
+    if key.is_some() && stored_key.is_some() {
         let key_name = source.key_name();
         return Err(format!(
             "the account `{name}` has a different {key_name}; if that user has left, rename the account and run \
@@ -109,6 +120,11 @@ pub(super) fn find(
         return Err(confirmation::explain(schema, name));
     }
     Ok(Some(found))
+}
+
+/// Whether two keys differ at most in leading zeros.
+pub(super) fn is_same_number(one: &str, other: &str) -> bool {
+    one.trim_start_matches('0') == other.trim_start_matches('0')
 }
 
 /// Replaces the employee number or email address of an account's current manager by that user's id,

@@ -1,169 +1,276 @@
-//! The memberships that a sync changes, and the groups that it owns. The importer adds the groups
-//! of each row; every other change of members is here.
+//! The memberships that a sync changes. The importer adds the rows of a file to their groups; every
+//! other change of members is here.
+
+mod send;
 
 use std::{
-    collections::{BTreeMap, BTreeSet},
+    collections::{BTreeMap, BTreeSet, HashMap, HashSet},
     pin::pin,
 };
 
 use futures_util::TryStreamExt as _;
 use quorid_api::{
-    AccountName, Client, Group, GroupName, MemberChanges, MemberName, Read, UpdateGroup,
+    AccountName, AttributeEdit, Client, Group, GroupName, MemberName, Read, proto::Member,
 };
 use quorid_directory::{MANAGED_BY, MEMBER_RULE, Schema};
 use uuid::Uuid;
 
-use super::{Planner, Writer, group_key, set, text};
-use crate::{Error, Result, import::report::Loss, members::change_members_as};
+use super::{Mode, Planner, group_key, plan::Absence, text};
+use crate::Result;
 
 #[derive(Default)]
 pub(super) struct Members {
-    /// Keys of the groups that accepted rows name.
-    named: BTreeSet<String>,
-    /// Users who join a group before their new attributes take them out of a dynamic one, by the
-    /// group's id.
-    early: BTreeMap<String, Vec<MemberName>>,
-    /// Users who leave a group, by its id.
-    removals: BTreeMap<String, Vec<MemberName>>,
-    /// Users who lose only the source's origin, because somebody else manages the group.
-    withdrawals: BTreeMap<String, Vec<MemberName>>,
+    pub(super) changes: Vec<GroupChange>,
+    /// Keys of the groups that the accepted rows of a file name.
+    named: HashSet<String>,
+    /// The rows that join their groups before new attributes take them out of a dynamic one.
+    movers: HashSet<usize>,
+}
+
+pub(super) struct GroupChange {
+    /// Index of the group.
+    pub(super) group: usize,
+    pub(super) joiners: Vec<Joiner>,
+    pub(super) leavers: Vec<Leaver>,
+    /// Whether the leavers lose the membership, and not only the source's origin.
+    is_final: bool,
+    /// The edit that marks the group before a nested group leaves it.
+    pub(super) mark: Option<AttributeEdit>,
+}
+
+pub(super) enum Joiner {
+    Row(usize),
+    /// An account without a row.
+    Account(Uuid),
+    Group(usize),
+}
+
+pub(super) struct Leaver {
+    member: MemberName,
+    /// The username before the run, or the name of a group.
+    pub(super) name: String,
+    /// Index of the account; `None` for a group.
+    pub(super) account: Option<usize>,
+    /// Whether a user loses access, which counts toward the deletion threshold.
+    pub(super) is_loss: bool,
+}
+
+/// The members that a source wants in one group, and that are not known to be there yet.
+#[derive(Default)]
+struct Missing {
+    rows: BTreeSet<usize>,
+    accounts: BTreeSet<usize>,
+    groups: BTreeSet<usize>,
+}
+
+/// Compares the present members of groups with the source.
+struct Comparison<'a> {
+    planner: &'a Planner,
+    absence: &'a Absence,
+    groups_by_id: HashMap<&'a str, usize>,
+    /// The nested groups that stay, by the index of the outer one.
+    nesting: HashMap<usize, Vec<usize>>,
 }
 
 impl Members {
-    /// Finds the source's users whose rows no longer name a group: permanent members of its own
-    /// groups, and those whom it has added to others. `movers` has the indexes of the accounts that
-    /// leave a dynamic group.
+    /// Finds who joins and leaves each group. A source removes permanent members of its own groups,
+    /// and those whom it has added to others. `movers` has the indexes of the accounts that leave a
+    /// dynamic group.
     pub(super) async fn compare(
-        planner: &Planner,
+        planner: &mut Planner,
         client: &Client,
+        absence: &Absence,
         movers: &BTreeMap<usize, BTreeSet<String>>,
-        losses: &mut BTreeMap<String, Loss>,
     ) -> Result<Self> {
-        let Writer { schema, source, .. } = &planner.writer;
         let mut members = Self::default();
-        if source.mode.is_migration() || !planner.has_groups {
+        if planner.writer.source.mode == Mode::Realm || !planner.has_groups {
             return Ok(members);
         }
-        let mut joining = BTreeMap::<_, BTreeSet<_>>::new();
-        for row in planner.rows.iter().filter(|row| row.is_accepted()) {
-            for key in row.groups.iter().map(|name| group_key(name)) {
-                if let Some(index) = row.account.filter(|index| movers.contains_key(index)) {
-                    joining.entry(key.clone()).or_default().insert(index);
+        let groups = &planner.groups.list;
+        let mut missing: Vec<_> = groups.iter().map(|_| Missing::default()).collect();
+        let mut is_named = vec![false; groups.len()];
+        for (number, row) in planner
+            .rows
+            .iter()
+            .enumerate()
+            .filter(|(_, row)| row.is_accepted())
+        {
+            let is_mover = row.record().is_some()
+                && row.account.is_some_and(|index| movers.contains_key(&index));
+            members.movers.extend(is_mover.then_some(number));
+            for &group in &row.groups {
+                is_named[group] = true;
+                if is_mover || groups[group].entry.is_some() {
+                    missing[group].rows.insert(number);
                 }
-                members.named.insert(key);
             }
         }
-        let origin = planner.writer.origin();
-        let is_complete = planner.is_complete();
-        let member_name =
-            |index: usize| MemberName::Account(AccountName::Id(planner.snapshot.entries[index].id));
-        for group in planner
-            .groups
-            .iter()
-            .filter(|group| !has_rule(schema, group))
-        {
-            let key = group_key(&group.group_name);
-            let owner = text(schema, &group.attributes, MANAGED_BY);
-            let is_owned = owner == source.id || members.adopts(schema, group);
-            let may_have_origin = !owner.is_empty() && !origin.is_empty();
-            let mut joining = joining.remove(&key).unwrap_or_default();
-            if !is_owned && !may_have_origin && joining.is_empty() {
+        let ids = groups.iter().enumerate();
+        let mut comparison = Comparison {
+            planner,
+            absence,
+            groups_by_id: ids
+                .filter_map(|(index, group)| Some((group.id.as_deref()?, index)))
+                .collect(),
+            nesting: HashMap::new(),
+        };
+        let mut additions = Vec::new();
+        for (index, mut missing) in missing.into_iter().enumerate() {
+            let group = &groups[index];
+            let is_claimed = is_named[index] && planner.writer.source.mode == Mode::Sync;
+            members
+                .named
+                .extend(is_claimed.then(|| group_key(&group.name)));
+            if let Some(entry) = &group.entry {
+                missing.accounts.clone_from(&entry.accounts);
+                missing.groups.clone_from(&entry.groups);
+            }
+            let Some(mut change) = comparison
+                .group(client, index, is_claimed, &mut missing)
+                .await?
+            else {
                 continue;
-            }
-            let leaves = |index: usize| match planner.row_of[index].map(|row| &planner.rows[row]) {
-                Some(row) => {
-                    row.is_accepted() && row.groups.iter().all(|name| group_key(name) != key)
-                }
-                None => is_complete && planner.snapshot.entries[index].is_claimed,
             };
-            let mut present =
-                pin!(client.members(GroupName::meant_by(&group.id), Read::Linearizable));
-            while let Some(member) = present.try_next().await? {
-                let id = Uuid::try_parse(&member.id).ok();
-                let Some(&index) = id.and_then(|id| planner.snapshot.by_id.get(&id)) else {
-                    continue;
-                };
-                joining.remove(&index);
-                let (list, is_loss) = if is_owned && member.end_time.is_none() {
-                    (&mut members.removals, true)
-                } else if !is_owned
-                    && may_have_origin
-                    && member.origins.iter().any(|name| name == origin)
-                {
-                    (&mut members.withdrawals, member.origins.len() == 1)
-                } else {
-                    continue;
-                };
-                if !leaves(index) {
-                    continue;
-                }
-                list.entry(group.id.clone())
-                    .or_default()
-                    .push(member_name(index));
-                if is_loss {
-                    let loss = losses.entry(member.login_name).or_default();
-                    loss.groups.insert(group.group_name.clone());
-                }
+            let accounts = missing
+                .accounts
+                .into_iter()
+                .map(|index| planner.snapshot.entries[index].id);
+            change
+                .joiners
+                .extend(missing.rows.into_iter().map(Joiner::Row));
+            change.joiners.extend(accounts.map(Joiner::Account));
+            additions.extend(
+                missing
+                    .groups
+                    .into_iter()
+                    .map(|inner| (members.changes.len(), index, inner)),
+            );
+            members.changes.push(change);
+        }
+        additions.sort_by_key(|(_, outer, inner)| (&groups[*outer].name, &groups[*inner].name));
+        let mut cycles = Vec::new();
+        for (change, outer, inner) in additions {
+            if comparison.contains(inner, outer) {
+                cycles.push((outer, groups[inner].name.clone()));
+            } else {
+                comparison.nesting.entry(outer).or_default().push(inner);
+                members.changes[change].joiners.push(Joiner::Group(inner));
             }
-            let early = joining.into_iter().map(member_name).collect();
-            members.early.insert(group.id.clone(), early);
+        }
+        for (outer, inner) in cycles {
+            let why = format!("its member `{inner}` contains it, and groups cannot form a cycle");
+            planner.groups.list[outer].reject(why);
         }
         Ok(members)
     }
+}
 
-    /// Adds the members who cannot wait for the importer, which reports it if they are rejected.
-    pub(super) async fn add_early(&self, client: &Client, origin: &str) -> Result {
-        for (group, add) in &self.early {
-            let changes = MemberChanges {
-                add: add.clone(),
-                remove: Vec::new(),
+impl Comparison<'_> {
+    /// Finds the leavers of a group, and takes its present members out of `missing`. `None` if the
+    /// source has no say in the group.
+    async fn group(
+        &mut self,
+        client: &Client,
+        index: usize,
+        is_claimed: bool,
+        missing: &mut Missing,
+    ) -> Result<Option<GroupChange>> {
+        let planner = self.planner;
+        let (schema, source) = (&planner.writer.schema, &planner.writer.source);
+        let group = &planner.groups.list[index];
+        let mut change = GroupChange {
+            group: index,
+            joiners: Vec::new(),
+            leavers: Vec::new(),
+            is_final: false,
+            mark: None,
+        };
+        let Some(stored) = &group.stored else {
+            return Ok(group.entry.is_some().then_some(change));
+        };
+        let owner = text(schema, &stored.attributes, MANAGED_BY);
+        let is_owned = match source.mode {
+            Mode::Sync => owner == source.id || owner.is_empty() && is_claimed,
+            Mode::Live => owner == source.id || group.entry.is_some(),
+            Mode::Migration | Mode::Realm => false,
+        };
+        let is_mirrored = planner.deletes_missing && group.entry.is_some();
+        let may_have_origin = !owner.is_empty() || source.mode == Mode::Migration;
+        if has_rule(schema, stored) || !is_owned && !may_have_origin && missing.rows.is_empty() {
+            return Ok(None);
+        }
+        change.is_final = is_owned || is_mirrored;
+        let mut present = pin!(client.members(GroupName::meant_by(&stored.id), Read::Linearizable));
+        while let Some(member) = present.try_next().await? {
+            let has_origin = may_have_origin
+                && member
+                    .origins
+                    .iter()
+                    .any(|name| name == planner.writer.origin());
+            if !member.group_name.is_empty() {
+                let leaver = self.nested_group(index, member, missing, is_mirrored || has_origin);
+                change.leavers.extend(leaver);
+                continue;
+            }
+            let id = Uuid::try_parse(&member.id).ok();
+            let Some(&account) = id.and_then(|id| planner.snapshot.by_id.get(&id)) else {
+                continue;
             };
-            let added = change_members_as(client, origin, group, changes).await;
-            if let Err(error) = added.map_err(Error::from)
-                && !error.concerns_one_object()
-            {
-                return Err(error);
+            let row = planner.row_of[account];
+            let is_wanted = row.is_some_and(|row| missing.rows.remove(&row))
+                || missing.accounts.remove(&account);
+            let is_unlisted = match row.map(|row| &planner.rows[row]) {
+                Some(row) => row.states_groups() && !row.groups.contains(&index),
+                None if source.mode == Mode::Migration => true,
+                None => planner.is_missing(self.absence, account),
+            };
+            let may_remove = if is_owned {
+                member.end_time.is_none()
+            } else {
+                is_mirrored || has_origin
+            };
+            if !is_wanted && is_unlisted && may_remove {
+                change.leavers.push(Leaver {
+                    member: MemberName::Account(AccountName::meant_by(&member.id)),
+                    is_loss: !planner.deletes_missing && (is_owned || member.origins.len() == 1),
+                    name: member.login_name,
+                    account: Some(account),
+                });
             }
         }
-        Ok(())
+        Ok(Some(change))
     }
 
-    pub(super) async fn remove(&self, client: &Client, origin: &str) -> Result {
-        for (origin, groups) in [("", &self.removals), (origin, &self.withdrawals)] {
-            for (group, remove) in groups {
-                let changes = MemberChanges {
-                    add: Vec::new(),
-                    remove: remove.clone(),
-                };
-                change_members_as(client, origin, group, changes).await?;
-            }
+    /// Returns a nested group if it leaves. One that an admin has nested stays.
+    fn nested_group(
+        &mut self,
+        outer: usize,
+        member: Member,
+        missing: &mut Missing,
+        may_remove: bool,
+    ) -> Option<Leaver> {
+        let inner = *self.groups_by_id.get(member.id.as_str())?;
+        if missing.groups.remove(&inner) || !may_remove {
+            self.nesting.entry(outer).or_default().push(inner);
+            return None;
         }
-        Ok(())
+        Some(Leaver {
+            member: MemberName::Group(GroupName::meant_by(&member.id)),
+            name: self.planner.groups.list[inner].name.clone(),
+            account: None,
+            is_loss: false,
+        })
     }
 
-    /// Claims the groups that the rows name, so that a later file without them still empties them.
-    pub(super) async fn adopt_groups(&self, client: &Client, writer: &Writer) -> Result {
-        if self.named.is_empty() {
-            return Ok(());
+    /// Whether a group is another one, or contains it at any depth.
+    fn contains(&self, outer: usize, inner: usize) -> bool {
+        let mut seen = HashSet::from([outer]);
+        let mut open = vec![outer];
+        while let Some(group) = open.pop() {
+            let nested = self.nesting.get(&group).into_iter().flatten();
+            open.extend(nested.filter(|nested| seen.insert(**nested)));
         }
-        let Writer { schema, source, .. } = writer;
-        let groups: Vec<_> = client.groups(Read::Linearizable).try_collect().await?;
-        for group in groups.iter().filter(|group| self.adopts(schema, group)) {
-            let change = UpdateGroup {
-                group: GroupName::meant_by(&group.id),
-                etag: None,
-                edits: vec![set(schema, MANAGED_BY, &source.id)],
-                request_id: None,
-            };
-            client.update_group(change).await?;
-        }
-        Ok(())
-    }
-
-    fn adopts(&self, schema: &Schema, group: &Group) -> bool {
-        text(schema, &group.attributes, MANAGED_BY).is_empty()
-            && !has_rule(schema, group)
-            && self.named.contains(&group_key(&group.group_name))
+        seen.contains(&inner)
     }
 }
 

@@ -3,14 +3,19 @@
 use std::collections::{BTreeMap, HashMap};
 
 use futures_util::TryStreamExt as _;
-use quorid_api::{Account, Group, Read};
+use quorid_api::{Account, Read};
 use quorid_directory::{AccountBar, LoginName};
 use quorid_formats::{
-    FilePosition, SERVICE, account::ParsedAccount, entries::normal_name, lines::ParsedImportLine,
+    FilePosition, SERVICE,
+    account::{ParsedAccount, left_out},
+    entries::normal_name,
+    lines::ParsedImportLine,
 };
+use uuid::Uuid;
 
 use super::{
-    Mode, Source, Writer,
+    Mode, Replica, Source, Writer,
+    groups::Groups,
     matching::{self, Match, SERVICE_ROW},
     privileges::Privileges,
     snapshot::Snapshot,
@@ -18,27 +23,29 @@ use super::{
 };
 use crate::{
     Result,
-    import::{Import, report::Gain},
+    import::{Import, difference::AccountDiff, report::Gain},
 };
 
 /// Collects the records of a source. It keeps a whole record only if its user changes.
 pub struct Planner {
     pub(super) writer: Writer,
     pub(super) snapshot: Snapshot,
-    pub(super) groups: Vec<Group>,
+    pub(super) groups: Groups,
     pub(super) privileges: Privileges,
     /// The users with a role, whom a live source never adopts.
-    staff: Privileges,
+    pub(super) staff: Privileges,
     pub(super) rows: Vec<Row>,
     /// Whether the records decide the groups of their users.
     pub(super) has_groups: bool,
     /// Whether missing users may be at another server, so that any of them needs approval.
     pub has_referrals: bool,
     /// Whether a migration deletes the missing users instead of disabling them.
-    pub deletes_missing: bool,
+    pub(super) deletes_missing: bool,
+    /// The replica from which a live source was read.
+    pub(crate) replica: Option<Replica>,
     /// The first row of each account, by its index in the snapshot.
     pub(super) row_of: Vec<Option<usize>>,
-    /// The first row with each username.
+    /// The row to which each username or handle in a reference refers.
     pub(super) names: HashMap<Box<str>, usize>,
     /// The first row with each key that is new to the directory.
     new_keys: HashMap<String, usize>,
@@ -57,7 +64,16 @@ pub(super) struct Row {
     pub(super) name: String,
     /// Index of the account in the snapshot.
     pub(super) account: Option<usize>,
-    pub(super) groups: Box<[String]>,
+    /// Id of that account.
+    pub(super) id: Option<Uuid>,
+    /// Indexes of the user's groups.
+    pub(super) groups: Box<[usize]>,
+    /// Whether the record says whose it is, by a key or a stated username.
+    pub(super) is_identified: bool,
+    /// Whether the record has the username of an account with another key.
+    pub(super) is_successor: bool,
+    /// Whether the record is of a leaver.
+    pub(super) has_left: bool,
     pub(super) action: Action,
 }
 
@@ -70,8 +86,22 @@ pub(super) enum Action {
     /// The record is of a leaver without an account.
     Skip,
     Reject(String),
+    /// The record is rejected for what it grants, and only takes access away. It is `None` if the
+    /// account has its values.
+    Restrict(Option<Box<ParsedAccount>>, String),
     /// The reader could not parse the record.
     Unreadable(String),
+}
+
+impl Action {
+    /// The action for the record of an existing account.
+    pub(super) fn for_change(record: ParsedAccount, diff: &AccountDiff) -> Self {
+        if diff.fields().is_empty() && record.credentials.is_none() && !record.has_lost_factor {
+            Self::Keep(record.left_out)
+        } else {
+            Self::Write(Box::new(record))
+        }
+    }
 }
 
 impl Row {
@@ -84,9 +114,36 @@ impl Row {
 
     pub(super) fn problem(&self) -> Option<&str> {
         match &self.action {
-            Action::Reject(why) | Action::Unreadable(why) => Some(why),
+            Action::Reject(why) | Action::Restrict(_, why) | Action::Unreadable(why) => Some(why),
             Action::Keep(_) | Action::Write(_) | Action::Reread | Action::Skip => None,
         }
+    }
+
+    /// The record, if it differs from the account and can be written.
+    pub(super) fn record(&self) -> Option<&ParsedAccount> {
+        let Action::Write(record) = &self.action else {
+            return None;
+        };
+        record.invalid_date.is_none().then_some(record)
+    }
+
+    /// Rejects an accepted row, except for the access that it takes away.
+    pub(super) fn restrict(&mut self, why: String) {
+        let record = match std::mem::replace(&mut self.action, Action::Skip) {
+            Action::Write(record) => Some(record),
+            Action::Restrict(record, _) => record,
+            Action::Keep(_)
+            | Action::Reread
+            | Action::Skip
+            | Action::Reject(_)
+            | Action::Unreadable(_) => None,
+        };
+        self.action = Action::Restrict(record, why);
+    }
+
+    /// Whether the user leaves the groups that the row does not name.
+    pub(super) fn states_groups(&self) -> bool {
+        self.is_accepted() || matches!(self.action, Action::Restrict(..))
     }
 }
 
@@ -94,21 +151,24 @@ impl Planner {
     /// Reads the directory.
     pub async fn new(import: &Import, source: Source) -> Result<Self> {
         let client = &import.client;
-        let writer = Writer::new(import, source).await?;
+        let mut writer = Writer::new(import, source).await?;
         let snapshot = Snapshot::read(client, &writer).await?;
+        let deleted = snapshot.deleted_names.iter();
+        writer.deleted = deleted
+            .map(|(name, id)| (id.clone(), name.clone()))
+            .collect();
         let mut planner = Self::with(writer, snapshot);
         let mode = planner.writer.source.mode;
-        if mode.is_migration() {
+        if mode == Mode::Realm {
             return Ok(planner);
         }
-        planner.groups = client.groups(Read::Linearizable).try_collect().await?;
-        let privileges = Privileges::read(client, &planner.groups).await?;
+        let groups: Vec<_> = client.groups(Read::Linearizable).try_collect().await?;
         if mode == Mode::Live {
-            planner.staff = privileges;
-            planner.has_groups = true;
-        } else {
-            planner.privileges = privileges;
+            planner.staff = Privileges::read(client, &groups).await?;
+        } else if mode == Mode::Sync {
+            planner.privileges = Privileges::read(client, &groups).await?;
         }
+        planner.groups = Groups::new(groups);
         Ok(planner)
     }
 
@@ -117,7 +177,8 @@ impl Planner {
             row_of: vec![None; snapshot.entries.len()],
             writer,
             snapshot,
-            groups: Vec::new(),
+            groups: Groups::default(),
+            replica: None,
             privileges: Privileges::default(),
             staff: Privileges::default(),
             rows: Vec::new(),
@@ -141,7 +202,11 @@ impl Planner {
             },
             name: String::new(),
             account: None,
+            id: None,
             groups: Box::default(),
+            is_identified: false,
+            is_successor: false,
+            has_left: false,
             action: Action::Skip,
         };
         row.action = match line.content {
@@ -149,6 +214,7 @@ impl Planner {
                 .compare(&mut row, record)
                 .unwrap_or_else(Action::Reject),
             Err(bad) => {
+                self.groups.forget_member(&normal_name(&bad.login_name));
                 row.name = bad.login_name;
                 Action::Unreadable(bad.message)
             }
@@ -159,36 +225,56 @@ impl Planner {
     /// Completes the row that is being added, and decides on its record.
     fn compare(&mut self, row: &mut Row, mut record: ParsedAccount) -> Result<Action, String> {
         row.name = normal_name(&record.login_name);
-        row.groups = record.groups.as_slice().into();
-        self.has_groups |= !record.groups.is_empty();
-        if self.writer.source.mode != Mode::Migration && record.is_new_service() {
-            return Err(SERVICE_ROW.to_owned());
-        }
+        let mode = self.writer.source.mode;
+        let is_service_row = mode != Mode::Migration && record.is_new_service();
         self.writer.prepare(&mut record);
+        let handle = self.groups.handle(row.position, &row.name);
+        row.groups = self.groups.assign(&handle, &mut record);
+        self.has_groups |= !record.groups.is_empty();
+        if mode.is_ldap() {
+            self.names.insert(handle.into(), self.rows.len());
+        }
         let status = self.writer.status(&record);
+        row.has_left = status.has_left(&self.writer.schema);
         let key = self
             .writer
             .source
             .key(&self.writer.schema, &record.attributes);
-        if self.writer.source.mode == Mode::Live && key.is_none() {
+        row.is_identified = key.is_some() || !row.name.is_empty() && !record.has_derived_name;
+        if is_service_row {
+            return Err(SERVICE_ROW.to_owned());
+        }
+        if mode == Mode::Live && key.is_none() {
             return Err("its entry has no objectGUID, entryUUID or nsUniqueId".to_owned());
         }
         let found = matching::find(&self.snapshot, &self.writer, &record);
-        if self.is_former(&row.name, key.as_deref(), &status, &found) {
+        if row.has_left && self.is_former(&row.name, key.as_deref(), &found) {
             return Ok(Action::Skip);
         }
+        row.is_successor = found.is_err() && self.is_successor(&row.name, key.as_deref());
         let Some(found) = found? else {
             if row.name.is_empty() {
                 return Err("it has no username, and no account matches it".to_owned());
             }
-            self.check_unique(row, key, &record)?;
+            // The server rejects the invalid names of other sources, with a reason of its own.
+            if mode == Mode::Sync {
+                LoginName::parse(&record.login_name).map_err(|why| why.to_string())?;
+            }
+            self.check_new_key(key)?;
             self.privileges.check_new(&record.groups)?;
             self.writer.complete_new(&mut record);
             return Ok(Action::Write(Box::new(record)));
         };
         let account = &found.account;
         let had_derived_name = record.has_derived_name;
-        if had_derived_name || row.name.is_empty() {
+        let is_named = !had_derived_name && !row.name.is_empty();
+        let invalid_name = (is_named && row.name != account.login_name)
+            .then(|| LoginName::parse(&record.login_name).err())
+            .flatten();
+        if let Some(why) = &invalid_name {
+            record.left_out.push(left_out("login_name", &row.name, why));
+        }
+        if !is_named || invalid_name.is_some() {
             row.name.clone_from(&account.login_name);
             record.login_name.clone_from(&account.login_name);
             record.has_derived_name = false;
@@ -204,22 +290,43 @@ impl Planner {
             adoption.clone()?;
         }
         row.account = Some(found.index);
+        row.id = record.id;
         self.register(&found, &status)?;
-        self.check_unique(row, key, &record)?;
-        for group in &record.groups {
-            self.privileges.check_joining(&account.login_name, group)?;
+        self.check_new_key(key)?;
+        if mode == Mode::Sync && row.name != account.login_name {
+            self.names.insert(row.name.as_str().into(), self.rows.len());
         }
-        adoption?;
+        let mut groups = record.groups.iter();
+        let joining =
+            groups.try_for_each(|group| self.privileges.check_joining(&account.login_name, group));
         matching::keep_references(&self.snapshot, &self.writer.schema, account, &mut record);
+        match joining {
+            Err(why) if adoption.is_ok() => {
+                return Ok(Action::Restrict(Some(Box::new(record)), why));
+            }
+            joining => joining.and(adoption)?,
+        }
         self.compare_values(&found, record, &status, had_derived_name)
     }
 
-    /// Whether a record is of a leaver who has no account and is not to get one.
+    fn is_successor(&self, name: &str, key: Option<&str>) -> bool {
+        let key = key.filter(|key| !self.snapshot.by_key.contains_key(*key));
+        let (Some(key), Some(&index)) = (key, self.snapshot.by_name.get(name)) else {
+            return false;
+        };
+        let account = self.snapshot.account(index);
+        let stored = self
+            .writer
+            .source
+            .key(&self.writer.schema, &account.attributes);
+        stored.is_some_and(|stored| !matching::is_same_number(key, &stored))
+    }
+
+    /// Whether a leaver has no account, and is not to get one.
     fn is_former(
         &self,
         name: &str,
         key: Option<&str>,
-        status: &Status,
         found: &Result<Option<Match>, String>,
     ) -> bool {
         let snapshot = &self.snapshot;
@@ -229,10 +336,8 @@ impl Planner {
             Err(_) => key.is_none_or(|key| snapshot.by_key.contains_key(key)),
         };
         let is_deleted = key.is_some_and(|key| snapshot.deleted_keys.contains(key))
-            || snapshot.deleted_names.contains(name);
-        !has_account
-            && (self.writer.source.skips_inactive || is_deleted)
-            && status.has_left(&self.writer.schema)
+            || snapshot.deleted_names.contains_key(name);
+        !has_account && (self.writer.source.skips_inactive || is_deleted)
     }
 
     fn check_adoption(&self, found: &Match) -> Result<(), String> {
@@ -294,47 +399,23 @@ impl Planner {
         }
     }
 
-    /// Rejects an invalid username, and both rows that have the same username or new key.
-    fn check_unique(
-        &mut self,
-        row: &Row,
-        key: Option<String>,
-        record: &ParsedAccount,
-    ) -> Result<(), String> {
-        // A realm resolves its conflicts itself, because it keeps one of the two users.
-        if self.writer.source.mode == Mode::Realm {
+    /// Rejects both rows that have the same new key.
+    fn check_new_key(&mut self, key: Option<String>) -> Result<(), String> {
+        let Some(key) = key.filter(|key| !self.snapshot.by_key.contains_key(key.as_str())) else {
+            return Ok(());
+        };
+        let current = self.rows.len();
+        let earlier = *self.new_keys.entry(key).or_insert(current);
+        if earlier == current {
             return Ok(());
         }
-        // The server rejects a migration's invalid names, with a reason that scripts match on.
-        if self.writer.source.mode == Mode::Sync {
-            LoginName::parse(&record.login_name).map_err(|why| why.to_string())?;
-        }
-        let current = self.rows.len();
-        let earlier = *self
-            .names
-            .entry(row.name.as_str().into())
-            .or_insert(current);
-        if earlier != current {
-            let what = if record.has_derived_name {
-                "derived username; give one of them a username"
-            } else {
-                "username"
-            };
-            return Err(self.reject_duplicate(earlier, what));
-        }
-        if let Some(key) = key.filter(|key| !self.snapshot.by_key.contains_key(key.as_str())) {
-            let earlier = *self.new_keys.entry(key).or_insert(current);
-            if earlier != current {
-                return Err(self.reject_duplicate(earlier, self.writer.source.key_name()));
-            }
-        }
-        Ok(())
+        Err(self.reject_duplicate(earlier, self.writer.source.key_name()))
     }
 
     /// Rejects an earlier row, and returns the reason for rejecting the current one.
     fn reject_duplicate(&mut self, earlier: usize, what: &str) -> String {
         let row = &mut self.rows[earlier];
-        if row.is_accepted() {
+        if row.states_groups() {
             row.action = Action::Reject(format!("a later line has the same {what}"));
         }
         format!("line {} has the same {what}", row.position.line)
@@ -383,10 +464,7 @@ impl Planner {
         if let Some(warning) = status.shortfall(schema, &after) {
             self.warnings.insert(current, warning);
         }
-        if diff.fields().is_empty() && record.credentials.is_none() && !record.has_lost_factor {
-            return Ok(Action::Keep(record.left_out));
-        }
-        Ok(Action::Write(Box::new(record)))
+        Ok(Action::for_change(record, &diff))
     }
 }
 

@@ -10,7 +10,7 @@ use futures_util::TryStreamExt as _;
 use quorid_api::{Client, Group, GroupName, Read, Reason, UpdateAccount};
 use quorid_directory::{MemberRule, Schema};
 
-use super::group_key;
+use super::{group_key, plan::Rules};
 use crate::{
     Error, ErrorKind, Result, document::export::read_privileged_groups, import::report::Loss, rule,
 };
@@ -63,14 +63,12 @@ impl Privileges {
     }
 
     /// Selects the rules of privileged groups.
-    pub(super) fn rules(&self, all: &[(Group, MemberRule)]) -> PrivilegedRules {
-        let named = all
-            .iter()
-            .map(|(group, rule)| (group.group_name.clone(), rule.clone()));
+    pub(super) fn rules(&self, all: &Rules) -> PrivilegedRules {
+        let named = all.0.iter().cloned();
         PrivilegedRules(named.filter(|(group, _)| self.contains(group)).collect())
     }
 
-    fn contains(&self, group: &str) -> bool {
+    pub(super) fn contains(&self, group: &str) -> bool {
         self.0.contains_key(&group_key(group))
     }
 

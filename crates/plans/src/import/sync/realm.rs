@@ -17,7 +17,10 @@ use quorid_formats::{
 use uuid::Uuid;
 
 use self::conflicts::{Conflicts, Resolution};
-use super::{Mode, Plan, Planner, Source, planner::Action, snapshot::Snapshot, text};
+use super::{
+    Mode, Plan, Planner, Source, planner::Action, snapshot::Snapshot, text,
+    withdrawals::Withdrawals,
+};
 use crate::{
     Result,
     import::{Import, ledger::content_hash},
@@ -116,6 +119,7 @@ impl RealmPlanner {
         let row = self.planner.rows.len();
         let claim = Conflicts::claim(&user);
         let name = user.account.login_name.clone();
+        let mut given_up = Vec::new();
         let content = if user.subject.is_empty() {
             Err("it has no ID, so the file was not written by `kc.sh export`")
         } else if self.subjects.insert(content_hash(&user.subject)) {
@@ -125,7 +129,13 @@ impl RealmPlanner {
             let stored = account
                 .as_ref()
                 .map(|account| text(rules.columns.schema, &account.attributes, MIGRATED_STATE));
-            Ok(user.into_line(rules, stored))
+            let line = user.into_line(rules, stored);
+            given_up.extend(
+                account
+                    .iter()
+                    .flat_map(|account| claim.given_up(account, &line)),
+            );
+            Ok(line)
         } else {
             Err("its ID appears twice, and only the first user with that ID is imported")
         };
@@ -140,7 +150,7 @@ impl RealmPlanner {
             return None;
         }
         added.action = Action::Reread;
-        self.conflicts.add(row, added.account, claim);
+        self.conflicts.add(row, added.account, claim, given_up);
         Some(row)
     }
 
@@ -154,9 +164,11 @@ impl RealmPlanner {
         approved: usize,
     ) -> Result<RealmPlan> {
         self.planner.deletes_missing = deletes;
-        let (resolutions, predecessors) = self.conflicts.resolve(&mut self.planner, deletes);
+        let mut withdrawals = Withdrawals::default();
+        let (resolutions, predecessors) =
+            self.conflicts.resolve(&mut self.planner, &mut withdrawals);
         let row_of = self.planner.row_of.clone();
-        let (mut plan, snapshot) = self.planner.conclude(import, approved).await?;
+        let (mut plan, snapshot) = self.planner.conclude(import, approved, withdrawals).await?;
         // The run has added the attributes for claims since it read the directory.
         plan.writer.schema = import.schema.clone();
         Ok(RealmPlan {

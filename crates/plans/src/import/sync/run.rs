@@ -1,17 +1,16 @@
 //! Sends the changes of a plan: disable, add, remove.
 
-use std::mem::take;
+use std::mem::{replace, take};
 
-use futures_util::{StreamExt as _, stream};
+use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use quorid_api::{AccountName, Read, Reason, UpdateAccount};
 use quorid_directory::MANAGED_BY;
-use quorid_formats::{
-    account::ParsedAccount, entries::LdifRemainder, lines::InvalidImportLine, without_hashes,
-};
+use quorid_formats::{account::ParsedAccount, lines::InvalidImportLine, without_hashes};
 
 use super::{
     Mode, Plan, Writer,
     deletions::Deletions,
+    groups::Groups,
     plan::Exit,
     planner::{Action, Row},
     set,
@@ -31,19 +30,18 @@ use crate::{
 pub struct Outcome {
     /// Number of leavers without an account who did not get one.
     pub skipped: usize,
-    /// Number of users with a role whose return awaits approval.
+    /// Number of users and groups whose gains await approval.
     pub held_back: usize,
     /// Why a part of a sync was not applied, and which part was.
     pub failure: Option<Error>,
 }
 
 impl Plan {
-    /// Applies the plan. `others` has the groups of an LDAP source. If it is to be the only source,
-    /// the users without a record are deleted last.
+    /// Applies the plan. The users without a record are deleted last, if the source is to be the
+    /// only one.
     pub async fn run<R: Report>(
         mut self,
         import: &Import,
-        others: Option<LdifRemainder>,
         report: &mut Recorder<R>,
     ) -> Result<Outcome, R::Error> {
         let skipped = self.rows.iter();
@@ -52,11 +50,13 @@ impl Plan {
             .count();
         let failure = match self.excess.take() {
             Some(excess) => Some(self.run_terminations(import, excess, report).await?),
-            None => self.run_all(import, others, report).await?,
+            None => self.run_all(import, report).await?,
         };
+        let waiting = self.approval.saturating_sub(self.losses.len());
         Ok(Outcome {
             skipped,
-            held_back: self.writer.held_back.len(),
+            held_back: self.writer.held_back.len()
+                + if self.waiting.is_empty() { 0 } else { waiting },
             failure,
         })
     }
@@ -64,61 +64,92 @@ impl Plan {
     async fn run_all<R: Report>(
         &mut self,
         import: &Import,
-        others: Option<LdifRemainder>,
+        report: &mut Recorder<R>,
+    ) -> Result<Option<Error>, R::Error> {
+        let refusal = self.disable(import, report).await?;
+        let written = self.write(import, report).await;
+        if written.is_err() {
+            self.losses
+                .values_mut()
+                .for_each(|loss| loss.groups.clear());
+        }
+        self.report_losses(report)?;
+        Ok(refusal.or(written?))
+    }
+
+    /// Applies all but the exits. Returns why a part was not applied.
+    async fn write<R: Report>(
+        &mut self,
+        import: &Import,
         report: &mut Recorder<R>,
     ) -> Result<Option<Error>, R::Error> {
         let client = &import.client;
-        self.report_losses(report)?;
-        let refusal = self.disable(import).await?;
+        let refusal = self.withdraw(import, report).await?;
         let held_back = self.hold_back_privileged(client).await?;
-        let deletions = if others.as_ref().is_some_and(|others| others.deletes_others) {
+        let deletions = if self.deletes_missing {
             Deletions::find(client, &take(&mut self.listed)).await?
         } else {
             Deletions::default()
         };
-        self.members.add_early(client, self.writer.origin()).await?;
-        // The others report a bad record as a rejected one.
-        let bad_row = if self.writer.source.mode == Mode::Sync {
-            self.bad_row(client.is_dry_run())
-        } else {
-            None
-        };
-        let failure = refusal.or(bad_row).or(held_back);
+        self.groups.save(import, &self.writer).await?;
+        self.add_movers(import).await?;
+        for change in &self.members.changes {
+            let group = &self.groups.list[change.group];
+            if group.entry.is_none() && (!change.joiners.is_empty() || !change.leavers.is_empty()) {
+                report.changes_members(&group.name);
+            }
+        }
+        let failure = refusal
+            .or(self.bad_row(client.is_dry_run()))
+            .or(held_back)
+            .or(self.waiting_error());
         self.announce(report);
         let importer = self.importer(import);
-        let tasks = take(&mut self.rows).into_iter().filter_map(task).map(Ok);
-        import
-            .run_by(importer, stream::iter(tasks), others, report)
+        let tasks = Tasks {
+            rows: self.rows.iter_mut(),
+            groups: &self.groups,
+        };
+        let rejected = import
+            .run_by(importer, stream::iter(tasks.map(Ok)), None, report)
             .await?;
-        self.members.remove(client, self.writer.origin()).await?;
-        self.members.adopt_groups(client, &self.writer).await?;
+        for (row, name, groups) in take(&mut self.left) {
+            if rejected.contains(&self.rows[row].position)
+                && let Some(loss) = self.losses.get_mut(&name)
+            {
+                loss.groups.retain(|group| !groups.contains(group));
+            }
+        }
+        let refusal = self.change_members(import, &rejected, report).await?;
+        self.adopt_groups(client).await?;
+        self.groups.report(report)?;
         deletions.run(client, report).await?;
-        Ok(failure)
+        Ok(refusal.or(failure))
     }
 
     /// Applies only the terminations of a plan that needs approval. A dry run lists the whole plan.
     pub(super) async fn run_terminations<R: Report>(
-        &self,
+        &mut self,
         import: &Import,
         excess: Error,
         report: &mut Recorder<R>,
     ) -> Result<Error, R::Error> {
         let is_dry_run = import.client.is_dry_run();
-        if is_dry_run {
-            self.report_losses(report)?;
-            for (row, gain) in &self.gains {
-                report.gains(&self.rows[*row].name, *gain)?;
-            }
-        } else {
-            let loss = Loss {
+        if !is_dry_run {
+            let loss = || Loss {
                 is_disabled: true,
                 ..Loss::default()
             };
-            for exit in &self.exits {
-                report.loses(&exit.name, &loss)?;
-            }
+            self.losses = self
+                .exits
+                .iter()
+                .map(|exit| (exit.name.clone(), loss()))
+                .collect();
         }
-        let refusal = self.disable(import).await?;
+        let refusal = self.disable(import, report).await?;
+        self.report_losses(report)?;
+        for (row, gain) in self.gains.iter().filter(|_| is_dry_run) {
+            report.gains(&self.rows[*row].name, *gain)?;
+        }
         for row in &self.rows {
             if let Some(why) = row.problem() {
                 report.rejected(row.position, Rejection::invalid(&row.name, why))?;
@@ -135,13 +166,14 @@ impl Plan {
         })
     }
 
+    /// Reports the losses, from which the run has taken those that did not happen.
     pub(super) fn report_losses<R: Report>(
         &self,
         report: &mut Recorder<R>,
     ) -> Result<(), R::Error> {
-        self.losses
-            .iter()
-            .try_for_each(|(name, loss)| report.loses(name, loss))
+        let losses = self.losses.iter();
+        let mut losses = losses.filter(|(_, loss)| loss.is_disabled || !loss.groups.is_empty());
+        losses.try_for_each(|(name, loss)| report.loses(name, loss))
     }
 
     /// Reports the warnings, and the gains that follow if their rows are accepted.
@@ -154,48 +186,71 @@ impl Plan {
         }
     }
 
-    /// The error for the first bad row.
+    /// The error for the first bad row of a file. Other sources only count their bad records.
     fn bad_row(&self, is_dry_run: bool) -> Option<Error> {
+        if self.writer.source.mode != Mode::Sync {
+            return None;
+        }
         let mut rows = self.rows.iter();
         let (position, why) = rows.find_map(|row| Some((row.position, row.problem()?)))?;
         let done = if is_dry_run { "would be" } else { "were" };
-        let message = format!(
-            "the valid rows {done} applied, but users who are missing from the source stay enabled \
-             until all rows are valid: line {}: {}",
-            position.line,
-            without_hashes(why)
-        );
+        let rest = if self.is_complete {
+            "not all rows are valid"
+        } else {
+            "users who are missing from the source stay enabled until all rows can be matched"
+        };
+        let (line, why) = (position.line, without_hashes(why));
+        let message = format!("the valid rows {done} applied, but {rest}: line {line}: {why}");
         Some(Error::input(message))
+    }
+
+    /// The error for the gains that wait for another replica.
+    fn waiting_error(&self) -> Option<Error> {
+        let first = self.waiting.first()?;
+        let (name, replica) = (&first.name, &first.doubts[0].replica);
+        let why = format!(
+            "{name} did not regain access that {replica} has revoked, because the replicas may not be in sync"
+        );
+        let hint = format!(
+            "wait until {replica} answers and agrees, or add --approve {}",
+            self.approval
+        );
+        Some(Error::input(why).hint(hint))
     }
 
     pub(super) fn importer(&mut self, import: &Import) -> AccountImporter {
         let mut importer = AccountImporter::new(import);
         importer.closed_rules = take(&mut self.closed_rules);
+        importer.released = take(&mut self.withdrawals.released);
         importer.writer = Some(self.writer.clone());
-        for row in &self.rows {
-            // Its name may belong to somebody else, who must not get its groups.
-            if matches!(row.action, Action::Reject(_) | Action::Skip) {
-                importer.add_namesake(&row.name);
-            }
-        }
         importer
     }
 
     /// Locks out all leavers. Returns the server's first refusal, such as for the last admin.
-    pub(super) async fn disable(&self, import: &Import) -> Result<Option<Error>> {
+    pub(super) async fn disable<R: Report>(
+        &mut self,
+        import: &Import,
+        report: &mut Recorder<R>,
+    ) -> Result<Option<Error>> {
         // With a closure that takes a reference, the compiler cannot prove that the run is `Send`.
         let results = stream::iter(0..self.exits.len())
             .map(|index| self.lock_out(import, &self.exits[index]));
-        let mut results = results.buffered(import.in_flight).enumerate();
+        let results: Vec<_> = results.buffered(import.in_flight).try_collect().await?;
         let is_migration = self.writer.source.mode.is_migration();
         let mut refusal = None;
-        while let Some((index, result)) = results.next().await {
-            // A migration reports the user's record as rejected, if there is one.
-            let is_reported = is_migration && !self.exits[index].needs_approval;
-            match result {
-                Err(error) if error.rejects_one_line(true) && is_reported => {}
-                Err(error) if error.rejects_one_line(true) => refusal = refusal.or(Some(error)),
-                result => result?,
+        for (exit, result) in self.exits.iter().zip(results) {
+            match (result, exit.position) {
+                (Ok(fields), Some(position)) => report.has_changed(position, fields),
+                (Ok(_), None) => {}
+                (Err(error), _) => {
+                    if let Some(loss) = self.losses.get_mut(&exit.name) {
+                        loss.is_disabled = false;
+                    }
+                    // A migration reports the user's record as rejected, if there is one.
+                    if !is_migration || exit.needs_approval {
+                        refusal.get_or_insert(error);
+                    }
+                }
             }
         }
         Ok(refusal)
@@ -203,15 +258,20 @@ impl Plan {
 
     /// Rules can name `expires` and `valid_from`. If these cannot be shown to give no role, the
     /// user is disabled instead, until the whole record is written.
-    async fn lock_out(&self, import: &Import, exit: &Exit) -> Result {
+    ///
+    /// Returns the changed fields, or the server's refusal.
+    async fn lock_out(&self, import: &Import, exit: &Exit) -> Result<Result<Vec<String>>> {
         let mut result = self.restrict(import, exit, &exit.status).await;
         if result.is_err() {
             result = self.restrict(import, exit, &exit.status.disabled()).await;
         }
-        result.map_err(|error| error.after(&format!("cannot disable `{}`", exit.name)))
+        match result.map_err(|error| error.after(&format!("cannot disable `{}`", exit.name))) {
+            Err(error) if !error.rejects_one_line(true) => Err(error),
+            result => Ok(result),
+        }
     }
 
-    async fn restrict(&self, import: &Import, exit: &Exit, status: &Status) -> Result {
+    async fn restrict(&self, import: &Import, exit: &Exit, status: &Status) -> Result<Vec<String>> {
         let Writer { schema, source, .. } = &self.writer;
         let client = &import.client;
         let name = AccountName::Id(exit.id);
@@ -220,12 +280,14 @@ impl Plan {
             tries += 1;
             let account = client.get_account(&name, Read::Linearizable).await?;
             let mut edits = self.writer.status_edits(&account, status);
+            edits.extend(exit.mark.clone());
             if edits.is_empty() {
-                return Ok(());
+                return Ok(Vec::new());
             }
             if exit.adopts && source.mode == Mode::Sync {
                 edits.push(set(schema, MANAGED_BY, &source.id));
             }
+            let fields = self.writer.fields(&edits);
             let change = UpdateAccount {
                 etag: Some(account.etag),
                 edits,
@@ -240,27 +302,39 @@ impl Plan {
                     .as_ref()
                     .is_err_and(|error| error.is_rejection(&Reason::EtagMismatch))
             {
-                return result.map(drop);
+                return result.map(|_| fields);
             }
         }
     }
 }
 
-/// A row as the importer takes it. That of an unchanged user has only what the report needs.
-fn task(row: Row) -> Option<Task> {
-    let known = matches!(row.action, Action::Keep(_)).then_some(Effect::Unchanged);
-    let content = match row.action {
-        Action::Keep(left_out) => Ok(ParsedAccount {
-            login_name: row.name,
-            groups: row.groups.into_vec(),
-            left_out,
-            ..ParsedAccount::default()
-        }),
-        Action::Write(record) => Ok(*record),
-        Action::Reject(why) | Action::Unreadable(why) => {
-            Err(InvalidImportLine::invalid(&row.name, why))
+/// The rows as the importer takes them. That of an unchanged user has only what the report needs.
+struct Tasks<'a> {
+    rows: std::slice::IterMut<'a, Row>,
+    groups: &'a Groups,
+}
+
+impl Iterator for Tasks<'_> {
+    type Item = Task;
+
+    fn next(&mut self) -> Option<Task> {
+        loop {
+            let row = self.rows.next()?;
+            let known = matches!(row.action, Action::Keep(_)).then_some(Effect::Unchanged);
+            let content = match replace(&mut row.action, Action::Reread) {
+                Action::Keep(left_out) => Ok(ParsedAccount {
+                    login_name: row.name.clone(),
+                    groups: self.groups.without_entry(&row.groups),
+                    left_out,
+                    ..ParsedAccount::default()
+                }),
+                Action::Write(record) => Ok(*record),
+                Action::Reject(why) | Action::Restrict(_, why) | Action::Unreadable(why) => {
+                    Err(InvalidImportLine::invalid(&row.name, why))
+                }
+                Action::Reread | Action::Skip => continue,
+            };
+            return Some(Task::new(row.position, content, known));
         }
-        Action::Reread | Action::Skip => return None,
-    };
-    Some(Task::new(row.position, content, known))
+    }
 }

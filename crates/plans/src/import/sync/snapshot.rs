@@ -32,8 +32,8 @@ pub(super) struct Snapshot {
     pub(super) by_subject: HashMap<Box<str>, usize>,
     /// Keys of the deleted accounts that can be restored.
     pub(super) deleted_keys: HashSet<String>,
-    /// Usernames of these accounts.
-    pub(super) deleted_names: HashSet<String>,
+    /// Ids of these accounts, by username.
+    pub(super) deleted_names: HashMap<String, String>,
     /// Indexes of the accounts that a Keycloak migration has deleted.
     pub(super) restorable: HashSet<usize>,
     /// Ids of the identity providers. `None` if the feature level cannot confirm usernames.
@@ -81,7 +81,9 @@ impl Snapshot {
             if source.mode != Mode::Realm {
                 let key = source.key(schema, &account.attributes);
                 snapshot.deleted_keys.extend(key);
-                snapshot.deleted_names.insert(account.login_name);
+                snapshot
+                    .deleted_names
+                    .insert(account.login_name, account.id);
             } else if text(schema, &account.attributes, MIGRATED_STATE) == DELETED_STATE {
                 snapshot.restorable.insert(snapshot.entries.len());
                 snapshot.insert(writer, account);

@@ -243,7 +243,7 @@ impl Presence {
 }
 
 impl End {
-    fn of(account: &[Attribute]) -> Self {
+    pub(super) fn of(account: &[Attribute]) -> Self {
         let time = values(account, EXPIRES).first();
         time.cloned().map_or(Self::Never, Self::At)
     }

@@ -3,12 +3,12 @@
 //! The planner calls this with the snapshot, and the run again with the current account. So a
 //! restriction that an admin sets during a run survives it.
 
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 
 use quorid_api::{Account, Attribute, AttributeEdit};
 use quorid_directory::{
-    EXTERNAL_ID, HOLDS, MANAGED_BY, MIGRATED_STATE, PASSWORD_SOURCE, SOURCE_ID,
-    SOURCE_PASSWORD_TIME, Schema,
+    EXTERNAL_ID, HOLDS, MANAGED_BY, MIGRATED_STATE, PASSWORD_SOURCE, SOURCE_ATTRIBUTES, SOURCE_ID,
+    SOURCE_PASSWORD_TIME, SOURCE_REVOCATIONS, Schema,
 };
 use quorid_formats::{SERVICE, account::ParsedAccount, keycloak};
 
@@ -31,12 +31,15 @@ pub(in crate::import) struct Writer {
     pub(super) source: Source,
     /// Whether the feature level has `migrated_state`. Without it, a source only restricts.
     pub(super) has_memory: bool,
-    /// Whether the source checks passwords, and the feature level has `source_password_time`.
-    pub(super) follows_passwords: bool,
+    /// Whether the feature level has `source_attributes`, `source_revocations` and
+    /// `source_password_time`.
+    pub(super) has_records: bool,
     /// Name of the source in holds and origins, if the feature level has them.
     pub(super) mark: Option<String>,
     /// Ids of the accounts whose status this run leaves alone, because it awaits approval.
     pub(super) held_back: HashSet<String>,
+    /// Usernames of the deleted accounts by id, for messages.
+    pub(in crate::import) deleted: HashMap<String, String>,
 }
 
 impl Writer {
@@ -51,8 +54,8 @@ impl Writer {
                 .await?
                 .then_some(mark),
             has_memory: level::supports(client, schema, MIGRATED_STATE, "absent").await?,
-            follows_passwords: source.mode == Mode::Live
-                && level::supports(client, schema, SOURCE_PASSWORD_TIME, "0").await?,
+            has_records: level::supports(client, schema, SOURCE_ATTRIBUTES, "sample").await?,
+            deleted: HashMap::new(),
             held_back: HashSet::new(),
             schema: schema.clone(),
             source,
@@ -62,19 +65,27 @@ impl Writer {
     /// The origin of the memberships that the source adds; empty for none.
     pub(in crate::import) fn origin(&self) -> &str {
         let mark = self.mark.as_deref();
-        mark.filter(|_| !self.source.mode.is_migration())
+        mark.filter(|_| self.source.mode != Mode::Realm)
             .unwrap_or_default()
     }
 
-    /// Adds the source's claim to a record, and drops what only the source itself may write.
+    /// Adds the source's claim to a record, and drops invalid values and what only the source
+    /// itself may write.
     pub(super) fn prepare(&self, record: &mut ParsedAccount) {
+        self.claim(record);
+        self.leave_out_invalid(record);
+    }
+
+    fn claim(&self, record: &mut ParsedAccount) {
         let mut take = |number| {
             let name = self.schema.name(number).name;
             let taken = record.attributes.extract_if(.., |known| known.name == name);
             Vec::from_iter(taken.flat_map(|attribute| attribute.values))
         };
-        take(HOLDS);
-        if !self.follows_passwords {
+        for number in [HOLDS, SOURCE_ATTRIBUTES, SOURCE_REVOCATIONS] {
+            take(number);
+        }
+        if self.source.mode != Mode::Live || !self.has_records {
             take(SOURCE_PASSWORD_TIME);
         }
         if self.source.mode != Mode::Realm {
@@ -103,6 +114,7 @@ impl Writer {
                 record.credentials = None;
                 record.id = None;
                 record.is_foreign = false;
+                record.groups.clear();
                 (PASSWORD_SOURCE, keys.collect())
             }
         };
@@ -142,7 +154,7 @@ impl Writer {
 
     /// The changes that a prepared record makes to its account.
     pub(in crate::import) fn diff(&self, account: &Account, record: &ParsedAccount) -> AccountDiff {
-        let mut diff = AccountDiff::of(&self.schema, account, record);
+        let mut diff = self.diff_values(account, record);
         let external_id = self.schema.name(EXTERNAL_ID).name;
         diff.edits.retain_mut(|edit| {
             // Other programs keep their ids in the same attribute.
@@ -158,6 +170,21 @@ impl Writer {
         diff.edits
             .extend(self.status_edits(account, &self.status(record)));
         diff
+    }
+
+    /// Makes the next run compare a record again, from which a value was left out. Only a realm
+    /// skips the records that have not changed.
+    pub(in crate::import) fn retry_next_time(&self, record: &mut ParsedAccount) {
+        let name = self.schema.name(MIGRATED_STATE).name;
+        if self.source.mode == Mode::Realm
+            && let Some(state) = record
+                .attributes
+                .iter_mut()
+                .find(|other| other.name == name)
+            && let Some((_, rest)) = state.values.concat().split_once(' ')
+        {
+            state.values = vec![format!("- {rest}")];
+        }
     }
 
     /// The edits that give an account a status, with the source's memory of them.

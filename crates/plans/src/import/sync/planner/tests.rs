@@ -25,7 +25,8 @@ fn writer(mode: Mode) -> Writer {
             skips_inactive: false,
         },
         has_memory: true,
-        follows_passwords: false,
+        has_records: false,
+        deleted: HashMap::new(),
         mark: Some(id.to_owned()),
         held_back: std::collections::HashSet::new(),
     }
@@ -110,7 +111,7 @@ fn decision(planner: &Planner) -> &str {
         (Action::Write(_) | Action::Reread, Some(_)) => "update",
         (Action::Write(_) | Action::Reread, None) => "create",
         (Action::Skip, _) => "skip",
-        (Action::Reject(why) | Action::Unreadable(why), _) => why,
+        (Action::Reject(why) | Action::Restrict(_, why) | Action::Unreadable(why), _) => why,
     }
 }
 
@@ -136,6 +137,7 @@ fn a_record_gets_only_its_own_account() {
             "different employee",
             "different employee",
         ),
+        ("ana employee_number=001", "leading zeros", "leading zeros"),
         ("ben employee_number=2", "update", "update"),
         ("zoe employee_number=2", "rename and enable", "update"),
         ("cy employee_number=9", "update", "update"),
@@ -166,7 +168,7 @@ fn a_record_gets_only_its_own_account() {
 }
 
 #[test]
-fn a_bad_row_suspends_absence_but_no_termination() {
+fn a_bad_row_spares_only_the_users_whose_row_it_may_be() {
     let ana = format!("ana employee_number=1 {HR}");
     let ben = format!("ben employee_number=2 {HR}");
     let left = "ana employee_number=1 disabled=true";
@@ -174,16 +176,19 @@ fn a_bad_row_suspends_absence_but_no_termination() {
     for (records, expected) in [
         (&[left][..], &["ana", "ben"][..]),
         (&[left, "?"], &["ana"]),
-        (&[" employee_number=9", left], &["ana"]),
-        (&["ana employee_number=9", left], &["ana"]),
-        (&["a:b employee_number=1 disabled=true"], &["ana"]),
+        (&[" title=Boss", left], &["ana"]),
+        (&[" employee_number=9", left], &["ana", "ben"]),
+        (&["ben employee_number=9", left], &["ana", "ben"]),
+        (&["ben employee_number=002", left], &["ana"]),
+        (&["a:b employee_number=1 disabled=true"], &["ana", "ben"]),
         (&["ana employee_number=1 expires=2020-01-01", "?"], &["ana"]),
-        (&[left, left], &["ana"]),
-        (&[left, back], &[]),
-        (&[back, left], &[]),
-        (&["ana employee_number=9 disabled=true"], &[]),
+        (&[left, left], &["ana", "ben"]),
+        (&[left, back], &["ben"]),
+        (&[back, left], &["ben"]),
+        (&["ana employee_number=9 disabled=true"], &["ana", "ben"]),
     ] {
-        let exits = plan(writer(Mode::Sync), &[&ana, &ben], records).exits();
+        let planner = plan(writer(Mode::Sync), &[&ana, &ben], records);
+        let exits = planner.exits(&planner.absence());
         let names = Vec::from_iter(exits.iter().map(|exit| exit.name.as_str()));
         assert_eq!(names, expected, "{records:?}");
     }
@@ -203,7 +208,11 @@ fn a_migration_matches_by_the_id_at_its_source() {
     ] {
         let planner = plan(writer(Mode::Migration), &accounts, &[record]);
         assert!(decision(&planner).contains(expected), "{record}");
-        let exits: Vec<_> = planner.exits().into_iter().map(|exit| exit.name).collect();
+        let exits: Vec<_> = planner
+            .exits(&planner.absence())
+            .into_iter()
+            .map(|exit| exit.name)
+            .collect();
         assert_eq!(exits, missing.as_slice(), "{record}");
     }
     let writer = writer(Mode::Migration);

@@ -4,28 +4,34 @@
 
 use std::collections::{HashMap, HashSet};
 
-use quorid_directory::{AttributeSyntax, MAIL};
-use quorid_formats::{entries::normal_name, keycloak::Person};
+use quorid_api::{Account, AttributeEdit};
+use quorid_directory::AttributeSyntax;
+use quorid_formats::{account::ParsedAccount, entries::normal_name, keycloak::Person};
 
 use crate::{
     import::{
         ledger::content_hash,
-        sync::{Planner, planner::Action},
+        refusal::belongs_to,
+        sync::{Planner, planner::Action, withdrawals::Withdrawals},
     },
     names::values,
 };
+
+const EMAIL: &str = "mail";
 
 /// The holders of all usernames and email addresses, and the users who want one that is taken.
 pub(super) struct Conflicts {
     holders: HashMap<u64, Holder>,
     open: Vec<Conflict>,
+    /// The email addresses that their holders no longer have in Keycloak.
+    given_up: HashMap<u64, String>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Holder {
     /// The account with this index in the snapshot.
     Account(usize),
-    /// The new user in this row.
+    /// The user in this row, who has no account with the value yet.
     Row(usize),
 }
 
@@ -43,21 +49,31 @@ struct Conflict {
     email_holder: Option<Holder>,
 }
 
-/// The outcome for a user who is imported despite a conflict. If neither value is lost, the user
-/// succeeds one whom the run deletes.
-#[derive(Clone, Copy, Default, PartialEq, Eq)]
+/// Why a user is imported without a value. If neither is lost, the user succeeds one whom the run
+/// deletes.
+#[derive(Default, PartialEq, Eq)]
 pub(super) struct Resolution {
-    pub(super) keeps_old_name: bool,
-    pub(super) loses_email: bool,
+    pub(super) username: Option<String>,
+    pub(super) email: Option<String>,
+}
+
+impl Claim {
+    /// The email addresses of an account that its line replaces or removes.
+    pub(super) fn given_up(&self, account: &Account, line: &ParsedAccount) -> Vec<String> {
+        let is_replaced = !values(&line.attributes, EMAIL).is_empty()
+            || line.cleared.iter().any(|name| name == EMAIL);
+        let mut addresses = values(&account.attributes, EMAIL).to_vec();
+        addresses.retain(|address| is_replaced && Some(email_key(address)) != self.email_key);
+        addresses
+    }
 }
 
 impl Conflicts {
     pub(super) fn new(planner: &Planner) -> Self {
-        let email = planner.writer.schema.name(MAIL).name;
         let mut holders = HashMap::new();
         for index in 0..planner.snapshot.entries.len() {
             let account = planner.snapshot.account(index);
-            let addresses = values(&account.attributes, &email).iter();
+            let addresses = values(&account.attributes, EMAIL).iter();
             let keys = addresses.map(|address| email_key(address));
             let keys = keys.chain([name_key(&account.login_name)]);
             holders.extend(keys.map(|key| (key, Holder::Account(index))));
@@ -65,6 +81,7 @@ impl Conflicts {
         Self {
             holders,
             open: Vec::new(),
+            given_up: HashMap::new(),
         }
     }
 
@@ -77,7 +94,17 @@ impl Conflicts {
     }
 
     /// Enters the claim of a row. `account` is the index of its account in the snapshot.
-    pub(super) fn add(&mut self, row: usize, account: Option<usize>, claim: Claim) {
+    pub(super) fn add(
+        &mut self,
+        row: usize,
+        account: Option<usize>,
+        claim: Claim,
+        given_up: Vec<String>,
+    ) {
+        let given_up = given_up
+            .into_iter()
+            .map(|address| (email_key(&address), address));
+        self.given_up.extend(given_up);
         let own = account.map_or(Holder::Row(row), Holder::Account);
         let mut other =
             |key| Some(*self.holders.entry(key).or_insert(own)).filter(|holder| *holder != own);
@@ -96,23 +123,39 @@ impl Conflicts {
     /// Rejects the new users whose usernames are taken. Returns the outcomes of the other
     /// conflicts by row, and the indexes of the deleted accounts that give up their values.
     pub(super) fn resolve(
-        self,
+        mut self,
         planner: &mut Planner,
-        deletes: bool,
+        withdrawals: &mut Withdrawals,
     ) -> (HashMap<usize, Resolution>, HashSet<usize>) {
         let mut resolutions = HashMap::new();
         let mut predecessors = HashSet::new();
-        for conflict in self.open {
-            let mut is_taken = |holder: Option<Holder>| {
-                let leaver = missing(planner, holder).filter(|_| deletes);
+        for mut conflict in self.open {
+            if let (Some(Holder::Account(index)), Some(key)) =
+                (conflict.email_holder, conflict.claim.email_key)
+            {
+                if let Some(address) = self.given_up.remove(&key) {
+                    withdrawals.release(planner, index, AttributeEdit::remove(EMAIL, [address]));
+                    self.holders.insert(key, Holder::Row(conflict.row));
+                }
+                conflict.email_holder =
+                    Some(self.holders[&key]).filter(|holder| *holder != Holder::Row(conflict.row));
+            }
+            if conflict.name_holder.or(conflict.email_holder).is_none() {
+                continue;
+            }
+            let mut why_taken = |holder: Option<Holder>| {
+                let leaver = missing(planner, holder).filter(|_| planner.deletes_missing);
                 predecessors.extend(leaver);
-                holder.is_some() && leaver.is_none()
+                Some(belongs_to(&match holder.filter(|_| leaver.is_none())? {
+                    Holder::Account(index) => planner.snapshot.account(index).login_name,
+                    Holder::Row(row) => planner.rows[row].name.clone(),
+                }))
             };
             let resolution = Resolution {
-                keeps_old_name: is_taken(conflict.name_holder),
-                loses_email: is_taken(conflict.email_holder),
+                username: why_taken(conflict.name_holder),
+                email: why_taken(conflict.email_holder),
             };
-            if resolution.keeps_old_name && planner.rows[conflict.row].account.is_none() {
+            if resolution.username.is_some() && planner.rows[conflict.row].account.is_none() {
                 planner.rows[conflict.row].action = Action::Reject(advice(planner, &conflict));
             } else {
                 resolutions.insert(conflict.row, resolution);

@@ -39,8 +39,9 @@ impl RealmPlan {
                 ..Outcome::default()
             });
         }
+        let refusal = self.plan.disable(import, report).await?;
         self.plan.report_losses(report)?;
-        let refusal = self.plan.disable(import).await?;
+        let refusal = refusal.or(self.plan.withdraw(import, report).await?);
         if self.deletes {
             self.delete_missing(&import.client, report).await?;
         }
@@ -127,12 +128,12 @@ impl RealmPlan {
         {
             return Err(changed());
         }
-        let resolution = self.resolutions.get(&row).copied();
-        if resolution.is_some_and(|resolution| resolution.loses_email) {
-            user.lose_mail();
+        let resolution = self.resolutions.get(&row);
+        if let Some(why) = resolution.and_then(|resolution| resolution.email.as_ref()) {
+            user.lose_mail(why);
         }
         // A dry run cannot validate a record that waits for a deletion or a restore.
-        let waits = resolution == Some(Resolution::default())
+        let waits = resolution == Some(&Resolution::default())
             || index.is_some_and(|index| self.snapshot.restorable.contains(&index));
         let is_assumed = is_dry_run && waits;
         let writer = &self.plan.writer;
@@ -144,8 +145,8 @@ impl RealmPlan {
             return Ok(Task::new(position, Ok(record), known));
         };
         let account = self.snapshot.account(index);
-        if resolution.is_some_and(|resolution| resolution.keeps_old_name) {
-            user.keep_name(&account.login_name);
+        if let Some(why) = resolution.and_then(|resolution| resolution.username.as_ref()) {
+            user.keep_name(&account.login_name, why);
         }
         let stored = text(&writer.schema, &account.attributes, MIGRATED_STATE);
         let is_same = stored == user.state();

@@ -150,6 +150,9 @@ fn ldap_fields(bound: &mut BoundFields<'_>, ldap: &mut LdapSourceSettings, has_s
         .lines("mappings", "Additional attributes", &mut ldap.mappings)
         .help("LDAP_ATTRIBUTE=FIELD, one per line.");
     bound
+        .lines("ignored", "Ignored attributes", &mut ldap.ignored)
+        .help("LDAP attributes that are not read, one per line.");
+    bound
         .flag("store-passwords", "Store passwords at login", &mut ldap.store_passwords)
         .help("Stores a password hash, which is used only after the source is removed. You can then retire the \
             directory without resetting passwords.");

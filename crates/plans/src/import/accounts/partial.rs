@@ -1,0 +1,85 @@
+//! Writes the record of a sync without the values that the server refuses. The plan leaves out the
+//! conflicts that it can see; only the server knows former usernames and POSIX numbers.
+
+use quorid_formats::{
+    account::{ParsedAccount, left_out},
+    entries::normal_name,
+};
+
+use super::{AccountImportResult, AccountImporter};
+use crate::{
+    Error, Result,
+    import::{refusal::RefusedValue, report::Effect, sync::Writer},
+};
+
+const USERNAME: &str = "login_name";
+
+impl AccountImporter {
+    pub(super) async fn update_partially(
+        &self,
+        writer: &Writer,
+        line: &mut ParsedAccount,
+    ) -> Result<AccountImportResult> {
+        let username = normal_name(&line.login_name);
+        // A dry run has released no value, so it cannot validate one that passes to this account.
+        let mut assumed = Vec::new();
+        let (mut effect, mut fields, mut account) = loop {
+            let error = match self.update(line).await {
+                Ok(result) => break result,
+                Err(error) => error,
+            };
+            let Some(refused) = RefusedValue::from_error(&error) else {
+                return Err(error);
+            };
+            let why = refused.explain(&self.client, &writer.deleted).await;
+            let Some(value) = self.leave_out(writer, line, &refused).await? else {
+                return Err(naming_holder(error, &refused, &username, &why));
+            };
+            let release = (refused.attribute, refused.holder.unwrap_or_default());
+            if self.client.is_dry_run() && self.released.contains(&release) {
+                line.deferred.push(release.0.clone());
+                assumed.push(release.0);
+            } else {
+                line.left_out.push(left_out(&release.0, &value, why));
+                writer.retry_next_time(line);
+            }
+        };
+        if assumed.iter().any(|field| field == USERNAME) {
+            account.login_name = username;
+        }
+        if effect == Effect::Unchanged && !assumed.is_empty() {
+            effect = Effect::Updated;
+        }
+        assumed.retain(|field| !fields.contains(field));
+        assumed.dedup();
+        fields.extend(assumed);
+        Ok((effect, fields, account))
+    }
+
+    /// Removes a value from a record, and returns it. `None` if the record cannot do without it.
+    async fn leave_out(
+        &self,
+        writer: &Writer,
+        line: &mut ParsedAccount,
+        refused: &RefusedValue,
+    ) -> Result<Option<String>> {
+        if refused.attribute == USERNAME {
+            let present = self.find(line).await?.map(|account| account.login_name);
+            let present = present.filter(|name| *name != normal_name(&line.login_name));
+            return Ok(present.map(|name| std::mem::replace(&mut line.login_name, name)));
+        }
+        if !writer.is_optional(&refused.attribute) {
+            return Ok(None);
+        }
+        Ok(refused.remove_from(&self.schema, &mut line.attributes))
+    }
+}
+
+/// The server names the holder of a username by id, and suggests another one, which a sync cannot
+/// choose.
+fn naming_holder(mut error: Error, refused: &RefusedValue, username: &str, why: &str) -> Error {
+    if refused.attribute == USERNAME && refused.holder.is_some() {
+        error.message = format!("the username `{username}` is taken: {why}");
+    }
+    error
+}

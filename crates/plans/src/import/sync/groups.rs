@@ -1,0 +1,351 @@
+//! The groups of a sync: those of the directory, those that records name, and the entries of an
+//! LDAP server. `members` sets their members.
+
+mod naming;
+mod save;
+
+use std::collections::{BTreeSet, HashMap};
+
+use quorid_api::{Attribute, Group};
+use quorid_directory::{
+    EXTERNAL_ID, FeatureLevel, MANAGED_BY, POSIX_NUMBER, SOURCE_ID, Schema, is_posix_name,
+};
+use quorid_formats::{
+    FilePosition,
+    account::{POSIX_NUMBER_NAME, ParsedAccount, left_out},
+    entries::{IgnoredLdifItemCounts, LdifGroup, LdifRemainder, Namesakes, normal_name},
+};
+
+use super::{
+    Mode, Planner,
+    conflicts::{NO_POSIX_NAME, claim_key},
+    group_key,
+    ownership::keep_valid,
+};
+use crate::{
+    Error, ErrorKind,
+    import::{
+        refusal::{belongs_to, belongs_to_group, remove_values},
+        report::Imported,
+    },
+    names::values,
+};
+
+/// Attributes that a group of a live source takes from its entry. Others could grant access.
+const COPIED: [&str; 2] = ["description", POSIX_NUMBER_NAME];
+
+#[derive(Default)]
+pub(super) struct Groups {
+    pub(super) list: Vec<PlannedGroup>,
+    by_key: HashMap<String, usize>,
+    /// Saves normalizing the same name for each row.
+    by_spelling: HashMap<String, usize>,
+    /// The groups of each member of an entry, by the member's username or handle.
+    memberships: HashMap<String, Memberships>,
+    namesakes: Namesakes,
+    /// The entries that get no group, each with its name and the reason.
+    rejected: Vec<(FilePosition, String, String)>,
+    /// `None` unless an LDAP server was read.
+    passed_over: Option<IgnoredLdifItemCounts>,
+}
+
+#[derive(Default)]
+struct Memberships {
+    groups: Vec<usize>,
+    has_record: bool,
+}
+
+#[derive(Default)]
+pub(super) struct PlannedGroup {
+    /// The name that the group is to have.
+    pub(super) name: String,
+    /// The group before the run.
+    pub(super) stored: Option<Group>,
+    /// `None` until the group exists.
+    pub(super) id: Option<String>,
+    pub(super) entry: Option<Entry>,
+}
+
+/// A group at an LDAP server, and what becomes of it.
+pub(super) struct Entry {
+    position: FilePosition,
+    /// The immutable ID; empty without one.
+    pub(super) key: String,
+    attributes: Vec<Attribute>,
+    /// Indexes of the nested groups.
+    pub(super) groups: BTreeSet<usize>,
+    /// Indexes of the members that only the directory has.
+    pub(super) accounts: BTreeSet<usize>,
+    is_adopted: bool,
+    left_out: Vec<String>,
+    rejections: Vec<Error>,
+    /// `None` until the group is saved.
+    pub(super) result: Option<Imported>,
+}
+
+impl PlannedGroup {
+    /// Notes that a part of the group's entry is rejected.
+    pub(super) fn reject(&mut self, why: String) {
+        self.refuse(Error::new(ErrorKind::InvalidLine, why));
+    }
+
+    pub(super) fn refuse(&mut self, error: Error) {
+        if let Some(entry) = &mut self.entry {
+            entry.rejections.push(error);
+        }
+    }
+}
+
+impl Groups {
+    pub(super) fn new(stored: Vec<Group>) -> Self {
+        let list = stored.into_iter().map(|group| PlannedGroup {
+            name: group.group_name.clone(),
+            id: Some(group.id.clone()),
+            stored: Some(group),
+            entry: None,
+        });
+        let mut groups = Self {
+            list: list.collect(),
+            ..Self::default()
+        };
+        groups.index_names();
+        groups
+    }
+
+    fn index_names(&mut self) {
+        let keys = self.list.iter().map(|group| group_key(&group.name));
+        self.by_key = keys.zip(0..).collect();
+    }
+
+    /// The text by which groups and references mean the user of a record.
+    pub(super) fn handle(&self, position: FilePosition, username: &str) -> String {
+        self.namesakes.handle(position.line, username)
+    }
+
+    /// Returns the groups of a record. Afterward, the record names those that have no entry.
+    pub(super) fn assign(&mut self, handle: &str, record: &mut ParsedAccount) -> Box<[usize]> {
+        let mut groups: Vec<_> = record.groups.iter().map(|name| self.index(name)).collect();
+        if let Some(memberships) = self.memberships.get_mut(handle) {
+            memberships.has_record = true;
+            groups.extend(&memberships.groups);
+            record.groups = self.without_entry(&groups);
+        }
+        groups.into()
+    }
+
+    /// Keeps the groups of an unreadable entry from going to an account with its username.
+    pub(super) fn forget_member(&mut self, username: &str) {
+        if let Some(memberships) = self.memberships.get_mut(username) {
+            memberships.has_record = true;
+        }
+    }
+
+    /// The names of those groups that the importer creates and fills.
+    pub(super) fn without_entry(&self, groups: &[usize]) -> Vec<String> {
+        let groups = groups.iter().map(|index| &self.list[*index]);
+        let groups = groups.filter(|group| group.entry.is_none());
+        groups.map(|group| group.name.clone()).collect()
+    }
+
+    fn index(&mut self, name: &str) -> usize {
+        if let Some(&index) = self.by_spelling.get(name) {
+            return index;
+        }
+        let index = *self.by_key.entry(group_key(name)).or_insert_with(|| {
+            self.list.push(PlannedGroup {
+                name: name.to_owned(),
+                ..PlannedGroup::default()
+            });
+            self.list.len() - 1
+        });
+        self.by_spelling.insert(name.to_owned(), index);
+        index
+    }
+
+    /// Leaves out the POSIX numbers that a group cannot have. Users and groups share one range, and
+    /// `user` returns the user who gets a number.
+    pub(super) fn assign_numbers<'a>(
+        &mut self,
+        schema: &Schema,
+        user: impl Fn(u64) -> Option<&'a str>,
+    ) {
+        let row = schema.by_number(POSIX_NUMBER).expect("it is built in");
+        let key = |attributes: &[Attribute]| claim_key(row, values(attributes, &row.name).first()?);
+        let mut holders = HashMap::new();
+        for group in &self.list {
+            let number = group
+                .stored
+                .as_ref()
+                .and_then(|stored| key(&stored.attributes));
+            holders.extend(number.map(|number| (number, group.name.clone())));
+        }
+        let mut groups: Vec<_> = self.list.iter_mut().collect();
+        groups.sort_by(|a, b| a.name.cmp(&b.name));
+        for PlannedGroup { name, entry, .. } in groups {
+            let Some(entry) = entry else { continue };
+            let Some(number) = key(&entry.attributes) else {
+                continue;
+            };
+            let why = match (holders.get(&number), user(number)) {
+                _ if !is_posix_name(name, FeatureLevel::SUPPORTED) => NO_POSIX_NAME.to_owned(),
+                (Some(holder), _) if holder == name => continue,
+                (Some(holder), _) => belongs_to_group(holder),
+                (None, Some(user)) => belongs_to(user),
+                (None, None) => {
+                    holders.insert(number, name.clone());
+                    continue;
+                }
+            };
+            let number = remove_values(&mut entry.attributes, &row.name, |_| true).concat();
+            entry.left_out.push(left_out(&row.name, &number, why));
+        }
+    }
+}
+
+impl Planner {
+    /// Takes the groups of an LDAP server. Call it before the first record is added.
+    pub fn read_groups(&mut self, mut others: LdifRemainder) {
+        let is_live = self.writer.source.mode == Mode::Live;
+        self.has_groups = true;
+        self.deletes_missing = others.deletes_others;
+        self.groups.namesakes = others.namesakes;
+        let indexes = self.name_groups(&others.groups);
+        let handles: HashMap<_, _> = (others.groups.iter().zip(&indexes))
+            .map(|(entry, index)| {
+                (
+                    self.groups.handle(entry.position, &entry.line.group_name),
+                    *index,
+                )
+            })
+            .collect();
+        for (entry, index) in others.groups.into_iter().zip(indexes) {
+            let Some(index) = index else { continue };
+            for member in &entry.line.members {
+                let memberships = self.groups.memberships.entry(normal_name(member));
+                memberships.or_default().groups.push(index);
+            }
+            let group = &mut self.groups.list[index];
+            let nested = entry
+                .line
+                .member_groups
+                .iter()
+                .filter_map(|name| *handles.get(name)?);
+            group
+                .entry
+                .as_mut()
+                .expect("the group was named")
+                .groups
+                .extend(nested);
+            // A live source is read again and again, and its admin cannot fix the server's data.
+            for dn in entry.members.iter().filter(|_| !is_live) {
+                group.reject(unknown_member(dn));
+            }
+        }
+        for primary in others.primary_groups.into_iter().filter(|_| !is_live) {
+            let has_number = |group: &PlannedGroup| {
+                let stored = group.stored.as_ref().filter(|_| group.entry.is_none());
+                stored.is_some_and(|stored| {
+                    values(&stored.attributes, POSIX_NUMBER_NAME).contains(&primary.number)
+                })
+            };
+            match self.groups.list.iter().position(has_number) {
+                Some(index) => {
+                    let memberships = self
+                        .groups
+                        .memberships
+                        .entry(normal_name(&primary.login_name));
+                    memberships.or_default().groups.push(index);
+                }
+                None => others
+                    .passed_over
+                    .value("gidnumber of accounts whose group is missing"),
+            }
+        }
+        self.groups.passed_over = Some(others.passed_over);
+    }
+
+    /// Builds the entry of a group: its valid attributes, and those that tie it to the source.
+    fn entry(&self, group: &LdifGroup, stored: Option<&Group>) -> Entry {
+        let (schema, source) = (&self.writer.schema, &self.writer.source);
+        let mut attributes = Vec::new();
+        let mut left_out = Vec::new();
+        for (name, values) in &group.line.attributes {
+            if source.mode == Mode::Live && !COPIED.contains(&name.as_str())
+                || self.writer.is_bookkeeping(name)
+            {
+                continue;
+            }
+            let mut attribute = Attribute {
+                name: name.clone(),
+                values: values.clone(),
+            };
+            keep_valid(schema, &mut attribute, &mut left_out);
+            attributes.extend((!attribute.values.is_empty()).then_some(attribute));
+        }
+        let link = format!("{}:{}", source.id, group.key);
+        let attribute = |number, values| Attribute {
+            name: schema.name(number).name.into_owned(),
+            values,
+        };
+        if source.mode == Mode::Live {
+            attributes.push(attribute(MANAGED_BY, vec![source.id.clone()]));
+            attributes.push(attribute(SOURCE_ID, vec![link]));
+        } else if !group.key.is_empty() {
+            // Other programs keep their ids in the same attribute.
+            let name = schema.name(EXTERNAL_ID).name;
+            let mut ids = remove_values(&mut attributes, &name, |_| true);
+            if ids.is_empty() {
+                ids.extend(
+                    stored
+                        .into_iter()
+                        .flat_map(|stored| values(&stored.attributes, &name))
+                        .cloned(),
+                );
+            }
+            ids.retain(|id| !source.is_own_id(id));
+            ids.push(link);
+            attributes.push(attribute(EXTERNAL_ID, ids));
+        }
+        Entry {
+            position: group.position,
+            key: group.key.clone(),
+            attributes,
+            groups: BTreeSet::new(),
+            accounts: BTreeSet::new(),
+            is_adopted: false,
+            left_out,
+            rejections: Vec::new(),
+            result: None,
+        }
+    }
+
+    /// Lets a migration find the members without a record among the directory's other accounts.
+    pub(super) fn match_other_members(&mut self) {
+        let memberships = std::mem::take(&mut self.groups.memberships);
+        if self.writer.source.mode != Mode::Migration {
+            return;
+        }
+        let mut others: Vec<_> = memberships
+            .into_iter()
+            .filter(|(_, member)| !member.has_record)
+            .collect();
+        others.sort_by(|a, b| a.0.cmp(&b.0));
+        for (name, memberships) in others {
+            let account = self.snapshot.by_name.get(name.as_str()).copied();
+            let account = account.filter(|index| {
+                !self.snapshot.entries[*index].is_claimed && self.row_of[*index].is_none()
+            });
+            for index in memberships.groups {
+                let group = &mut self.groups.list[index];
+                match (account, &mut group.entry) {
+                    (Some(account), Some(entry)) => drop(entry.accounts.insert(account)),
+                    (None, _) | (_, None) => group.reject(unknown_member(&name)),
+                }
+            }
+        }
+    }
+}
+
+fn unknown_member(name: &str) -> String {
+    format!("its member `{name}` is not among the accounts and groups that were read")
+}

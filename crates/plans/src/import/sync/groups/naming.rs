@@ -1,0 +1,250 @@
+//! Finds the group of each LDAP entry, and decides on its name.
+//!
+//! **Invariant:** a group is matched by the immutable ID of its entry, and keeps its name against
+//! any namesake. A live source adopts a local group only on request, and never one that leads to a
+//! role.
+
+use std::collections::{HashMap, HashSet};
+
+use quorid_api::Group;
+use quorid_directory::{EXTERNAL_ID, GroupName, MANAGED_BY, MEMBER_RULE, SOURCE_ID};
+use quorid_formats::{account::left_out, entries::LdifGroup};
+
+use super::PlannedGroup;
+use crate::{
+    import::sync::{Mode, Planner, group_key, text},
+    names::values,
+};
+
+/// The names that an entry accepts.
+struct Claim<'a> {
+    /// Index of the entry.
+    number: usize,
+    entry: &'a LdifGroup,
+    /// Its `cn` and its `sAMAccountName`, as far as they are valid.
+    names: Vec<String>,
+    /// Index of its group.
+    linked: Option<usize>,
+}
+
+impl Planner {
+    /// Gives each entry its group, and returns the indexes of these. A rejected entry has none.
+    pub(super) fn name_groups(&mut self, entries: &[LdifGroup]) -> Vec<Option<usize>> {
+        let links = self.links();
+        // An entry that moves while the server is read can come twice.
+        let mut first_with_key = HashMap::new();
+        let mut claims = Vec::new();
+        for (number, entry) in entries.iter().enumerate() {
+            if entry.key.is_empty() || *first_with_key.entry(&entry.key).or_insert(number) == number
+            {
+                let names =
+                    [&entry.line.group_name, &entry.other_name].map(|name| GroupName::parse(name));
+                let names = names
+                    .into_iter()
+                    .flatten()
+                    .map(|name| name.to_string())
+                    .collect();
+                let linked = links.get(&entry.key).copied();
+                claims.push(Claim {
+                    number,
+                    entry,
+                    names,
+                    linked,
+                });
+            }
+        }
+        claims.sort_by_cached_key(|claim| {
+            let own = claim.linked.map_or(&claim.entry.other_name, |index| {
+                &self.groups.list[index].name
+            });
+            (
+                group_key(own) != group_key(&claim.entry.line.group_name),
+                claim.entry.key.clone(),
+            )
+        });
+        let (linked, unlinked): (Vec<_>, Vec<_>) =
+            claims.into_iter().partition(|claim| claim.linked.is_some());
+        let moving: HashSet<_> = linked.iter().filter_map(|claim| claim.linked).collect();
+        let mut indexes = vec![None; entries.len()];
+        let mut taken = HashSet::new();
+        for (claim, name) in linked.iter().zip(self.rename(&linked, &moving)) {
+            let index = self.attach(claim, claim.linked, name);
+            taken.insert(group_key(&self.groups.list[index].name));
+            indexes[claim.number] = Some(index);
+        }
+        let mut rivals = HashMap::<_, usize>::new();
+        for name in unlinked.iter().filter_map(|claim| claim.names.first()) {
+            *rivals.entry(group_key(name)).or_default() += 1;
+        }
+        for claim in &unlinked {
+            match self.place(claim, &taken, &moving, &rivals) {
+                Ok((stored, name)) => {
+                    taken.insert(group_key(&name));
+                    indexes[claim.number] = Some(self.attach(claim, stored, Some(name)));
+                }
+                Err(why) => {
+                    let name = claim.entry.line.group_name.clone();
+                    self.groups.rejected.push((claim.entry.position, name, why));
+                }
+            }
+        }
+        self.groups.index_names();
+        let first = |number: usize| {
+            first_with_key
+                .get(&entries[number].key)
+                .map_or(number, |first| *first)
+        };
+        (0..entries.len())
+            .map(|number| indexes[first(number)])
+            .collect()
+    }
+
+    /// The indexes of the source's groups, by the IDs of their entries.
+    fn links(&self) -> HashMap<String, usize> {
+        let source = &self.writer.source;
+        let attribute = if source.mode == Mode::Live {
+            SOURCE_ID
+        } else {
+            EXTERNAL_ID
+        };
+        let attribute = self.writer.schema.name(attribute).name;
+        let prefix = format!("{}:", source.id);
+        let mut links = HashMap::new();
+        for (index, group) in self.groups.list.iter().enumerate() {
+            let stored = group
+                .stored
+                .iter()
+                .flat_map(|stored| values(&stored.attributes, &attribute));
+            let keys = stored.filter_map(|link| link.strip_prefix(&prefix));
+            links.extend(keys.map(|key| (key.to_owned(), index)));
+        }
+        links
+    }
+
+    /// The new names of linked groups; `None` for one that must keep its old name.
+    fn rename(&self, claims: &[Claim<'_>], moving: &HashSet<usize>) -> Vec<Option<String>> {
+        let old_key = |claim: &Claim<'_>| {
+            claim
+                .linked
+                .map(|index| group_key(&self.groups.list[index].name))
+        };
+        let mut stuck = HashSet::new();
+        // A group that is stuck blocks its old name, on which another one may have counted.
+        loop {
+            let blocked = claims.iter().filter(|claim| stuck.contains(&claim.number));
+            let mut taken: HashSet<_> = blocked.filter_map(old_key).collect();
+            let count = stuck.len();
+            let mut names = Vec::new();
+            for claim in claims {
+                let is_free = |name: &&String| {
+                    let key = group_key(name);
+                    self.groups
+                        .by_key
+                        .get(&key)
+                        .is_none_or(|holder| moving.contains(holder))
+                        && !taken.contains(&key)
+                };
+                let name = claim
+                    .names
+                    .iter()
+                    .find(is_free)
+                    .filter(|_| !stuck.contains(&claim.number));
+                match name {
+                    Some(name) => taken.insert(group_key(name)),
+                    None => stuck.insert(claim.number),
+                };
+                names.push(name.cloned());
+            }
+            if stuck.len() == count {
+                return names;
+            }
+        }
+    }
+
+    /// The name for an entry without a group, and the group that it adopts.
+    fn place(
+        &self,
+        claim: &Claim<'_>,
+        taken: &HashSet<String>,
+        moving: &HashSet<usize>,
+        rivals: &HashMap<String, usize>,
+    ) -> Result<(Option<usize>, String), String> {
+        if claim.entry.key.is_empty() && self.writer.source.mode == Mode::Live {
+            return Err("its entry has no immutable ID".to_owned());
+        }
+        for name in &claim.names {
+            let key = group_key(name);
+            if taken.contains(&key) {
+                continue;
+            }
+            match self
+                .groups
+                .by_key
+                .get(&key)
+                .filter(|holder| !moving.contains(holder))
+            {
+                None => return Ok((None, name.clone())),
+                // Nothing shows which of the entries is the existing group.
+                Some(_) if rivals.get(&key).is_some_and(|count| *count > 1) => {}
+                Some(&index) => {
+                    let stored = self.groups.list[index].stored.as_ref();
+                    self.check_adoption_of(stored.expect("only stored groups have a key so far"))?;
+                    return Ok((Some(index), name.clone()));
+                }
+            }
+        }
+        GroupName::parse(&claim.entry.line.group_name)
+            .map_err(|why| format!("its name is invalid: {why}"))?;
+        Err("another entry has the same name; rename one of them".to_owned())
+    }
+
+    fn check_adoption_of(&self, group: &Group) -> Result<(), &'static str> {
+        let source = &self.writer.source;
+        let text = |attribute| text(&self.writer.schema, &group.attributes, attribute);
+        if !text(MEMBER_RULE).is_empty() {
+            return Err("a group with this name has a rule; rename one of them");
+        }
+        if source.mode != Mode::Live {
+            return Ok(());
+        }
+        if self.staff.contains(&group.group_name) {
+            return Err(
+                "a group with this name grants a role, directly or indirectly; rename one of them",
+            );
+        }
+        if !["", &source.id].contains(&text(MANAGED_BY)) {
+            return Err("a group with this name has another source; rename one of them");
+        }
+        if !source.adopts {
+            return Err(
+                "a group with this name exists; if it is the same group, sync once with --adopt",
+            );
+        }
+        Ok(())
+    }
+
+    /// Gives an entry an existing group or a new one, and returns its index.
+    fn attach(&mut self, claim: &Claim<'_>, index: Option<usize>, name: Option<String>) -> usize {
+        let index = index.unwrap_or_else(|| {
+            self.groups.list.push(PlannedGroup::default());
+            self.groups.list.len() - 1
+        });
+        let stored = self.groups.list[index].stored.as_ref();
+        let mut entry = self.entry(claim.entry, stored);
+        entry.is_adopted =
+            stored.is_some() && claim.linked.is_none() && self.writer.source.mode == Mode::Live;
+        let group = &mut self.groups.list[index];
+        let wanted = &claim.entry.line.group_name;
+        match name {
+            Some(name) => group.name = name,
+            None => {
+                let invalid = GroupName::parse(wanted).err();
+                let why = invalid
+                    .map_or_else(|| "another group has it".to_owned(), |why| why.to_string());
+                entry.left_out.push(left_out("group_name", wanted, why));
+            }
+        }
+        group.entry = Some(entry);
+        index
+    }
+}

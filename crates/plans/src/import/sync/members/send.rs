@@ -1,0 +1,254 @@
+//! Sends the changes of members. One that the server refuses holds up no other.
+
+use std::collections::HashSet;
+
+use futures_util::{StreamExt as _, TryStreamExt as _, stream};
+use quorid_api::{
+    AccountName, AttributeEdit, Client, GroupName, MemberChanges, MemberName, Read, UpdateGroup,
+};
+use quorid_directory::MANAGED_BY;
+use quorid_formats::FilePosition;
+
+use super::{GroupChange, Joiner, has_rule};
+use crate::{
+    Error, Result,
+    import::{
+        Import,
+        report::{Recorder, Report},
+        sync::{Plan, group_key, set, text},
+    },
+    members::change_members_as,
+};
+
+/// Number of members that are sent one by one if the server refuses one of them.
+const BATCH: usize = 800;
+
+/// Members who join or leave one group.
+struct Request {
+    /// Index of the group.
+    group: usize,
+    is_added: bool,
+    /// Whether a removal ends the memberships, whatever their origins.
+    is_final: bool,
+    /// Each member with its name. A dry run cannot address one that it has not created.
+    members: Vec<(Option<MemberName>, String)>,
+}
+
+impl Plan {
+    /// Adds the movers to their groups. Later steps report it if that is refused.
+    pub(in crate::import::sync) async fn add_movers(&self, import: &Import) -> Result {
+        let is_early = |joiner: &Joiner| matches!(joiner, Joiner::Row(row) if self.members.movers.contains(row) && self.rows[*row].is_accepted());
+        let changes = self.members.changes.iter();
+        let requests: Vec<_> = changes
+            .map(|change| self.additions(change, is_early, &import.client))
+            .collect();
+        self.send_requests(import, &requests).await.map(drop)
+    }
+
+    /// Makes the remaining changes. `rejected` has the rows that were not written. Returns the
+    /// server's first refusal to remove a member.
+    pub(in crate::import::sync) async fn change_members<R: Report>(
+        &mut self,
+        import: &Import,
+        rejected: &HashSet<FilePosition>,
+        report: &mut Recorder<R>,
+    ) -> Result<Option<Error>> {
+        let client = &import.client;
+        let is_account = |joiner: &Joiner| match joiner {
+            Joiner::Row(row) => !rejected.contains(&self.rows[*row].position),
+            Joiner::Account(_) => true,
+            Joiner::Group(_) => false,
+        };
+        let is_group = |joiner: &Joiner| matches!(joiner, Joiner::Group(inner) if self.groups.list[*inner].is_saved());
+        // Users leave last, so that a mover keeps an app that both groups grant. Groups leave before
+        // they join, or a nesting that was turned around would be a cycle.
+        let mut steps: [Vec<_>; 4] = Default::default();
+        for change in &self.members.changes {
+            let group = &self.groups.list[change.group];
+            if let (Some(mark), Some(id)) = (&change.mark, &group.id) {
+                client.update_group(edit_of(id, mark.clone())).await?;
+            }
+            if group.entry.is_some() && group.is_saved() {
+                steps[0].push(self.additions(change, is_account, client));
+                steps[2].push(self.additions(change, is_group, client));
+            }
+            steps[1].push(removals(change, false, self.deletes_missing));
+            steps[3].push(removals(change, true, self.deletes_missing));
+        }
+        let mut refusal = None;
+        for (requests, is_nesting) in steps.into_iter().zip([false, true, true, false]) {
+            let results = self.send_requests(import, &requests).await?;
+            for (request, mut refused) in requests.into_iter().zip(results) {
+                let group = &mut self.groups.list[request.group];
+                let done = request.members.iter().enumerate();
+                let mut done = done
+                    .filter(|(index, _)| refused.iter().all(|(other, _)| other != index))
+                    .peekable();
+                if let (Some(_), Some(result)) = (
+                    done.peek(),
+                    group.entry.as_mut().and_then(|entry| entry.result.as_mut()),
+                ) {
+                    result.adds("members");
+                }
+                for (_, (_, inner)) in done.filter(|_| is_nesting) {
+                    report.nests(inner, &group.name, request.is_added);
+                }
+                for (index, error) in refused.drain(..) {
+                    let name = &request.members[index].1;
+                    if request.is_added {
+                        group.refuse(error.after(&format!("cannot add `{name}`")));
+                        continue;
+                    }
+                    refusal.get_or_insert(
+                        error.after(&format!("cannot remove `{name}` from {}", group.name)),
+                    );
+                    if let Some(loss) = self.losses.get_mut(name).filter(|_| !is_nesting) {
+                        loss.groups.remove(&group.name);
+                    }
+                }
+            }
+        }
+        Ok(refusal)
+    }
+
+    fn additions(
+        &self,
+        change: &GroupChange,
+        is_due: impl Fn(&Joiner) -> bool,
+        client: &Client,
+    ) -> Request {
+        let is_real = !client.is_dry_run();
+        let members = change.joiners.iter().filter(|joiner| is_due(joiner));
+        let members = members.map(|joiner| match *joiner {
+            Joiner::Row(row) => {
+                let row = &self.rows[row];
+                let new = is_real.then(|| AccountName::Login(row.name.clone()));
+                (
+                    row.id.map(AccountName::Id).or(new).map(MemberName::Account),
+                    row.name.clone(),
+                )
+            }
+            Joiner::Account(id) => (
+                Some(MemberName::Account(AccountName::Id(id))),
+                id.to_string(),
+            ),
+            Joiner::Group(inner) => {
+                let inner = &self.groups.list[inner];
+                let id = inner.id.as_deref().filter(|_| is_real);
+                (
+                    id.map(|id| MemberName::Group(GroupName::meant_by(id))),
+                    inner.name.clone(),
+                )
+            }
+        });
+        Request {
+            group: change.group,
+            is_added: true,
+            is_final: false,
+            members: members.collect(),
+        }
+    }
+
+    /// Returns the refused members of each request, by their indexes.
+    async fn send_requests(
+        &self,
+        import: &Import,
+        requests: &[Request],
+    ) -> Result<Vec<Vec<(usize, Error)>>> {
+        let results = stream::iter(0..requests.len())
+            .map(|index| self.send_request(&import.client, &requests[index]));
+        results.buffered(import.in_flight).try_collect().await
+    }
+
+    async fn send_request(
+        &self,
+        client: &Client,
+        request: &Request,
+    ) -> Result<Vec<(usize, Error)>> {
+        let mut refused = Vec::new();
+        let Some(group) = &self.groups.list[request.group].id else {
+            return Ok(refused);
+        };
+        let origin = if request.is_final {
+            ""
+        } else {
+            self.writer.origin()
+        };
+        let mut batches: Vec<_> = (0..request.members.len())
+            .step_by(BATCH)
+            .map(|start| start..request.members.len().min(start + BATCH))
+            .collect();
+        while let Some(batch) = batches.pop() {
+            let names = request.members[batch.clone()]
+                .iter()
+                .filter_map(|(name, _)| name.clone())
+                .collect();
+            let changes = if request.is_added {
+                MemberChanges {
+                    add: names,
+                    remove: Vec::new(),
+                }
+            } else {
+                MemberChanges {
+                    add: Vec::new(),
+                    remove: names,
+                }
+            };
+            match change_members_as(client, origin, group, changes)
+                .await
+                .map_err(Error::from)
+            {
+                Ok(()) => {}
+                Err(error) if !error.concerns_one_object() => return Err(error),
+                Err(error) if batch.len() == 1 => refused.push((batch.start, error)),
+                Err(_) => batches.extend(batch.rev().map(|index| index..index + 1)),
+            }
+        }
+        Ok(refused)
+    }
+
+    /// Claims the groups that the rows of a file name, so that a later file still empties them.
+    pub(in crate::import::sync) async fn adopt_groups(&self, client: &Client) -> Result {
+        let named = &self.members.named;
+        if named.is_empty() {
+            return Ok(());
+        }
+        let schema = &self.writer.schema;
+        let groups: Vec<_> = client.groups(Read::Linearizable).try_collect().await?;
+        for group in groups {
+            if text(schema, &group.attributes, MANAGED_BY).is_empty()
+                && !has_rule(schema, &group)
+                && named.contains(&group_key(&group.group_name))
+            {
+                let claim = set(schema, MANAGED_BY, &self.writer.source.id);
+                client.update_group(edit_of(&group.id, claim)).await?;
+            }
+        }
+        Ok(())
+    }
+}
+
+/// The accounts or else the groups that leave a group.
+fn removals(change: &GroupChange, of_accounts: bool, is_mirrored: bool) -> Request {
+    let leavers = change
+        .leavers
+        .iter()
+        .filter(|leaver| leaver.account.is_some() == of_accounts);
+    Request {
+        group: change.group,
+        is_added: false,
+        is_final: change.is_final && (of_accounts || is_mirrored),
+        members: leavers
+            .map(|leaver| (Some(leaver.member.clone()), leaver.name.clone()))
+            .collect(),
+    }
+}
+
+fn edit_of(group: &str, edit: AttributeEdit) -> UpdateGroup {
+    UpdateGroup {
+        group: GroupName::meant_by(group),
+        etag: None,
+        edits: vec![edit],
+        request_id: None,
+    }
+}

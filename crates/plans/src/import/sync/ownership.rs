@@ -1,0 +1,184 @@
+//! The attributes that a source writes: which it may leave out, and which it removes again.
+//!
+//! An account or a group has a value of `source_attributes` for each of its sources, such as
+//! `ldap:corp=mail,ssh_public_key`. A source replaces all values of these attributes, and clears
+//! one when its record no longer has it. It leaves all other attributes alone.
+
+use quorid_api::{Account, Attribute, AttributeEdit};
+use quorid_directory::{
+    AttributeNumber, AttributeSyntax, DISABLED, EXPIRES, EXTERNAL_ID, FORMER_SUBJECT, HOLDS,
+    LOCKED_UNTIL, MANAGED_BY, MIGRATED_STATE, ObjectKind, PASSWORD_SOURCE, SOURCE_ATTRIBUTES,
+    SOURCE_ID, SOURCE_PASSWORD_TIME, SOURCE_REVOCATIONS, Schema, VALID_FROM,
+};
+use quorid_formats::account::{ParsedAccount, left_out};
+
+use super::{EMPLOYEE_NUMBER, Mode, Writer};
+use crate::{
+    import::difference::{AccountDiff, is_real_name},
+    names::values,
+};
+
+const FULL_NAME: &str = "real_name";
+/// Maximum number of sources that one object remembers.
+const SOURCES_MAX: usize = 16;
+/// Attributes that restrict a user or tie an object to its source.
+const ESSENTIAL: [AttributeNumber; 11] = [
+    DISABLED,
+    VALID_FROM,
+    EXPIRES,
+    LOCKED_UNTIL,
+    HOLDS,
+    MANAGED_BY,
+    MIGRATED_STATE,
+    FORMER_SUBJECT,
+    PASSWORD_SOURCE,
+    SOURCE_PASSWORD_TIME,
+    SOURCE_ID,
+];
+
+impl Writer {
+    /// Whether the source may write an object without this attribute, and remove it.
+    pub(in crate::import) fn is_optional(&self, name: &str) -> bool {
+        let is_key = match self.source.mode {
+            Mode::Sync => name == EMPLOYEE_NUMBER,
+            Mode::Migration => self.is_among(&[EXTERNAL_ID], name),
+            Mode::Live | Mode::Realm => false,
+        };
+        !is_key && !self.is_among(&ESSENTIAL, name) && !self.is_bookkeeping(name)
+    }
+
+    /// Whether a change of this attribute is not worth reporting.
+    pub(in crate::import) fn is_bookkeeping(&self, name: &str) -> bool {
+        self.is_among(&[SOURCE_ATTRIBUTES, SOURCE_REVOCATIONS], name)
+    }
+
+    /// The names of the fields that edits change, for the report.
+    pub(super) fn fields(&self, edits: &[AttributeEdit]) -> Vec<String> {
+        let names = edits.iter().map(|edit| edit.attribute.clone());
+        names.filter(|name| !self.is_bookkeeping(name)).collect()
+    }
+
+    fn is_among(&self, numbers: &[AttributeNumber], name: &str) -> bool {
+        let mut rows = numbers
+            .iter()
+            .flat_map(|number| self.schema.by_number(*number));
+        rows.any(|row| row.name == name)
+    }
+
+    /// Drops the optional values that the server would refuse, with a message for each.
+    pub(super) fn leave_out_invalid(&self, record: &mut ParsedAccount) {
+        if let Some(name) = record.real_name.as_ref().filter(|name| !name.is_empty())
+            && let Err(why) = AttributeSyntax::RealName.parse(name)
+        {
+            record.left_out.push(left_out(FULL_NAME, name, why));
+            record.real_name = None;
+        }
+        record.attributes.retain_mut(|attribute| {
+            if self.is_optional(&attribute.name) {
+                keep_valid(&self.schema, attribute, &mut record.left_out);
+            }
+            !attribute.values.is_empty()
+        });
+    }
+
+    /// The attributes that the source has written. `None` if the object has no record of them.
+    pub(super) fn owned<'a>(&self, object: &'a [Attribute]) -> Option<Vec<&'a str>> {
+        let mut stored = values(object, &self.schema.name(SOURCE_ATTRIBUTES).name).iter();
+        let names = stored.find_map(|value| self.own_list(value))?;
+        Some(names.split(',').filter(|name| !name.is_empty()).collect())
+    }
+
+    fn own_list<'a>(&self, value: &'a str) -> Option<&'a str> {
+        let (source, names) = value.rsplit_once('=')?;
+        (Some(source) == self.mark.as_deref()).then_some(names)
+    }
+
+    /// The sorted names of the optional attributes among these.
+    pub(super) fn provided<'a>(&self, names: impl Iterator<Item = &'a str>) -> Vec<&'a str> {
+        let mut names: Vec<_> = names.filter(|name| self.is_optional(name)).collect();
+        names.sort_unstable();
+        names.dedup();
+        names
+    }
+
+    /// An object's `source_attributes` after the source has written these attributes. `None` if the
+    /// feature level does not have it.
+    pub(super) fn ownership(&self, object: &[Attribute], provided: &[&str]) -> Option<Attribute> {
+        let mark = self.mark.as_ref().filter(|_| self.has_records)?;
+        let name = self.schema.name(SOURCE_ATTRIBUTES).name.into_owned();
+        let others = values(object, &name).iter();
+        let others = others.filter(|value| self.own_list(value).is_none());
+        let own = format!("{mark}={}", provided.join(","));
+        let values = others.take(SOURCES_MAX - 1).cloned().chain([own]).collect();
+        Some(Attribute { name, values })
+    }
+
+    /// The `source_attributes` of a new account.
+    pub(in crate::import) fn first_ownership(&self, record: &ParsedAccount) -> Option<Attribute> {
+        self.ownership(&[], &self.provided_by(record))
+    }
+
+    fn provided_by<'a>(&self, record: &'a ParsedAccount) -> Vec<&'a str> {
+        let attributes = record.attributes.iter().map(|attribute| &attribute.name);
+        let names = attributes.chain(&record.deferred).map(String::as_str);
+        self.provided(names.chain(record.real_name.as_ref().map(|_| FULL_NAME)))
+    }
+
+    /// Compares the values of a record with its account, including those that have gone.
+    pub(super) fn diff_values(&self, account: &Account, record: &ParsedAccount) -> AccountDiff {
+        // The record of a realm has no profile unless that has changed.
+        if self.source.mode == Mode::Realm && record.real_name.is_none() {
+            return AccountDiff::of(&self.schema, account, record);
+        }
+        let provided = self.provided_by(record);
+        let owned = self.owned(&account.attributes);
+        // An LDAP reader only guesses what its server has removed.
+        let stated = match owned {
+            Some(_) if self.source.mode.is_ldap() => &[][..],
+            Some(_) | None => &record.cleared,
+        };
+        if owned.as_ref() == Some(&provided) {
+            return AccountDiff::clearing(&self.schema, account, record, stated);
+        }
+        let mut cleared = stated.to_vec();
+        for name in owned.into_iter().flatten() {
+            let is_gone = !provided.contains(&name) && self.is_optional(name);
+            if is_gone && !stated.iter().any(|other| other == name) {
+                cleared.push(name.to_owned());
+            }
+        }
+        let mut diff = AccountDiff::clearing(&self.schema, account, record, &cleared);
+        if cleared.iter().any(|name| name == FULL_NAME) {
+            diff.real_name =
+                Some(record.new_real_name()).filter(|name| !is_real_name(account, name));
+        }
+        let ownership = self.ownership(&account.attributes, &provided);
+        diff.edits
+            .extend(ownership.map(|owned| AttributeEdit::replace(&owned.name, owned.values)));
+        diff
+    }
+}
+
+/// Drops the invalid and surplus values of an attribute, and adds a message for each.
+pub(super) fn keep_valid(schema: &Schema, attribute: &mut Attribute, messages: &mut Vec<String>) {
+    let Attribute { name, values } = attribute;
+    let Ok(row) = schema.by_name(name) else {
+        return;
+    };
+    // Readers check the descriptive values of users, and references may name later records.
+    let is_checked = row.is_descriptive() && !row.kinds.contains(&ObjectKind::Group)
+        || row.syntax.is_reference();
+    values.retain(|value| {
+        let refusal = if is_checked {
+            None
+        } else {
+            row.syntax.parse(value).err()
+        };
+        messages.extend(refusal.as_ref().map(|why| left_out(name, value, why)));
+        refusal.is_none()
+    });
+    for value in values.drain(row.values_max.min(values.len())..) {
+        let why = format!("at most {} values are allowed", row.values_max);
+        messages.push(left_out(name, &value, why));
+    }
+}

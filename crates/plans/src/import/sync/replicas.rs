@@ -1,0 +1,248 @@
+//! Keeps a replica that lags from giving back the access that another one has revoked.
+//!
+//! A user who loses access gets a *mark* in `source_revocations`: the time and the replica. So does
+//! a group that loses a nested group. A marked object gains nothing from another replica until both
+//! agree on its entry, or an admin approves. Losses never wait, and neither do other users.
+//!
+//! A mark expires a week before the last successful sync. A sync that holds something back fails,
+//! so no mark expires while it is needed.
+
+use std::{
+    collections::HashSet,
+    time::{Duration, UNIX_EPOCH},
+};
+
+use quorid_api::{Attribute, AttributeEdit};
+use quorid_directory::{SOURCE_REVOCATIONS, Time};
+use quorid_runtime::seams::{Clock as _, SystemClock};
+
+use super::{
+    Planner,
+    members::{Joiner, Members},
+    plan::{Exit, Rules},
+    status::End,
+    withdrawals::{Withdrawals, grants_access, lost_values},
+};
+use crate::names::values;
+
+/// Time within which every replica is expected to learn of a change.
+const LAG_MAX: Duration = Duration::from_secs(7 * 24 * 3600);
+/// Maximum number of marks of one object.
+const MARKS_MAX: usize = 16;
+
+/// The replica that a sync has read.
+pub(crate) struct Replica {
+    /// Its host name, or else its URL.
+    pub(crate) name: String,
+    /// End of the source's last successful sync.
+    pub(crate) last_success: Time,
+    /// The entries on which other replicas are known to agree with it.
+    pub(crate) settled: HashSet<Doubt>,
+}
+
+/// An entry that gains access, although another replica has revoked some.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub(crate) struct Doubt {
+    /// The other replica.
+    pub(crate) replica: String,
+    /// The immutable ID of the entry.
+    pub(crate) entry: String,
+}
+
+/// A marked object that would gain access.
+pub(super) struct Regain {
+    target: Target,
+    /// The username, or `group` and the name.
+    pub(super) name: String,
+    /// Empty if the other replicas agree.
+    pub(super) doubts: Vec<Doubt>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
+enum Target {
+    Row(usize),
+    Group(usize),
+}
+
+impl Replica {
+    /// The marks of other replicas that have not expired, each with its replica.
+    fn other_marks<'a>(&self, marks: &'a [String]) -> impl Iterator<Item = (&'a String, &'a str)> {
+        let last_success = UNIX_EPOCH + Duration::from_millis(self.last_success.0);
+        marks.iter().filter_map(move |mark| {
+            let (time, replica) = mark.split_once(' ')?;
+            let is_recent = humantime::parse_rfc3339(time).ok()? + LAG_MAX > last_success;
+            (is_recent && replica != self.name).then_some((mark, replica))
+        })
+    }
+}
+
+impl Planner {
+    fn marks<'a>(&self, object: &'a [Attribute]) -> &'a [String] {
+        values(object, &self.writer.schema.name(SOURCE_REVOCATIONS).name)
+    }
+
+    /// The users and groups that would gain access, and have a mark of another replica.
+    pub(super) fn regains(&self, rules: &Rules, members: &Members) -> Vec<Regain> {
+        let Some(replica) = &self.replica else {
+            return Vec::new();
+        };
+        let regain = |target, name: String, object: &[Attribute], entry: &str| {
+            let others = replica.other_marks(self.marks(object));
+            let mut doubts: Vec<_> = others
+                .map(|(_, other)| Doubt {
+                    replica: other.to_owned(),
+                    entry: entry.to_owned(),
+                })
+                .collect();
+            let is_marked = !doubts.is_empty();
+            doubts.retain(|doubt| !replica.settled.contains(doubt));
+            is_marked.then_some(Regain {
+                target,
+                name,
+                doubts,
+            })
+        };
+        let mut regains = Vec::new();
+        let mut joining = HashSet::new();
+        for change in &members.changes {
+            let mut has_new_group = false;
+            for joiner in &change.joiners {
+                match joiner {
+                    Joiner::Row(row) => drop(joining.insert(*row)),
+                    Joiner::Group(_) => has_new_group = true,
+                    Joiner::Account(_) => {}
+                }
+            }
+            let group = &self.groups.list[change.group];
+            if let (true, Some(stored), Some(entry)) = (has_new_group, &group.stored, &group.entry)
+            {
+                let name = format!("group {}", group.name);
+                regains.extend(regain(
+                    Target::Group(change.group),
+                    name,
+                    &stored.attributes,
+                    &entry.key,
+                ));
+            }
+        }
+        for (number, row) in self.rows.iter().enumerate() {
+            let Some(index) = row.account else { continue };
+            if joining.contains(&number) || self.gains_by_values(number, rules) {
+                let account = self.snapshot.account(index);
+                let key = self
+                    .writer
+                    .source
+                    .key(&self.writer.schema, &account.attributes);
+                let key = key.unwrap_or_default();
+                let (_, entry) = key.split_once(':').unwrap_or_default();
+                regains.extend(regain(
+                    Target::Row(number),
+                    account.login_name,
+                    &account.attributes,
+                    entry,
+                ));
+            }
+        }
+        regains
+    }
+
+    fn gains_by_values(&self, row: usize, rules: &Rules) -> bool {
+        let (Some(index), Some(record)) = (self.rows[row].account, self.rows[row].record()) else {
+            return false;
+        };
+        let (account, after) = self.before_and_after(index, record);
+        self.gains.get(&row).is_some_and(|gain| gain.is_enabled)
+            || !rules
+                .left(&self.writer.schema, &after, &account.attributes)
+                .is_empty()
+            || self.has_more(&after, &account.attributes)
+    }
+
+    /// Whether the first attributes give access that the second ones do not, apart from groups.
+    fn has_more(&self, first: &[Attribute], second: &[Attribute]) -> bool {
+        let lost = lost_values(&self.writer.schema, first, second);
+        End::of(first) > End::of(second)
+            || lost
+                .iter()
+                .any(|(row, _)| grants_access(row) && self.writer.is_optional(&row.name))
+    }
+
+    /// Takes the doubtful gains out of the plan.
+    pub(super) fn hold_back(&mut self, regain: &Regain, members: &mut Members) {
+        let why = format!(
+            "its new access waits, because {} has revoked access and this replica may lag behind",
+            regain.doubts[0].replica
+        );
+        match regain.target {
+            Target::Row(row) => self.rows[row].restrict(why),
+            Target::Group(group) => {
+                for change in members
+                    .changes
+                    .iter_mut()
+                    .filter(|change| change.group == group)
+                {
+                    change
+                        .joiners
+                        .retain(|joiner| !matches!(joiner, Joiner::Group(_)));
+                }
+                self.groups.list[group].reject(why);
+            }
+        }
+    }
+
+    /// Marks the objects that lose access. Those in `passed` lose the marks of other replicas.
+    pub(super) fn mark(
+        &self,
+        passed: &[Regain],
+        mut losers: HashSet<usize>,
+        exits: &mut [Exit],
+        members: &mut Members,
+        withdrawals: &mut Withdrawals,
+    ) {
+        let Some(replica) = self.replica.as_ref().filter(|_| self.writer.has_records) else {
+            return;
+        };
+        let passed: HashSet<_> = passed.iter().map(|regain| regain.target).collect();
+        let own = format!("{} {}", SystemClock.now(), replica.name);
+        let mark = |object: &[Attribute], keeps_others: bool| {
+            let others = replica
+                .other_marks(self.marks(object))
+                .filter(|_| keeps_others);
+            let others = others.map(|(mark, _)| mark.clone()).take(MARKS_MAX - 1);
+            let name = self.writer.schema.name(SOURCE_REVOCATIONS).name;
+            AttributeEdit::replace(&name, others.chain([own.clone()]))
+        };
+        for change in &mut members.changes {
+            let is_passed = passed.contains(&Target::Group(change.group));
+            if let Some(stored) = &self.groups.list[change.group].stored
+                && (is_passed || change.leavers.iter().any(|leaver| leaver.account.is_none()))
+            {
+                change.mark = Some(mark(&stored.attributes, !is_passed));
+            }
+            losers.extend(change.leavers.iter().filter_map(|leaver| leaver.account));
+        }
+        for (number, row) in self.rows.iter().enumerate() {
+            let Some(index) = row.account else { continue };
+            let loses_values = row.record().is_some_and(|record| {
+                let (account, after) = self.before_and_after(index, record);
+                self.has_more(&account.attributes, &after)
+            });
+            if loses_values || withdrawals.has(index) || passed.contains(&Target::Row(number)) {
+                losers.insert(index);
+            }
+        }
+        let mark_account = |index: usize| {
+            let is_passed =
+                self.row_of[index].is_some_and(|row| passed.contains(&Target::Row(row)));
+            mark(&self.snapshot.account(index).attributes, !is_passed)
+        };
+        for exit in exits {
+            let index = self.snapshot.by_id[&exit.id];
+            losers.remove(&index);
+            exit.mark = Some(mark_account(index));
+        }
+        for index in losers {
+            withdrawals.add(self, index, mark_account(index));
+        }
+    }
+}

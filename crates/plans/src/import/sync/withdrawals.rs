@@ -1,0 +1,278 @@
+//! The values that accounts lose before any record is written: those that pass to another user, and
+//! those that a rejected record no longer has.
+
+use std::collections::{BTreeMap, BTreeSet, HashSet};
+
+use futures_util::{StreamExt as _, stream};
+use quorid_api::{AccountName, Attribute, AttributeEdit, Client, HistoryOf, Read, UpdateAccount};
+use quorid_directory::{
+    AttributeSyntax, LOGIN_NAME, MemberRule, SOURCE_PASSWORD_TIME, Schema, SchemaAttribute,
+};
+use quorid_formats::{FilePosition, account::ParsedAccount};
+use uuid::Uuid;
+
+use super::{Mode, Plan, Planner, plan::Rules, planner::Action, status};
+use crate::{
+    Error, Result,
+    import::{
+        Import,
+        difference::value_key,
+        report::{Recorder, Report},
+    },
+    names::values,
+    reserved,
+};
+
+/// Number of an account's latest changes in which its former values are looked for.
+const HISTORY_MAX: u32 = 1000;
+
+/// The changes, by the index of their account in the snapshot.
+#[derive(Default)]
+pub(super) struct Withdrawals {
+    accounts: BTreeMap<usize, Withdrawal>,
+    /// The unique attributes of which another user gets a value, each with the account's id.
+    pub(super) released: HashSet<(String, String)>,
+}
+
+pub(super) struct Withdrawal {
+    id: Uuid,
+    name: String,
+    position: Option<FilePosition>,
+    edits: Vec<AttributeEdit>,
+    /// A username that the edits give up, and that must not stay reserved.
+    pub(super) username: Option<String>,
+}
+
+impl Withdrawals {
+    pub(super) fn add(
+        &mut self,
+        planner: &Planner,
+        index: usize,
+        edit: AttributeEdit,
+    ) -> &mut Withdrawal {
+        let withdrawal = self.accounts.entry(index).or_insert_with(|| Withdrawal {
+            id: planner.snapshot.entries[index].id,
+            name: planner.snapshot.account(index).login_name,
+            position: planner.row_of[index].map(|row| planner.rows[row].position),
+            edits: Vec::new(),
+            username: None,
+        });
+        withdrawal.edits.push(edit);
+        withdrawal
+    }
+
+    /// Like [`add`](Self::add), for a value that another user gets.
+    pub(super) fn release(
+        &mut self,
+        planner: &Planner,
+        index: usize,
+        edit: AttributeEdit,
+    ) -> &mut Withdrawal {
+        let id = planner.snapshot.entries[index].id;
+        self.released
+            .insert((edit.attribute.clone(), id.to_string()));
+        self.add(planner, index, edit)
+    }
+
+    pub(super) fn has(&self, index: usize) -> bool {
+        self.accounts.contains_key(&index)
+    }
+}
+
+/// Whether a value of this attribute can let its user in somewhere, apart from dynamic groups.
+pub(super) fn grants_access(row: &SchemaAttribute) -> bool {
+    row.unique || row.syntax == AttributeSyntax::SshKey || row.number.is_site_attribute()
+}
+
+/// The attributes of `from` with the values that `to` does not have.
+pub(super) fn lost_values<'s>(
+    schema: &'s Schema,
+    from: &[Attribute],
+    to: &[Attribute],
+) -> Vec<(&'s SchemaAttribute, Vec<String>)> {
+    let attributes = from.iter().filter_map(|attribute| {
+        let row = schema.by_name(&attribute.name).ok()?;
+        let kept = values(to, &attribute.name).iter();
+        let kept: Vec<_> = kept.map(|value| value_key(row, value)).collect();
+        let mut lost = attribute.values.clone();
+        lost.retain(|value| !kept.contains(&value_key(row, value)));
+        (!lost.is_empty()).then_some((row, lost))
+    });
+    attributes.collect()
+}
+
+impl Planner {
+    /// Takes from the users of rejected records what these no longer have. `left` gets the dynamic
+    /// groups that they leave.
+    pub(super) fn restrict_rejected(
+        &self,
+        rules: &Rules,
+        left: &mut BTreeMap<usize, BTreeSet<String>>,
+        withdrawals: &mut Withdrawals,
+    ) {
+        for row in self.rows.iter().filter(|row| row.record().is_none()) {
+            let (Some(index), Action::Write(record) | Action::Restrict(Some(record), _)) =
+                (row.account, &row.action)
+            else {
+                continue;
+            };
+            left.remove(&index);
+            if !self.snapshot.entries[index].is_claimed {
+                continue;
+            }
+            let (edits, groups) = self.restriction(index, record, rules);
+            for edit in edits {
+                withdrawals.add(self, index, edit);
+            }
+            left.extend((!groups.is_empty()).then_some((index, groups)));
+        }
+    }
+
+    /// The part of a record that only takes access away, and the dynamic groups that its user leaves.
+    fn restriction(
+        &self,
+        index: usize,
+        record: &ParsedAccount,
+        rules: &Rules,
+    ) -> (Vec<AttributeEdit>, BTreeSet<String>) {
+        let schema = &self.writer.schema;
+        let (account, after) = self.before_and_after(index, record);
+        let before = &account.attributes;
+        let mut edits = Vec::new();
+        let mut ruled = Vec::new();
+        for (row, lost) in lost_values(schema, before, &after) {
+            let edit = AttributeEdit::remove(&row.name, lost);
+            if row.number == SOURCE_PASSWORD_TIME {
+                edits.push(AttributeEdit::replace(
+                    &row.name,
+                    values(&after, &row.name).to_vec(),
+                ));
+            } else if !self.writer.is_optional(&row.name) {
+                continue;
+            } else if MemberRule::may_name(row) {
+                ruled.push((edit, grants_access(row)));
+            } else if grants_access(row) {
+                edits.push(edit);
+            }
+        }
+        let is_needed = ruled.iter().any(|(_, grants_access)| *grants_access);
+        let ruled: Vec<_> = ruled.into_iter().map(|(edit, _)| edit).collect();
+        let reduced = status::edited(before, &ruled);
+        let left = rules.left(schema, before, &reduced);
+        // A rule with `not` matches a user without the value, so a removal can be a gain.
+        let is_gain = !rules.left(schema, &reduced, before).is_empty();
+        if is_gain || left.is_empty() && !is_needed {
+            return (edits, BTreeSet::new());
+        }
+        edits.extend(ruled);
+        (edits, left)
+    }
+
+    /// Finds the values that a live source wrote before its accounts had `source_attributes`, and
+    /// that it no longer has. Only the history shows who wrote them.
+    pub(super) async fn withdraw_unrecorded(
+        &self,
+        client: &Client,
+        withdrawals: &mut Withdrawals,
+    ) -> Result {
+        let writer = &self.writer;
+        if writer.source.mode != Mode::Live || !writer.has_records {
+            return Ok(());
+        }
+        let author = format!("operator source:{}", writer.source.key_prefix());
+        for row in &self.rows {
+            let (Some(index), Some(record)) = (row.account, row.record()) else {
+                continue;
+            };
+            let account = self.snapshot.account(index);
+            if writer.owned(&account.attributes).is_some()
+                || !self.snapshot.entries[index].is_claimed
+            {
+                continue;
+            }
+            let mut others = account.attributes;
+            others.retain(|other| {
+                writer.is_optional(&other.name)
+                    && values(&record.attributes, &other.name).is_empty()
+            });
+            if others.is_empty() {
+                continue;
+            }
+            let object = HistoryOf::Account(AccountName::meant_by(&account.id));
+            let history = client
+                .list_history(&object, HISTORY_MAX, "", Read::Linearizable)
+                .await?;
+            let own = history
+                .changes
+                .iter()
+                .filter(|change| change.actor == author);
+            let written: Vec<_> = own.flat_map(|change| &change.attributes).collect();
+            for Attribute { name, mut values } in others {
+                values.retain(|value| {
+                    let mut changes = written.iter();
+                    changes.any(|change| change.attribute == name && change.after.contains(value))
+                });
+                if !values.is_empty() {
+                    withdrawals.add(self, index, AttributeEdit::remove(&name, values));
+                }
+            }
+        }
+        Ok(())
+    }
+}
+
+impl Plan {
+    /// Sends the withdrawals. Returns the server's first refusal.
+    pub(super) async fn withdraw<R: Report>(
+        &self,
+        import: &Import,
+        report: &mut Recorder<R>,
+    ) -> Result<Option<Error>> {
+        let all: Vec<_> = self.withdrawals.accounts.values().collect();
+        let results = stream::iter(0..all.len()).map(|index| self.send(&import.client, all[index]));
+        let mut results = results.buffered(import.in_flight).enumerate();
+        let mut refusal = None;
+        while let Some((index, result)) = results.next().await {
+            let Withdrawal {
+                name,
+                position,
+                edits,
+                ..
+            } = all[index];
+            match (result, position) {
+                (Ok(()), Some(position)) => {
+                    report.has_changed(*position, self.writer.fields(edits))
+                }
+                (Ok(()), None) => {}
+                (Err(error), _) if error.rejects_one_line(true) => {
+                    refusal
+                        .get_or_insert(error.after(&format!("cannot remove values of `{name}`")));
+                }
+                (Err(error), _) => return Err(error),
+            }
+        }
+        Ok(refusal)
+    }
+
+    async fn send(&self, client: &Client, withdrawal: &Withdrawal) -> Result {
+        let schema = &self.writer.schema;
+        let mut change = UpdateAccount::of(AccountName::Id(withdrawal.id));
+        for edit in withdrawal.edits.iter().cloned() {
+            if edit.attribute == schema.name(LOGIN_NAME).name {
+                change.login_name = edit.values.into_iter().next();
+            } else {
+                change.edits.push(edit);
+            }
+        }
+        let change = self.closed_rules.check(client, schema, change).await?;
+        client.update_account(change).await?;
+        if let Some(username) = withdrawal
+            .username
+            .as_ref()
+            .filter(|_| !client.is_dry_run())
+        {
+            reserved::free(client, username).await?;
+        }
+        Ok(())
+    }
+}
