@@ -1,7 +1,11 @@
 //! Sources of users: reads and changes them, and checks passwords at LDAP sources.
 
-use std::sync::{OnceLock, atomic::AtomicBool};
+use std::{
+    collections::HashMap,
+    sync::{Arc, OnceLock, atomic::AtomicBool},
+};
 
+use parking_lot::Mutex;
 use quorid_directory::{
     ClearTextPassword, DirectoryObject, LdapSource, ObjectId, Operation, PasswordSource, Revision,
     Schema, SourceStep, StateView as _, SyncSource, lacks_stored_password,
@@ -16,7 +20,7 @@ use zeroize::Zeroizing;
 
 use crate::{AtRevision, Caller, DirectoryService, ServiceError};
 
-/// Maximum number of password checks that one server runs at sources at the same time.
+/// Maximum number of password checks that one server runs at one source at the same time.
 const BINDS_MAX: usize = 64;
 /// Number of objects that a search reads at once.
 const PAGE: usize = 256;
@@ -57,18 +61,11 @@ pub trait SourceClient: Send + Sync {
     ) -> BoxFuture<'a, Result<BindOutcome, String>>;
 }
 
+#[derive(Default)]
 pub(crate) struct State {
     client: OnceLock<Box<dyn SourceClient>>,
-    binds: Semaphore,
-}
-
-impl Default for State {
-    fn default() -> Self {
-        Self {
-            client: OnceLock::new(),
-            binds: Semaphore::new(BINDS_MAX),
-        }
-    }
+    /// By the name of the source, so that one that hangs blocks no other.
+    binds: Mutex<HashMap<String, Arc<Semaphore>>>,
 }
 
 /// The service's operations for the sources of users.
@@ -189,9 +186,10 @@ impl<'a> Sources<'a> {
     ) -> Result<BindOutcome, ServiceError> {
         let state = &self.service.sources;
         let PasswordSource { name, ldap, key } = source;
+        let new = || Arc::new(Semaphore::new(BINDS_MAX));
+        let binds = Arc::clone(state.binds.lock().entry(name.clone()).or_insert_with(new));
         let checked = async {
-            let _turn = state
-                .binds
+            let _turn = binds
                 .try_acquire()
                 .map_err(|_| "too many password checks are already waiting for this source")?;
             let client = state.client.get().ok_or("this server has no LDAP client")?;
