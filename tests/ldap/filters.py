@@ -83,7 +83,7 @@ def may_log_in(connection):
 def people():
     """Values that the filters look for."""
     quorid("modify", "ana", "--set", "phone=+351 21 000 0001", "--set", "shell=/bin/zsh", "--set", "title=Head of *")
-    attributes = ("manager=ana", "family_name=Álvares", "mail=jose@example.org")
+    attributes = ("manager=ana", "family_name=Álvares", "mail=jose@example.org", "department=Außendienst  Nord")
     quorid("create", "jose+test", "José Álvares", *(word for it in attributes for word in ("--set", it)))
     quorid("group", "create", "R+D (old)", "--set", "description=Nobody is in it")
 

@@ -123,8 +123,9 @@ pub use model::{
     definition::{AttributeProperties, Definition, InvalidAttributeDefinition},
     edit::{AttributeEdit, EditAction},
     filter::{
-        DerivedAttributeTextRule, InvalidRule, InvalidSearchFilter, MemberRule, SearchFilter, Term,
-        TermPosition, WildcardTextPattern, searchable_texts,
+        DerivedAttributeTextRule, InvalidRule, InvalidSearchFilter, KeyTerm, MemberRule,
+        SearchFilter, Term, TermPosition, WildcardTextPattern, key_variants, normalize_text,
+        searchable_texts,
     },
     id::{InvalidObjectId, InvalidRequestId, ObjectId, RequestEpoch, RequestId},
     invalid_name::{CharacterError, InvalidNameReason, NameKind},

@@ -7,7 +7,7 @@ use quorid_directory::{
     AttributeNumber, AttributeSyntax, AttributeValue, DEFAULT_HOME_PREFIX,
     DerivedAttributeTextRule, DirectoryObject, FAMILY_NAME, LOGIN_NAME, LoginName, ObjectId,
     ObjectKind, ObjectSelector, POSIX_NUMBER, REAL_NAME, Revision, Schema, SchemaAttribute,
-    SearchFilter, Time, WildcardTextPattern,
+    SearchFilter, Time, WildcardTextPattern, normalize_text,
 };
 use quorid_formats::ldap::{LOCKED_FOR_GOOD, dn::Dn, usual_attribute_name};
 use quorid_service::ServiceError;
@@ -233,6 +233,7 @@ impl LdapFilterConverter<'_> {
         value: &str,
         order: Comparison,
     ) -> Result<SearchFilter, ServiceError> {
+        let value = value.trim();
         let seconds = || {
             let time = quorid_formats::ldap::parse_time(value)?;
             let within = (time, Time(time.0 + 999));
@@ -288,11 +289,39 @@ impl LdapFilterConverter<'_> {
                 _ => match_none(),
             },
             (_, Comparison::Equal) => {
-                let own = self.any(name, |row| self.value_filter(row, value, order));
-                self.or_made(name, own, || WildcardTextPattern::exactly(value))
+                let own = self.any(name, |row| self.equality_filter(row, value));
+                self.or_made(name, own, || WildcardTextPattern::ldap_equality(value))
             }
             _ => self.any(name, |row| self.value_filter(row, value, order)),
         })
+    }
+
+    /// Converts an equality condition. Free text is compared by RFC 4518.
+    ///
+    /// Other values keep the equality of their syntax, and only the condition's text is normalized.
+    /// Apps log a user in as the entry that they find, so `strasse` must not also find `straße`.
+    fn equality_filter(&self, row: &SchemaAttribute, text: &str) -> SearchFilter {
+        if is_free_text(row) {
+            return SearchFilter::Like {
+                attribute: row.number,
+                like: WildcardTextPattern::ldap_equality(text),
+            };
+        }
+        let as_typed = self.value_filter(row, text, Comparison::Equal);
+        let is_valid = matches!(as_typed, SearchFilter::Equal { .. });
+        if is_valid && !text.contains(char::is_whitespace) {
+            return as_typed;
+        }
+        let normalized = normalize_text(text);
+        if normalized == text {
+            return as_typed;
+        }
+        let normalized = self.value_filter(row, &normalized, Comparison::Equal);
+        if is_valid {
+            SearchFilter::Or(vec![as_typed, normalized])
+        } else {
+            normalized
+        }
     }
 
     /// Converts the comparison of an attribute with a value to a filter. If no object can have the value, the filter is
@@ -422,12 +451,18 @@ fn kinds_of(name: &str, class: &str) -> Option<&'static [ObjectKind]> {
     if !usual_attribute_name(name).eq_ignore_ascii_case("objectClass") {
         return None;
     }
-    match class.to_ascii_lowercase().as_str() {
+    match class.trim().to_ascii_lowercase().as_str() {
         "person" | "organizationalperson" | "inetorgperson" => Some(ObjectKind::PERSONS),
         "posixaccount" | "shadowaccount" | "ldappublickey" => Some(ObjectKind::ACCOUNTS),
         "groupofnames" | "groupofuniquenames" | "posixgroup" => Some(ObjectKind::GROUPS),
         _ => None,
     }
+}
+
+/// Whether an attribute holds names or other text that identifies no entry.
+pub(super) fn is_free_text(row: &SchemaAttribute) -> bool {
+    use AttributeSyntax::{Gecos, Line, RealName, Text};
+    !row.unique && matches!(row.syntax, RealName | Line { .. } | Text { .. } | Gecos)
 }
 
 fn operator_filter(
@@ -461,5 +496,5 @@ fn match_id(id: ObjectId) -> SearchFilter {
 pub(super) fn pattern(parts: &LdapSubstringFilter) -> WildcardTextPattern {
     let text = |part: &Option<String>| part.clone().unwrap_or_default();
     let then: Vec<_> = parts.any.iter().map(String::as_str).collect();
-    WildcardTextPattern::new(&text(&parts.initial), &then, &text(&parts.final_))
+    WildcardTextPattern::ldap_substrings(&text(&parts.initial), &then, &text(&parts.final_))
 }

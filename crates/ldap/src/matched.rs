@@ -2,10 +2,13 @@
 //! 3876).
 
 use ldap3_proto::proto::LdapFilter;
-use quorid_directory::Schema;
+use quorid_directory::{Schema, WildcardTextPattern};
 use quorid_formats::ldap::dn::eq_normalized;
 
-use super::{filter::pattern, subschema::resolve};
+use super::{
+    filter::{is_free_text, pattern},
+    subschema::resolve,
+};
 
 /// Whether an attribute value meets one of the conditions of an LDAP matched values control.
 /// Without conditions, every value does.
@@ -21,17 +24,26 @@ fn value_matches(schema: &Schema, filter: &LdapFilter, name: &str, value: &str) 
     match filter {
         LdapFilter::Present(asked) => is(asked),
         LdapFilter::Equality(asked, text) | LdapFilter::Approx(asked, text) => {
-            is(asked) && eq_normalized(value, text)
+            is(asked) && is_equal(schema, name, value, text)
         }
         LdapFilter::Substring(asked, parts) => is(asked) && pattern(parts).matches(value),
         LdapFilter::GreaterOrEqual(asked, text) => is(asked) && !is_before(value, text),
         LdapFilter::LessOrEqual(asked, text) => is(asked) && !is_before(text, value),
         LdapFilter::Extensible(asked) => {
-            asked.type_.as_deref().is_none_or(is) && eq_normalized(value, &asked.match_value)
+            asked.type_.as_deref().is_none_or(is)
+                && is_equal(schema, name, value, &asked.match_value)
         }
         // RFC 3876 allows only conditions without `&`, `|` and `!` in a matched values control.
         LdapFilter::And(_) | LdapFilter::Or(_) | LdapFilter::Not(_) => false,
     }
+}
+
+/// Whether a value of the LDAP attribute `name` equals the text that a client asserts.
+pub(super) fn is_equal(schema: &Schema, name: &str, value: &str, asserted: &str) -> bool {
+    eq_normalized(value, asserted)
+        || !(value.is_ascii() && asserted.is_ascii())
+            && schema.by_ldap_name(name).any(is_free_text)
+            && WildcardTextPattern::ldap_equality(asserted).matches(value)
 }
 
 fn is_before(value: &str, other: &str) -> bool {
@@ -46,6 +58,12 @@ mod tests {
     use ldap3_proto::parse_ldap_filter_str;
 
     use super::*;
+
+    #[test]
+    fn only_free_text_is_compared_by_rfc_4518() {
+        assert!(is_equal(Schema::builtin(), "sn", "Groß", "GROSS"));
+        assert!(!is_equal(Schema::builtin(), "uid", "groß", "gross"));
+    }
 
     #[test]
     fn matched_values_control_selects_values() {

@@ -10,7 +10,7 @@ use ldap3_proto::{
     },
 };
 use quorid_directory::{DirectoryObject, ObjectId, ObjectKind, ObjectSelector, SearchFilter};
-use quorid_formats::ldap::dn::{Dn, eq_normalized, same_dn};
+use quorid_formats::ldap::dn::{Dn, same_dn};
 use quorid_service::{Reader, RunningDirectorySearch};
 use tokio::time::Instant;
 
@@ -20,6 +20,7 @@ use super::{
     entry::{AttributeSelection, entry},
     filter::LdapFilterConverter,
     filter_limits::is_bounded,
+    matched::is_equal,
     results::{LdapError, success},
     root,
     search_responder::LdapSearchResponder,
@@ -170,7 +171,8 @@ impl LdapServerSession {
         } else if let Some(attribute) = found.as_ref().and_then(|it| it.attributes.first()) {
             let mut values = attribute.vals.iter().map(|it| String::from_utf8_lossy(it));
             values.any(|it| {
-                eq_normalized(&it, &text) || it.ends_with(tree.base()) && same_dn(&it, &text)
+                is_equal(reading.schema(), &attribute.atype, &it, &text)
+                    || it.ends_with(tree.base()) && same_dn(&it, &text)
             })
         } else {
             let why = "the entry does not have this attribute";

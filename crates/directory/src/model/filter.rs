@@ -1,5 +1,7 @@
 //! Search filters, and the evaluation of objects against them.
 
+mod matching;
+mod pattern;
 mod rule;
 mod shape;
 mod terms;
@@ -7,8 +9,11 @@ mod text;
 
 use std::{borrow::Cow, collections::BTreeSet, ops::RangeInclusive};
 
+pub use matching::normalize_text;
+use pattern::Comparison;
+pub use pattern::WildcardTextPattern;
 pub use rule::{InvalidRule, MemberRule};
-pub use terms::{Term, TermPosition, searchable_texts};
+pub use terms::{KeyTerm, Term, TermPosition, key_variants, searchable_texts};
 pub use text::InvalidSearchFilter;
 use unicode_normalization::UnicodeNormalization as _;
 
@@ -20,7 +25,7 @@ use crate::{
         id::ObjectId,
         object::{DirectoryObject, ObjectKind, SearchKey, UniqueValueKey},
         reference::referenced_account,
-        schema::{AttributeNumber, REAL_NAME, Schema},
+        schema::{AttributeNumber, REAL_NAME, Schema, SchemaAttribute},
         spelling::aliases,
         syntax::AttributeSyntax,
         value::AttributeValue,
@@ -103,19 +108,6 @@ pub enum SearchFilter {
     Undefined,
 }
 
-/// A text pattern with wildcards: a beginning, middle parts in a given order, and an end, all in lower case.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct WildcardTextPattern {
-    derivation: DerivedAttributeTextRule,
-    begins: String,
-    then: Vec<String>,
-    ends: String,
-    /// Whether the pattern has no wildcards, so that no other text may follow its beginning.
-    is_whole: bool,
-    /// Whether `ς` counts as `σ`. Only searches set this: the rules of groups must keep their results.
-    merges_sigmas: bool,
-}
-
 /// How LDAP or SCIM derives the text of one of its attributes from a stored attribute. For example,
 /// LDAP shows the last word of the real name as `sn`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -139,66 +131,6 @@ impl DerivedAttributeTextRule {
             Self::WithoutLastWord => text.rsplit_once(' ').unwrap_or_default().0.into(),
             Self::WithPrefix(first) => format!("{first}{text}").into(),
         }
-    }
-}
-
-impl WildcardTextPattern {
-    /// A pattern for texts that begin with `begins`, then contain the parts of `then` in order, and end with `ends`. An
-    /// empty string matches any text.
-    pub fn new(begins: &str, then: &[&str], ends: &str) -> Self {
-        let folded = |text: &str| lower(text).collect();
-        Self {
-            derivation: DerivedAttributeTextRule::Unchanged,
-            begins: folded(begins),
-            then: then.iter().map(|text| folded(text)).collect(),
-            ends: folded(ends),
-            is_whole: false,
-            merges_sigmas: false,
-        }
-    }
-
-    /// A pattern that matches only this text, in upper or lower case.
-    pub fn exactly(text: &str) -> Self {
-        Self {
-            is_whole: true,
-            ..Self::new(text, &[], "")
-        }
-    }
-
-    /// Returns this pattern, changed to match a text that is derived from the stored attribute,
-    /// such as its last word, instead of the stored text.
-    pub fn derived_by(self, made: DerivedAttributeTextRule) -> Self {
-        Self {
-            derivation: made,
-            ..self
-        }
-    }
-
-    /// Lets both lower-case forms of `Σ` match each other. `None` if the pattern has neither.
-    fn merging_sigmas(&self) -> Option<Self> {
-        let mut parts = self.then.iter().chain([&self.begins, &self.ends]);
-        parts.any(|part| part.contains(['σ', 'ς'])).then(|| Self {
-            begins: merge_sigmas(&self.begins),
-            then: self.then.iter().map(|part| merge_sigmas(part)).collect(),
-            ends: merge_sigmas(&self.ends),
-            merges_sigmas: true,
-            ..*self
-        })
-    }
-
-    /// Whether the text that an interface shows for this attribute value matches this pattern.
-    pub fn matches(&self, text: &str) -> bool {
-        let mut text: String = lower(&self.derivation.of(text)).collect();
-        if self.merges_sigmas {
-            text = merge_sigmas(&text);
-        }
-        let begun = text.strip_prefix(self.begins.as_str());
-        let rest = self.then.iter().try_fold(begun, |rest, part| {
-            let (_, after) = rest?.split_once(part.as_str())?;
-            Some(Some(after))
-        });
-        rest.flatten()
-            .is_some_and(|rest| rest.ends_with(&self.ends) && (rest.is_empty() || !self.is_whole))
     }
 }
 
@@ -404,9 +336,20 @@ impl SearchFilter {
     }
 
     /// An indexed value that every object must have to match this filter. Only ASCII values use the index: for others,
-    /// the index cannot find the values that differ only in case.
+    /// the index cannot find the values that differ only in case. An object may have a [variant](key_variants) instead.
     pub fn index_key(&self, schema: &Schema) -> Option<SearchKey> {
         self.find_required(&|filter| {
+            if let Self::Like { attribute, like } = filter {
+                let is_equality = like.is_whole
+                    && like.comparison == Comparison::Ldap
+                    && like.derivation == DerivedAttributeTextRule::Unchanged;
+                let has_key =
+                    like.begins.is_ascii() && schema.by_number(*attribute)?.has_index_rows();
+                return (is_equality && has_key).then(|| SearchKey {
+                    attribute: *attribute,
+                    key: like.begins.clone().into_bytes(),
+                });
+            }
             let Self::Equal {
                 attribute,
                 value,
@@ -434,19 +377,19 @@ impl SearchFilter {
     }
 
     /// An attribute with an index, and the prefix that one of its keys must have in every object that matches this
-    /// condition. `None` unless the condition is a pattern that begins with ASCII text.
+    /// condition. `None` unless the condition is a pattern that begins with ASCII text. An object may have a
+    /// [variant](key_variants) instead.
     pub fn index_prefix(&self, schema: &Schema) -> Option<(AttributeNumber, &str)> {
         let Self::Like { attribute, like } = self else {
             return None;
         };
         let row = schema.by_number(*attribute)?;
-        let has_keys = row.has_index_rows() || row.unique && row.syntax.has_lower_case_keys();
         // Keys have only their ASCII letters in lower case. The lower case of `İ` begins with an `i`, so a final `i` is
         // dropped from the prefix.
-        let ascii = like.begins.split(|it: char| !it.is_ascii()).next()?;
+        let ascii = ascii_prefix(like.indexed(&like.begins));
         let prefix = ascii.strip_suffix('i').unwrap_or(ascii);
         let is_stored = like.derivation == DerivedAttributeTextRule::Unchanged;
-        (has_keys && is_stored && !prefix.is_empty()).then_some((*attribute, prefix))
+        (has_text_keys(row) && is_stored && !prefix.is_empty()).then_some((*attribute, prefix))
     }
 
     /// The set of object ids to which this filter limits the result; `None` if it does not limit them.
@@ -468,6 +411,16 @@ impl SearchFilter {
         }
         found(self)
     }
+}
+
+/// Whether a stored index has the attribute's values, with their ASCII letters in lower case.
+fn has_text_keys(row: &SchemaAttribute) -> bool {
+    row.has_index_rows() || row.unique && row.syntax.has_lower_case_keys()
+}
+
+fn ascii_prefix(text: &str) -> &str {
+    let end = text.find(|character: char| !character.is_ascii());
+    &text[..end.unwrap_or(text.len())]
 }
 
 fn groups<O: ObjectView>(

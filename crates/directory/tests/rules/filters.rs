@@ -201,3 +201,77 @@ fn a_real_name_is_found_by_its_compatibility_forms() {
         );
     }
 }
+
+/// Parses the value of an LDAP filter, with `*` as the wildcard.
+fn ldap_pattern(text: &str) -> WildcardTextPattern {
+    match text.split('*').collect::<Vec<_>>()[..] {
+        [begins, ref then @ .., ends] => WildcardTextPattern::ldap_substrings(begins, then, ends),
+        _ => WildcardTextPattern::ldap_equality(text),
+    }
+}
+
+#[test]
+fn ldap_prepares_values_and_patterns_alike() {
+    for (pattern, value, expected) in [
+        (" van  Berg ", "Van Berg", true),
+        ("van berg", "van \u{a0}Berg", true),
+        ("vanberg", "van Berg", false),
+        ("van", "van Berg", false),
+        ("one two", "one\ntwo", true),
+        ("Mu\u{308}ller", "MÜLLER", true),
+        ("Muller", "Müller", false),
+        ("GROSS", "Groß", true),
+        ("ΟΔΟΣ", "οδος", true),
+        ("Ｍª", "ma", true),
+        ("Ber\u{ad}ger", "Berger", true),
+        ("O'Neill", "ONeill", false),
+        (" Jan*", "Jan van Berg", true),
+        ("*berg  ", "Jan van Berg", true),
+        ("*n  van*", "Jan van Berg", true),
+        ("Jan *", "Janet Berg", false),
+        ("* erg", "Jan van Berg", false),
+        ("jan * van * berg", "Jan van Berg", true),
+        ("jan*an van*", "Jan van Berg", false),
+        ("*Mu\u{308}ller*", "Jörg Müller", true),
+        ("*Mu*", "Jörg Müller", false),
+        ("*ΟΣ*", "Οδος Α", true),
+    ] {
+        assert_eq!(
+            ldap_pattern(pattern).matches(value),
+            expected,
+            "{pattern:?} in {value:?}"
+        );
+    }
+}
+
+#[test]
+fn search_box_ignores_accents_punctuation_and_word_order() {
+    for (typed, value, expected) in [
+        ("jose alvarez", "José Álvarez", true),
+        ("Müller, Jörg", "Jörg Müller", true),
+        ("Müller,Jörg", "Jorg Muller", true),
+        ("Müller, Jana", "Jörg Müller", false),
+        (
+            "lukasz soren yilmaz gross",
+            "Groß Yılmaz Søren Łukasz",
+            true,
+        ),
+        ("e d c b a", "a b c d e", true),
+        ("obrien", "Seán O’Brien", true),
+        ("O´Brien", "Sean OBrien", true),
+        ("anne-marie", "Anne Marie", true),
+        ("annemarie", "Anne-Marie", true),
+        ("ana", "Jan Adams", false),
+        ("<ana.lima@example.org>", "ana.lima@example.org", true),
+        ("ana.lima@example.org", "lima.ana@example.org", false),
+        ("민준", "김민준", true),
+        ("Ana - Lima", "Ana Lima", true),
+        ("+", "R+D", true),
+        ("+", "Sales", false),
+    ] {
+        let words = WildcardTextPattern::search_words(typed);
+        assert!(!words.is_empty(), "{typed}");
+        let is_found = words.iter().all(|word| word.matches(value));
+        assert_eq!(is_found, expected, "{typed:?} in {value:?}");
+    }
+}

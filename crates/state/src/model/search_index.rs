@@ -11,11 +11,12 @@
 mod block;
 mod prefilter;
 mod signatures;
+mod variants;
 
 use std::collections::VecDeque;
 
 use parking_lot::RwLock;
-use quorid_directory::{ObjectId, ObjectView as _, Revision};
+use quorid_directory::{KeyTerm, ObjectId, ObjectView as _, Revision};
 use quorid_storage::Fault;
 use tracing::warn;
 
@@ -24,6 +25,7 @@ use self::{
     block::{Block, ROWS_MAX, Row},
     prefilter::{SPAN_BLOCKS, Span},
     signatures::Signatures,
+    variants::Variants,
 };
 use super::object;
 use crate::engine::read_view::ReadView;
@@ -51,6 +53,7 @@ struct Content {
     /// In the order of their ids.
     blocks: Vec<Block>,
     signatures: Signatures,
+    variants: Variants,
     /// Size of the blocks, without their signatures.
     block_bytes: usize,
     extent: Extent,
@@ -151,14 +154,38 @@ impl SearchIndex {
         view: &ReadView,
         prefilter: &Prefilter,
     ) -> Result<Option<Vec<ObjectId>>, Fault> {
+        let step = self.read_if_complete(view, |content, revision| {
+            content.candidates(prefilter, BEFORE_ALL, revision)
+        })?;
+        Ok(step
+            .filter(|step| step.until.is_none())
+            .map(|step| step.ids))
+    }
+
+    /// Returns the candidates that the stored indexes miss for these terms, in no order, if the
+    /// index is complete.
+    pub(crate) fn variant_holders(
+        &self,
+        view: &ReadView,
+        terms: &[KeyTerm],
+    ) -> Result<Option<Vec<ObjectId>>, Fault> {
+        self.read_if_complete(view, |content, revision| {
+            let holders = content.variants.holders(terms);
+            holders.chain(content.changed_since(revision)).collect()
+        })
+    }
+
+    /// Reads the index if it has all objects of a view, after applying at most a few changes.
+    fn read_if_complete<T>(
+        &self,
+        view: &ReadView,
+        read: impl FnOnce(&Content, Revision) -> T,
+    ) -> Result<Option<T>, Fault> {
         let revision = view.revision()?;
         let is_current = self.catch_up(view, revision, FEW_CHANGES)?;
         let content = self.content.read();
         let is_usable = is_current && revision >= content.floor && content.extent == Extent::All;
-        let step = is_usable.then(|| content.candidates(prefilter, BEFORE_ALL, revision));
-        Ok(step
-            .filter(|step| step.until.is_none())
-            .map(|step| step.ids))
+        Ok(is_usable.then(|| read(&content, revision)))
     }
 
     /// Applies up to `limit` of the pending changes that the view has. Returns false if more are left.
@@ -269,11 +296,13 @@ impl Content {
     }
 
     fn bytes(&self) -> usize {
-        self.block_bytes + self.blocks.len() * Signatures::BYTES_PER_BLOCK
+        self.block_bytes + self.blocks.len() * Signatures::BYTES_PER_BLOCK + self.variants.bytes()
     }
 
     /// Stores or removes the row of an object.
     fn set(&mut self, id: &ObjectId, row: Option<Row>) {
+        self.variants
+            .set(*id, row.as_ref().map_or(&[], |row| &row.variants));
         let mut at = self.blocks.partition_point(|block| block.last_id() < *id);
         if let Some(block) = self.blocks.get_mut(at)
             && let Ok(position) = block.ids().binary_search(id)
@@ -352,6 +381,7 @@ impl Content {
                 }
             }
         }
+        ids.extend(self.variants.holders(&prefilter.key_terms));
         ids.extend(self.changed_since(revision));
         ids.retain(|id| *id > after && until.is_none_or(|end| *id <= end));
         ids.sort_unstable();

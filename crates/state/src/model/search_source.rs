@@ -88,10 +88,68 @@ impl ReadView {
         filter: &SearchFilter,
         is_visible: &dyn Fn(AttributeNumber) -> bool,
     ) -> Result<SearchCandidateSource, Fault> {
+        let Some(lookup) = required_lookup(filter, self.schema(), is_visible) else {
+            let source = self.narrowest_source(filter, is_visible)?;
+            return self.with_variants(source, filter, is_visible);
+        };
         let mut ids_left = IDS_MAX;
-        if let Some(lookup) = required_lookup(filter, self.schema(), is_visible) {
-            return self.source_within(lookup, is_visible, &mut ids_left);
+        let source = self.source_within(lookup, is_visible, &mut ids_left)?;
+        let is_unique = || {
+            lookup
+                .unique_key(self.schema())
+                .is_some_and(|key| is_visible(key.attribute))
+        };
+        // Logins take this path, and must not wait for the search index to be filled.
+        if lookup.key_terms(self.schema()).is_empty() || is_unique() {
+            return Ok(source);
         }
+        self.with_variants(source, lookup, is_visible)
+    }
+
+    /// Adds the objects that the stored indexes miss, because LDAP ignores more differences between
+    /// texts than their keys do. The search index knows these objects.
+    fn with_variants(
+        &self,
+        source: SearchCandidateSource,
+        filter: &SearchFilter,
+        is_visible: &dyn Fn(AttributeNumber) -> bool,
+    ) -> Result<SearchCandidateSource, Fault> {
+        let mut terms = filter.key_terms(self.schema());
+        terms.retain(|term| is_visible(term.attribute));
+        if terms.is_empty() {
+            return Ok(source);
+        }
+        let holders = self.search_index.variant_holders(self, &terms)?;
+        if holders.as_ref().is_some_and(Vec::is_empty) {
+            return Ok(source);
+        }
+        let mut ids = match source {
+            SearchCandidateSource::All => return Ok(source),
+            SearchCandidateSource::Prefiltered(prefilter) => {
+                return Ok(SearchCandidateSource::Prefiltered(
+                    prefilter.or_variants(terms),
+                ));
+            }
+            SearchCandidateSource::Indexed(key) => self.indexed(&key)?,
+            SearchCandidateSource::Ids(ids) => ids,
+        };
+        let Some(holders) = holders else {
+            let prefilter = Prefilter::from_ids(ids).or_variants(terms);
+            return Ok(SearchCandidateSource::Prefiltered(prefilter));
+        };
+        ids.extend(holders);
+        ids.sort_unstable();
+        ids.dedup();
+        Ok(SearchCandidateSource::Ids(ids))
+    }
+
+    /// Chooses between the search index and the stored indexes.
+    fn narrowest_source(
+        &self,
+        filter: &SearchFilter,
+        is_visible: &dyn Fn(AttributeNumber) -> bool,
+    ) -> Result<SearchCandidateSource, Fault> {
+        let mut ids_left = IDS_MAX;
         let mut lookup = |filter: &SearchFilter| self.ids_within(filter, is_visible, &mut ids_left);
         let Some(prefilter) = Prefilter::new(filter, is_visible, &mut lookup)? else {
             return self.source_within(filter, is_visible, &mut ids_left);

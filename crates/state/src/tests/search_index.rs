@@ -22,8 +22,9 @@ use super::{
 use crate::{DirectoryStore, ReadView, SearchCandidateSource, SearchPageLimits, encode_command};
 
 /// Includes letters whose lower case is longer, depends on the position, or has a compatibility form.
-const SYLLABLES: [&str; 16] = [
-    "an", "Na", "li", "ma", "İ", "i", "ß", "Σ", "ος", "ª", "ﬁ", "Ü", "Ян", "王", "o", "x",
+const SYLLABLES: [&str; 22] = [
+    "an", "Na", "li", "ma", "İ", "i", "ß", "Σ", "ος", "ª", "ﬁ", "Ü", "Ян", "王", "o", "x", "ss",
+    "fi", "  ", "\u{a0}", "-", "'",
 ];
 const DOMAINS: [&str; 3] = ["example.org", "bücher.example", "xn--bcher-kva.example"];
 const SEARCHED: [AttributeNumber; 8] = [
@@ -203,7 +204,11 @@ impl Writer {
             ),
             _ => {
                 let other = self.word(1);
-                let like = match self.random.random_range(0..4) {
+                let like = match self.random.random_range(0..8) {
+                    4 => WildcardTextPattern::ldap_equality(&text),
+                    5 => WildcardTextPattern::ldap_substrings(&text, &[], ""),
+                    6 => WildcardTextPattern::ldap_substrings("", &[&other], &text),
+                    7 if let Some(word) = WildcardTextPattern::search_words(&text).pop() => word,
                     0 => WildcardTextPattern::new(&text, &[], ""),
                     1 => WildcardTextPattern::new("", &[&other], &text),
                     2 => WildcardTextPattern::exactly(&text),
@@ -377,6 +382,58 @@ fn a_planned_search_finds_what_a_scan_finds() {
     }
     assert!(narrowed_with_results > 100, "{narrowed_with_results}");
     assert!(rewritten > 3, "{rewritten}");
+}
+
+#[test]
+fn ldap_finds_values_that_the_stored_indexes_have_under_another_key() {
+    let folder = TempDir::new().expect("a folder");
+    let directory = store(&folder);
+    let mut writer = Writer::new(0);
+    let departments = [
+        "Gross Ost",
+        "Groß Ost",
+        "GROSS  Ost",
+        "Gross\u{a0}Ost",
+        "Gross West",
+        "Klein",
+    ];
+    let users = (0..).zip(departments).map(|(number, department)| {
+        let name = format!("user{number}");
+        let edits = [
+            (LOGIN_NAME, &*name),
+            (REAL_NAME, "Ana"),
+            (DEPARTMENT, department),
+        ];
+        let edits = edits.map(|(attribute, text)| edit(attribute, text).expect(text));
+        create(id(number), ObjectKind::Person, edits)
+    });
+    writer.write(&directory, users);
+    let search = |like| {
+        let filter = SearchFilter::Like {
+            attribute: DEPARTMENT,
+            like,
+        };
+        Search::new(&directory.read().expect("a view"), filter, &|_| true).finish()
+    };
+    let equal = |text| search(WildcardTextPattern::ldap_equality(text));
+
+    // The first search fills the search index, and the others use it.
+    for _ in 0..2 {
+        let search = equal("gross ost");
+        assert_eq!(search.found, [0, 1, 2, 3].map(id));
+        assert_eq!(search.examined, 4);
+    }
+    let by_prefix = search(WildcardTextPattern::ldap_substrings("gross o", &[], ""));
+    assert_eq!((by_prefix.found.len(), by_prefix.examined), (4, 4));
+    assert!(matches!(
+        equal("klein").source,
+        SearchCandidateSource::Indexed(_)
+    ));
+
+    let moved = change(ObjectSelector::AccountId(id(1)), edit(DEPARTMENT, "Ｋlein"));
+    writer.write(&directory, [moved]);
+    assert_eq!(equal("klein").found, [1, 5].map(id));
+    assert_eq!(equal("gross ost").examined, 3);
 }
 
 /// Two directories differ only in an attribute that the reader may not see.

@@ -1,6 +1,8 @@
 //! The search in the top bar, which finds users, groups and applications at once.
 
-use quorid_directory::{DESCRIPTION, DirectoryObject, MAIL, ObjectKind, REAL_NAME, Role};
+use quorid_directory::{
+    DESCRIPTION, DirectoryObject, MAIL, ObjectKind, REAL_NAME, Role, WildcardTextPattern,
+};
 use quorid_service::ServiceError;
 
 use super::{
@@ -71,11 +73,13 @@ pub(super) async fn page(visit: &Visit) -> Result<Page, ServiceError> {
     );
 
     if visit.has(Role::Auditor) {
-        let text = text.to_lowercase();
+        let words = WildcardTextPattern::search_words(text);
         let clients = reading.clients(APPS_MAX).await?;
         let found = clients.iter().map(|listed| &listed.app).filter(|app| {
             let names = [&app.registration.name, &app.registration.client_id];
-            names.iter().any(|name| name.to_lowercase().contains(&text))
+            words
+                .iter()
+                .all(|word| names.iter().any(|name| word.matches(name)))
         });
         let rows = found.map(|app| vec![apps::link(visit, app), HtmlTableCell::text(&app.address)]);
         add(

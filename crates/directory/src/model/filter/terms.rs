@@ -2,8 +2,14 @@
 //!
 //! **Invariant:** if a condition matches an object, each of its [`Term`]s is in one of the object's
 //! [`searchable_texts`]. So an index of those texts misses no match.
+//!
+//! **Invariant:** if a condition matches an object that the stored indexes do not propose, one of
+//! the object's [`key_variants`] matches the condition's [`KeyTerm`].
 
-use super::{DerivedAttributeTextRule, SearchFilter, lower, merge_sigmas, plain_form};
+use super::{
+    Comparison, DerivedAttributeTextRule, SearchFilter, ascii_prefix, has_text_keys, lower,
+    matching, merge_sigmas, plain_form,
+};
 use crate::model::{
     object::DirectoryObject,
     schema::{AttributeNumber, Schema},
@@ -29,7 +35,45 @@ pub enum TermPosition {
     Whole,
 }
 
+/// A value or prefix that an LDAP condition may look up in a stored index.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct KeyTerm {
+    /// The attribute that the condition compares.
+    pub attribute: AttributeNumber,
+    /// The text, prepared by RFC 4518.
+    pub text: String,
+    is_whole: bool,
+}
+
+impl KeyTerm {
+    /// Whether one of [`key_variants`] equals this value, or begins with this prefix.
+    pub fn matches(&self, attribute: AttributeNumber, variant: &str) -> bool {
+        attribute == self.attribute
+            && variant.starts_with(&self.text)
+            && (!self.is_whole || variant.len() == self.text.len())
+    }
+}
+
 impl SearchFilter {
+    /// The terms of all conditions for which the stored indexes may miss objects.
+    pub fn key_terms(&self, schema: &Schema) -> Vec<KeyTerm> {
+        if let Self::And(filters) | Self::Or(filters) = self {
+            let terms = filters.iter().flat_map(|filter| filter.key_terms(schema));
+            return terms.collect();
+        }
+        if let Self::Like { attribute, like } = self
+            && like.comparison == Comparison::Ldap
+            && (self.index_prefix(schema).is_some() || self.index_key(schema).is_some())
+        {
+            return vec![KeyTerm {
+                attribute: *attribute,
+                text: like.indexed(&like.begins).to_owned(),
+                is_whole: like.is_whole,
+            }];
+        }
+        Vec::new()
+    }
+
     /// The attribute of an equality or a pattern, and the terms that it requires. `None` for other
     /// conditions.
     pub fn terms(&self) -> Option<(AttributeNumber, Vec<Term<'_>>)> {
@@ -41,21 +85,26 @@ impl SearchFilter {
             (attribute, vec![term(folded.as_str(), TermPosition::Whole)])
         } else if let Self::Like { attribute, like } = self {
             let position = match like.derivation {
+                DerivedAttributeTextRule::Unchanged if like.is_whole => TermPosition::Whole,
                 DerivedAttributeTextRule::Unchanged | DerivedAttributeTextRule::WithoutLastWord => {
                     TermPosition::Start
                 }
                 DerivedAttributeTextRule::LastWord => TermPosition::Anywhere,
                 DerivedAttributeTextRule::WithPrefix(_) => return None,
             };
-            let others = like.then.iter().chain([&like.ends]);
-            let others = others.map(|part| term(part, TermPosition::Anywhere));
-            (
-                attribute,
-                [term(&like.begins, position)]
-                    .into_iter()
-                    .chain(others)
-                    .collect(),
-            )
+            let mut terms = vec![term(like.indexed(&like.begins), position)];
+            for part in like.then.iter().chain([&like.ends]) {
+                if like.comparison == Comparison::Loose {
+                    // The index has the punctuation for which these spaces stand.
+                    terms.extend(
+                        part.split(' ')
+                            .map(|word| term(word, TermPosition::Anywhere)),
+                    );
+                } else {
+                    terms.push(term(like.indexed(part), TermPosition::Anywhere));
+                }
+            }
+            (attribute, terms)
         } else {
             return None;
         };
@@ -72,18 +121,45 @@ pub fn searchable_texts(
 ) -> Vec<String> {
     let row = schema.by_number(attribute);
     let mut texts = Vec::new();
+    let mut add = |text: &str| {
+        let lower_case: String = lower(text).collect();
+        let others = [merge_sigmas(&lower_case), matching::prepare(text)];
+        let forms = [lower_case].into_iter().chain(others);
+        for form in forms.chain(matching::loose_spellings(text)) {
+            if !texts.contains(&form) {
+                texts.push(form);
+            }
+        }
+    };
     for value in object.values(attribute) {
         let stored = value.to_string();
         for form in plain_form(attribute, &stored).into_iter().chain([stored]) {
-            let respelled = row.iter().flat_map(|row| row.syntax.respell(&form));
-            texts.extend(respelled.map(|text| lower(&text).collect::<String>()));
-            texts.push(lower(&form).collect());
+            for respelled in row.iter().flat_map(|row| row.syntax.respell(&form)) {
+                add(&respelled);
+            }
+            add(&form);
         }
     }
-    let with_final_sigma = texts.iter().filter(|text| text.contains('ς'));
-    texts.extend(Vec::from_iter(
-        with_final_sigma.map(|text| merge_sigmas(text)),
-    ));
-    texts.dedup();
     texts
+}
+
+/// The indexed values of an object whose stored key does not lead to them from the ASCII text that
+/// LDAP considers equal, or from a prefix of it. They are prepared by RFC 4518.
+pub fn key_variants(schema: &Schema, object: &DirectoryObject) -> Vec<(AttributeNumber, String)> {
+    let mut variants = Vec::new();
+    for row in schema.rows().iter().filter(|row| has_text_keys(row)) {
+        for text in object.texts(row.number) {
+            let key = text.to_ascii_lowercase();
+            let prepared = matching::prepare(text);
+            let is_found = if prepared.is_ascii() {
+                key == prepared
+            } else {
+                key.starts_with(ascii_prefix(&prepared))
+            };
+            if !is_found {
+                variants.push((row.number, prepared));
+            }
+        }
+    }
+    variants
 }

@@ -86,6 +86,42 @@ async fn a_real_name_provides_the_given_name() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn filters_ignore_insignificant_spaces_and_unicode_forms() {
+    let (_server, mut operator) = start().await;
+    let changes = [
+        (Replace, ("cn", "Ana Müller")),
+        (Replace, ("sn", "van Berg")),
+        (Replace, ("title", "Head  of Außendienst")),
+    ];
+    operator.modify(ANA, &changes).await;
+    let equal = |name: &str, value: &str| LdapFilter::Equality(name.to_owned(), value.to_owned());
+    let like = |name: &str, value: &str| LdapFilter::Substring(name.to_owned(), value.into());
+    for (condition, expected) in [
+        (equal("uid", " ana "), 1),
+        (equal("uid", "ana\u{200b}"), 1),
+        (equal("uid", "a na"), 0),
+        (equal("sn", "van  Berg"), 1),
+        (equal("givenName", "Ben "), 1),
+        (equal("title", "head of aussendienst"), 1),
+        (like("title", "head of auss*"), 1),
+        (like("cn", " Ana*"), 1),
+        (like("cn", "*Mu\u{308}ller*"), 1),
+        (like("cn", "*Muller*"), 0),
+    ] {
+        let request = LdapSearchRequest {
+            filter: condition.clone(),
+            ..search(LDAP_BASE, LdapSearchScope::Subtree, "(uid=*)", &[])
+        };
+        operator.send(LdapOp::SearchRequest(request)).await;
+        assert_eq!(
+            operator.answer().await.entries.len(),
+            expected,
+            "{condition:?}"
+        );
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn attributes_have_second_names_and_oids() {
     let (_server, mut operator) = start().await;
     assert_eq!(

@@ -2,10 +2,10 @@
 
 use quorid_directory::{
     AttributeNumber, DESCRIPTION, DirectoryObject, FAMILY_NAME, GIVEN_NAME, GROUP_NAME, LOGIN_NAME,
-    MAIL, ObjectId, ObjectKind, REAL_NAME, Revision, Schema, Time, searchable_texts,
+    MAIL, ObjectId, ObjectKind, REAL_NAME, Revision, Schema, Time, key_variants, searchable_texts,
 };
 
-use super::signatures::Signature;
+use super::{signatures::Signature, variants::Variant};
 
 /// The attributes whose texts are in the index. Those that often contain the others come first.
 pub(super) const ATTRIBUTES: [AttributeNumber; 7] = [
@@ -47,6 +47,7 @@ pub(super) struct Stamp {
 pub(super) struct Row {
     stamp: Stamp,
     pub(super) signature: Signature,
+    pub(super) variants: Vec<Variant>,
     /// The number of values; for each the position of its attribute in [`ATTRIBUTES`], its start and its length; and their texts.
     /// Empty if they do not fit into that form.
     packed: Vec<u8>,
@@ -69,6 +70,7 @@ impl Row {
                 version: object.version,
             },
             signature: Signature::of(values.iter().map(|(_, text)| text.as_bytes())),
+            variants: key_variants(schema, object),
             packed: packed.unwrap_or_default(),
         }
     }

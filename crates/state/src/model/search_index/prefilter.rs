@@ -4,7 +4,8 @@ use std::{array, cmp::Reverse};
 
 use memchr::memmem;
 use quorid_directory::{
-    AttributeNumber, ObjectId, ObjectKind, Revision, SearchFilter, Term, TermPosition, Time,
+    AttributeNumber, KeyTerm, ObjectId, ObjectKind, Revision, SearchFilter, Term, TermPosition,
+    Time,
 };
 use quorid_storage::Fault;
 
@@ -32,7 +33,11 @@ type SpanRows = [Rows; SPAN_BLOCKS];
 
 /// A necessary condition for a match.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Prefilter(Condition);
+pub struct Prefilter {
+    condition: Condition,
+    /// Objects with a variant for one of these terms pass without meeting the condition.
+    pub(super) key_terms: Vec<KeyTerm>,
+}
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 enum Condition {
@@ -67,25 +72,47 @@ impl Prefilter {
         lookup: &mut Lookup<'_>,
     ) -> Result<Option<Self>, Fault> {
         let condition = Condition::new(filter, is_visible, lookup)?;
-        Ok(condition.filter(Condition::needs_index).map(Self))
+        Ok(condition
+            .filter(Condition::needs_index)
+            .map(Self::from_condition))
+    }
+
+    /// Passes these sorted ids.
+    pub(crate) fn from_ids(ids: Vec<ObjectId>) -> Self {
+        Self::from_condition(Condition::Ids(ids))
+    }
+
+    fn from_condition(condition: Condition) -> Self {
+        Self {
+            condition,
+            key_terms: Vec::new(),
+        }
+    }
+
+    /// Also passes the objects that the stored indexes miss for these terms.
+    pub(crate) fn or_variants(self, key_terms: Vec<KeyTerm>) -> Self {
+        Self { key_terms, ..self }
     }
 
     /// Also requires one of these sorted ids.
     pub(crate) fn among(self, ids: Vec<ObjectId>) -> Self {
-        Self(Condition::All(vec![Condition::Ids(ids), self.0]))
+        Self {
+            condition: Condition::All(vec![Condition::Ids(ids), self.condition]),
+            ..self
+        }
     }
 
     /// The number of ids that it holds.
     #[must_use]
     pub fn ids_held(&self) -> usize {
-        self.0.ids_held()
+        self.condition.ids_held()
     }
 
     /// Returns the rows that pass, and adds the number of conditions and compared texts to `work`.
     pub(super) fn select(&self, span: &Span<'_>, work: &mut usize) -> SpanRows {
         let mut rows = [0; SPAN_BLOCKS];
         rows[..span.blocks.len()].fill(Rows::MAX);
-        self.0.narrow(span, &mut rows, work);
+        self.condition.narrow(span, &mut rows, work);
         rows
     }
 }

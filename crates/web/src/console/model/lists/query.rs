@@ -14,9 +14,6 @@ use crate::{console::model::subject::find_group, html::forms::FormValues};
 
 const DAY_MS: u64 = 24 * 60 * 60 * 1_000;
 
-/// Number of words of a search that are compared one by one. The last one has the rest of the text.
-const WORDS_MAX: usize = 4;
-
 /// Attributes that a search compares with its text.
 const SEARCHED: [&str; 6] = [
     "login_name",
@@ -176,12 +173,7 @@ impl ListQuery {
             self.kind.object_kinds()
         };
         let mut filter = vec![SearchFilter::Kinds(kinds)];
-        for word in self
-            .text
-            .splitn(WORDS_MAX, ' ')
-            .map(str::trim)
-            .filter(|it| !it.is_empty())
-        {
+        for word in WildcardTextPattern::search_words(&self.text) {
             let rows = SEARCHED
                 .iter()
                 .filter_map(|name| reading.schema().by_name(name).ok());
@@ -189,7 +181,7 @@ impl ListQuery {
             let like = rows.map(|row| {
                 let like = SearchFilter::Like {
                     attribute: row.number,
-                    like: WildcardTextPattern::new("", &[word], ""),
+                    like: word.clone(),
                 };
                 if kinds != ObjectKind::PERSONS || reading.shows_of_persons(row.number) {
                     return like;

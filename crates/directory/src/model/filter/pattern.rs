@@ -1,0 +1,170 @@
+//! Text patterns, and the rules by which they compare text.
+
+use super::{DerivedAttributeTextRule, lower, matching, merge_sigmas};
+
+/// Maximum number of words that a search box compares. More would hardly narrow the result.
+const WORDS_MAX: usize = 8;
+
+/// A text pattern with wildcards: a beginning, middle parts in a given order, and an end. They are
+/// in the form in which the pattern compares text.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct WildcardTextPattern {
+    pub(super) derivation: DerivedAttributeTextRule,
+    pub(super) begins: String,
+    pub(super) then: Vec<String>,
+    pub(super) ends: String,
+    /// Whether the pattern has no wildcards, so that no other text may follow its beginning.
+    pub(super) is_whole: bool,
+    pub(super) comparison: Comparison,
+}
+
+/// The differences that a pattern ignores.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Comparison {
+    /// Upper and lower case.
+    Case,
+    /// Case, and `ς` counts as `σ`. Only searches use this: claims must keep their results.
+    CaseAndSigma,
+    /// Case, Unicode forms and insignificant spaces (RFC 4518).
+    Ldap,
+    /// What LDAP ignores, accents and punctuation.
+    Loose,
+}
+
+impl WildcardTextPattern {
+    /// A pattern for texts that begin with `begins`, then contain the parts of `then` in order, and
+    /// end with `ends`. An empty string matches any text. It ignores only case.
+    pub fn new(begins: &str, then: &[&str], ends: &str) -> Self {
+        let folded = |text: &str| lower(text).collect();
+        Self {
+            derivation: DerivedAttributeTextRule::Unchanged,
+            begins: folded(begins),
+            then: then.iter().map(|text| folded(text)).collect(),
+            ends: folded(ends),
+            is_whole: false,
+            comparison: Comparison::Case,
+        }
+    }
+
+    /// A pattern that matches only this text, in upper or lower case.
+    pub fn exactly(text: &str) -> Self {
+        Self {
+            is_whole: true,
+            ..Self::new(text, &[], "")
+        }
+    }
+
+    /// LDAP's `caseIgnoreMatch`, which compares texts after preparing them by RFC 4518.
+    pub fn ldap_equality(text: &str) -> Self {
+        Self {
+            begins: matching::prepare(text),
+            comparison: Comparison::Ldap,
+            ..Self::exactly("")
+        }
+    }
+
+    /// LDAP's `caseIgnoreSubstringsMatch`, with the arguments of [`new`](Self::new).
+    pub fn ldap_substrings(begins: &str, then: &[&str], ends: &str) -> Self {
+        let mut pattern = Self::new("", &[], "");
+        pattern.comparison = Comparison::Ldap;
+        if !begins.is_empty() {
+            pattern.begins = matching::prepare_part(&format!(" {begins}"));
+        }
+        pattern.then = then.iter().copied().map(matching::prepare_part).collect();
+        if !ends.is_empty() {
+            pattern.ends = matching::prepare_part(&format!("{ends} "));
+        }
+        pattern
+    }
+
+    /// A pattern for each word in a search box. It matches texts that contain the word, whatever
+    /// their case, accents and punctuation. A text that has only punctuation is taken literally.
+    pub fn search_words(text: &str) -> Vec<Self> {
+        let unaccented = matching::unaccented(text);
+        let patterns: Vec<_> = unaccented
+            .split([' ', ',', ';'])
+            .map(matching::without_punctuation)
+            .filter(|word| !word.is_empty())
+            .take(WORDS_MAX)
+            .map(|word| Self {
+                then: vec![word],
+                comparison: Comparison::Loose,
+                ..Self::new("", &[], "")
+            })
+            .collect();
+        if patterns.is_empty() && !text.trim().is_empty() {
+            return vec![Self::new("", &[text.trim()], "")];
+        }
+        patterns
+    }
+
+    /// Returns this pattern, changed to match a text that is derived from the stored attribute,
+    /// such as its last word, instead of the stored text.
+    pub fn derived_by(self, derivation: DerivedAttributeTextRule) -> Self {
+        Self { derivation, ..self }
+    }
+
+    /// Lets both lower-case forms of `Σ` match each other. `None` if that changes nothing.
+    pub(super) fn merging_sigmas(&self) -> Option<Self> {
+        let mut parts = self.then.iter().chain([&self.begins, &self.ends]);
+        let has_sigma = parts.any(|part| part.contains(['σ', 'ς']));
+        (has_sigma && self.comparison == Comparison::Case).then(|| Self {
+            begins: merge_sigmas(&self.begins),
+            then: self.then.iter().map(|part| merge_sigmas(part)).collect(),
+            ends: merge_sigmas(&self.ends),
+            comparison: Comparison::CaseAndSigma,
+            ..*self
+        })
+    }
+
+    /// Whether the text that an interface shows for this attribute value matches this pattern.
+    pub fn matches(&self, text: &str) -> bool {
+        let text = self.derivation.of(text);
+        let lower_case = || lower(&text).collect::<String>();
+        match self.comparison {
+            Comparison::Case => self.matches_form(&lower_case()),
+            Comparison::CaseAndSigma => self.matches_form(&merge_sigmas(&lower_case())),
+            Comparison::Ldap if self.is_whole => matching::prepares_to(&text, &self.begins),
+            Comparison::Ldap => self.matches_form(&matching::padded(&text)),
+            Comparison::Loose => matching::loose_spellings(&text)
+                .any(|spelling| self.matches_form(&matching::without_punctuation(&spelling))),
+        }
+    }
+
+    /// Matches a text that is in the same form as the pattern's parts.
+    fn matches_form(&self, text: &str) -> bool {
+        if self.is_whole {
+            return text == self.begins;
+        }
+        if !text.starts_with(&self.begins) {
+            return false;
+        }
+        let mut rest = &text[self.consumed_by(&self.begins)..];
+        for part in &self.then {
+            let Some(start) = rest.find(part.as_str()) else {
+                return false;
+            };
+            rest = &rest[start + self.consumed_by(part)..];
+        }
+        rest.ends_with(&self.ends)
+    }
+
+    /// Number of bytes that a part takes from the text. In LDAP, one space can both end a part and
+    /// begin the next.
+    fn consumed_by(&self, part: &str) -> usize {
+        if self.comparison == Comparison::Ldap {
+            part.trim_end().len()
+        } else {
+            part.len()
+        }
+    }
+
+    /// A part without the spaces that mark LDAP's word boundaries, which no index has.
+    pub(super) fn indexed<'p>(&self, part: &'p str) -> &'p str {
+        if self.comparison == Comparison::Ldap {
+            part.trim()
+        } else {
+            part
+        }
+    }
+}
