@@ -1,261 +1,127 @@
-//! Reader for a JSON array that yields one element at a time, so that the array may be larger than the memory.
+//! Reads a JSON array one element at a time, so that the array may be larger than the memory.
 
-use std::io::{self, BufRead, Read as _};
+use std::io::{self, BufRead as _, Read};
 
-use super::text::next_byte;
+use serde::{Deserialize, de::IgnoredAny};
+use serde_json::Deserializer;
+
+use super::{json, lines::ImportReadError, text::TextDecodingReader};
+
+const CUT_OFF: &str = "the file ends before the array is closed: is it cut off?";
 
 /// Arrangement of the objects in a JSON file.
-#[derive(Debug, PartialEq, Eq)]
 pub(super) enum JsonFileShape {
-    /// The objects are the elements of the array that begins at this offset: the whole file, or a member of its object.
-    Array { offset: usize },
+    /// The objects are the elements of the array whose `[` is at this offset.
+    Array { offset: usize, is_in_object: bool },
     /// The objects follow each other.
     Lines,
 }
 
 impl JsonFileShape {
-    /// Detects the shape from the beginning of a file. `None` if that is too short to tell. `is_array_key` gets a key in
-    /// lower case, and says whether an object may have the array under it.
+    /// Detects the shape from the beginning of a file. `None` if that is too short to tell.
+    /// `is_array_key` says whether an object may have the array under a key, given in lower case.
     pub(super) fn of(text: &[u8], is_array_key: impl Fn(&str) -> bool) -> Option<Self> {
-        let mut first = PartialJsonElement::default();
-        // The key of the present member, which is the last text directly within the first object.
-        let mut key = Vec::new();
-        for (offset, byte) in text.iter().copied().enumerate() {
-            match (first.depth, first.in_string, byte) {
-                (0, _, b'[') => return Some(Self::Array { offset }),
-                (0, _, byte) if byte != b'{' && !byte.is_ascii_whitespace() => {
-                    return Some(Self::Lines);
-                }
-                (1, false, b'}') => return Some(Self::Lines),
-                (1, false, b':') if key == b"login_name" => return Some(Self::Lines),
-                (1, false, b'"') => key.clear(),
-                (1, true, byte) if byte != b'"' => key.push(byte.to_ascii_lowercase()),
-                (1, false, b'[')
-                    if str::from_utf8(&key).is_ok_and(&is_array_key)
-                        && *text[offset + 1..].trim_ascii_start().first()? == b'{' =>
-                {
-                    return Some(Self::Array { offset });
-                }
-                _ => {}
-            }
-            first.enter(byte);
+        let array_at = |rest: &[u8], is_in_object| Self::Array {
+            offset: text.len() - rest.len(),
+            is_in_object,
+        };
+        let mut rest = text.trim_ascii_start();
+        if rest.starts_with(b"[") {
+            return Some(array_at(rest, false));
         }
-        None
-    }
-}
-
-/// Element of a JSON array, as JSON text.
-pub(super) struct JsonArrayElement {
-    /// Line number in the JSON file at which the array element begins, from 1.
-    pub(super) line: u64,
-    /// JSON text of the array element. `None` if the text exceeds the maximum length.
-    pub(super) text: Option<Vec<u8>>,
-}
-
-/// Error after which no further element of a JSON array can be read.
-#[derive(Debug)]
-pub(super) enum JsonArrayReadError {
-    /// The file ends before the closing bracket of the JSON array.
-    CutOff {
-        /// Line number at which the incomplete array element begins.
-        line: u64,
-    },
-    /// Another object or array follows the one that was read, such as the next page of an export.
-    MoreFollows {
-        /// Line number at which the other object or array begins.
-        line: u64,
-    },
-    /// The operating system could not read the JSON file.
-    Io {
-        /// Line number at which reading the JSON file failed.
-        line: u64,
-        /// Error with which the operating system refused to read the JSON file.
-        error: io::Error,
-    },
-}
-
-/// Reader for the elements of a JSON array.
-pub(super) struct JsonArrayReader<R> {
-    input: R,
-    line: u64,
-    element_bytes_max: usize,
-    ended: bool,
-    /// The object that has the array, if there is one.
-    around: PartialJsonElement,
-}
-
-impl<R: BufRead> JsonArrayReader<R> {
-    /// Starts to read a JSON array. Its `[` is at `offset`. Elements of more than `element_bytes_max` bytes are
-    /// skipped.
-    pub(super) fn open(mut input: R, offset: usize, element_bytes_max: usize) -> io::Result<Self> {
-        let mut before = Vec::new();
-        (&mut input)
-            .take(offset as u64 + 1)
-            .read_to_end(&mut before)?;
-        let lines = before.iter().filter(|byte| **byte == b'\n').count();
-        let mut around = PartialJsonElement::default();
-        before
-            .iter()
-            .take(offset)
-            .for_each(|byte| around.enter(*byte));
-        Ok(Self {
-            around,
-            input,
-            line: 1 + lines as u64,
-            element_bytes_max,
-            ended: false,
-        })
-    }
-
-    /// Input from which the JSON array is read.
-    pub(super) fn input(&self) -> &R {
-        &self.input
-    }
-
-    /// Returns the next element of the JSON array, or `None` after the closing bracket.
-    pub(super) fn next_element(&mut self) -> Result<Option<JsonArrayElement>, JsonArrayReadError> {
-        let mut element = PartialJsonElement::default();
-        while !self.ended {
-            let line = self.line;
-            let Some(byte) = self.next_byte()? else {
-                let line = element.line.unwrap_or(line);
-                return Err(JsonArrayReadError::CutOff { line });
+        // Each round begins at the `{` or `,` before a member.
+        while matches!(rest.first()?, b'{' | b',') {
+            let (key, value) = match split_value::<String>(&rest[1..]) {
+                Ok((key, rest)) => (
+                    key.to_lowercase(),
+                    rest.trim_ascii_start().get(1..)?.trim_ascii_start(),
+                ),
+                Err(error) => return (!error.is_eof()).then_some(Self::Lines),
             };
-            if element.may_end() && matches!(byte, b',' | b']') {
-                self.ended = byte == b']';
-                if let Some(line) = element.line {
-                    let fits = element.text.len() <= self.element_bytes_max;
-                    return Ok(Some(JsonArrayElement {
-                        line,
-                        text: fits.then_some(element.text),
-                    }));
-                }
+            if key == "login_name" {
+                break;
+            }
+            if is_array_key(&key)
+                && let Some(elements) = value.strip_prefix(b"[")
+                && *elements.trim_ascii_start().first()? == b'{'
+            {
+                return Some(array_at(value, true));
+            }
+            rest = match split_value::<IgnoredAny>(value) {
+                Ok((_, rest)) => rest.trim_ascii_start(),
+                Err(error) => return (!error.is_eof()).then_some(Self::Lines),
+            };
+        }
+        Some(Self::Lines)
+    }
+}
+
+/// Parses the first value in a text, and returns it with the rest of the text.
+fn split_value<'t, T: Deserialize<'t>>(text: &'t [u8]) -> serde_json::Result<(T, &'t [u8])> {
+    let mut values = Deserializer::from_slice(text).into_iter();
+    // Without a value, `from_slice` provides the error.
+    let value = values
+        .next()
+        .unwrap_or_else(|| serde_json::from_slice(text))?;
+    Ok((value, &text[values.byte_offset()..]))
+}
+
+/// Returns the line and the text of the next element, or `None` after the closing bracket. The
+/// input must be past the opening bracket. An element above `bytes_max` ends the file.
+pub(super) fn next_element(
+    input: &mut TextDecodingReader<impl Read>,
+    is_in_object: bool,
+    bytes_max: usize,
+) -> Result<Option<(u64, Vec<u8>)>, ImportReadError> {
+    let mut wanted = 1;
+    loop {
+        let line = input.line();
+        let text = input
+            .peek(wanted)
+            .map_err(|error| ImportReadError::io(line, &error))?;
+        match text.first() {
+            None => return Err(ImportReadError::truncated(line, CUT_OFF)),
+            Some(b']') => return check_end(input, is_in_object).map(|()| None),
+            Some(b',' | b' ' | b'\t' | b'\r' | b'\n') => {
+                input.consume(1);
                 continue;
             }
-            if element.line.is_some() || !byte.is_ascii_whitespace() {
-                element.line.get_or_insert(line);
-                element.enter(byte);
-                if element.text.len() <= self.element_bytes_max {
-                    element.text.push(byte);
-                }
-            }
+            Some(_) => {}
         }
-        while let Some(byte) = self.next_byte()? {
-            if self.around.may_end() && matches!(byte, b'{' | b'[') {
-                return Err(JsonArrayReadError::MoreFollows { line: self.line });
+        let why = match split_value::<IgnoredAny>(text) {
+            Ok((_, rest)) if !rest.is_empty() || text.starts_with(b"{") => {
+                let element = text[..text.len() - rest.len()].to_vec();
+                input.consume(element.len());
+                return Ok(Some((line, element)));
             }
-            self.around.enter(byte);
-        }
-        Ok(None)
-    }
-
-    fn next_byte(&mut self) -> Result<Option<u8>, JsonArrayReadError> {
-        let line = self.line;
-        let byte =
-            next_byte(&mut self.input).map_err(|error| JsonArrayReadError::Io { line, error })?;
-        self.line += u64::from(byte == Some(b'\n'));
-        Ok(byte)
+            Err(error) if !error.is_eof() => json::bad_line(&error, line).message,
+            _ if text.len() < wanted => return Err(ImportReadError::truncated(line, CUT_OFF)),
+            _ if text.len() > bytes_max => "the object that begins here does not end".to_owned(),
+            _ => {
+                wanted = 2 * text.len();
+                continue;
+            }
+        };
+        return Err(ImportReadError::io(line, &io::Error::other(why)));
     }
 }
 
-/// Element of a JSON array of which a part has been read.
-#[derive(Default)]
-struct PartialJsonElement {
-    /// Line number at which the array element begins. `None` until its first character was read.
-    line: Option<u64>,
-    text: Vec<u8>,
-    /// Number of brackets and braces in the JSON element that are still open.
-    depth: usize,
-    in_string: bool,
-    /// Whether the previous character of the JSON text was a backslash that escapes the next one.
-    escaped: bool,
-}
-
-impl PartialJsonElement {
-    fn may_end(&self) -> bool {
-        self.depth == 0 && !self.in_string
-    }
-
-    fn enter(&mut self, byte: u8) {
-        if self.in_string {
-            self.in_string = byte != b'"' || self.escaped;
-            self.escaped = byte == b'\\' && !self.escaped;
-            return;
+/// Checks that only the rest of the enclosing object follows the array. The input is at its `]`.
+fn check_end(
+    input: &mut TextDecodingReader<impl Read>,
+    is_in_object: bool,
+) -> Result<(), ImportReadError> {
+    let start: &[u8] = if is_in_object { b"{\"\":[" } else { b"[" };
+    let why = match serde_json::from_reader(start.chain(&mut *input)) {
+        Ok(IgnoredAny) => return Ok(()),
+        Err(error) if error.is_io() => {
+            return Err(ImportReadError::io(input.line(), &error.into()));
         }
-        match byte {
-            b'"' => self.in_string = true,
-            b'{' | b'[' => self.depth += 1,
-            b'}' | b']' => self.depth = self.depth.saturating_sub(1),
-            _ => {}
+        Err(error) if error.is_eof() => "the file ends before its object is closed: is it cut off?",
+        Err(_) => {
+            "another array or object, or invalid JSON, follows the first array; only that was \
+             read, so correct the file, or import the rest separately"
         }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    /// Reads all elements of a JSON array as pairs of line number and text. The second value is the line where an
-    /// incomplete array ends.
-    fn read(text: &str) -> (Vec<(u64, Option<String>)>, Option<u64>) {
-        let mut reader =
-            JsonArrayReader::open(text.as_bytes(), text.find('[').expect("an array"), 20)
-                .expect("opened");
-        let mut elements = Vec::new();
-        loop {
-            match reader.next_element() {
-                Ok(Some(JsonArrayElement { line, text })) => {
-                    let text = text.map(|text| String::from_utf8(text).expect("text"));
-                    elements.push((line, text));
-                }
-                Ok(None) => return (elements, None),
-                Err(
-                    JsonArrayReadError::CutOff { line } | JsonArrayReadError::MoreFollows { line },
-                ) => return (elements, Some(line)),
-                Err(JsonArrayReadError::Io { error, .. }) => panic!("{error}"),
-            }
-        }
-    }
-
-    #[test]
-    fn elements_with_brackets_and_commas_are_separated() {
-        for (text, expected) in [
-            ("[]", &[][..]),
-            ("\n[ ]\n", &[]),
-            ("[{\"a\":[1,2]},3]", &[(1, "{\"a\":[1,2]}"), (1, "3")]),
-            (
-                "\n[\n{\"a\":\n1},\n{}\n]",
-                &[(3, "{\"a\":\n1}"), (5, "{}\n")],
-            ),
-            (
-                "[\"],\\\"}\",\"\\\\\",]",
-                &[(1, "\"],\\\"}\""), (1, "\"\\\\\"")],
-            ),
-            ("[{}},{}]", &[(1, "{}}"), (1, "{}")]),
-        ] {
-            let expected = expected
-                .iter()
-                .map(|(line, text)| (*line, Some((*text).to_owned())));
-            assert_eq!(read(text), (expected.collect(), None), "{text:?}");
-        }
-    }
-
-    #[test]
-    fn element_after_a_too_long_one_is_read() {
-        let (elements, cut_off) = read(&format!("[\"{}\",1]", "x".repeat(100)));
-        assert_eq!(elements, [(1, None), (1, Some("1".to_owned()))]);
-        assert_eq!(cut_off, None);
-    }
-
-    #[test]
-    fn truncated_array_reports_its_line() {
-        for (text, count, line) in [
-            ("[", 0, 1),
-            ("[1,\n{\"a\":\n", 1, 2),
-            ("[1,\n\"2,3]\n", 1, 2),
-        ] {
-            let (elements, cut_off) = read(text);
-            assert_eq!((elements.len(), cut_off), (count, Some(line)), "{text:?}");
-        }
-    }
+    };
+    Err(ImportReadError::truncated(input.line(), why))
 }

@@ -16,7 +16,7 @@ use super::{
     late_attributes::{Origin, is_late, is_skipped},
     lines::{
         ACCOUNT_LINE, CsvHeader, ImportLineLengthLimit, ImportLineParser, InvalidImportLine,
-        split_cell,
+        Verdict, split_cell,
     },
     presets::{Layout, Preset},
     row::{Conventions, Row},
@@ -427,15 +427,20 @@ impl<'s> ImportColumnRules<'s> {
             None => return Ok(account),
         };
         match derived {
+            // Without a name, `review` decides on the row.
             Ok(name) => {
-                account.login_name = name;
+                account.login_name = name.unwrap_or_default();
                 account.has_derived_name = true;
             }
-            // A sync can still find the user by employee number, and must apply a termination.
-            Err(_) if self.update && account.value("employee_number").is_some() => {}
+            Err(_) if self.can_match(&account) => {}
             Err(why) => return Err(why),
         }
         Ok(account)
+    }
+
+    /// Whether a row can find its user without a username. A sync must then apply a termination.
+    fn can_match(&self, account: &ParsedAccount) -> bool {
+        self.update && account.value("employee_number").is_some()
     }
 
     /// Checks that a file without usernames has the columns to derive them from.
@@ -498,6 +503,7 @@ impl<'s> ImportLineParser for ImportColumnRules<'s> {
         "value",
         "workers",
     ];
+    const SKIPS_TOTALS: bool = true;
 
     fn knows(&self, column: &str) -> bool {
         self.fields(column).is_some()
@@ -565,15 +571,43 @@ impl<'s> ImportLineParser for ImportColumnRules<'s> {
         self.finish(row, !has_name_column)
     }
 
+    fn review(
+        &self,
+        account: &mut ParsedAccount,
+        columns: &[(AccountField<'s>, String)],
+    ) -> Option<Verdict> {
+        if !account.has_derived_name || !account.login_name.is_empty() {
+            return None;
+        }
+        account.has_derived_name = false;
+        let template = self
+            .conventions
+            .username
+            .clone()
+            .unwrap_or_else(Template::email);
+        let attribute = template.missing(account)?;
+        let column = columns.iter().find(|(field, _)| field.name() == attribute);
+        let value = match column {
+            Some((_, name)) => format!("the column `{name}`"),
+            None if attribute == "mail" => "the email address".to_owned(),
+            None => format!("`{attribute}`"),
+        };
+        let cause = format!("{value} is empty or invalid, so no username can be derived");
+        let advice = "fill it in, or skip such rows with --skip-without-username";
+        Some(if self.conventions.skips_without_username {
+            Verdict::Skip(format!("skipped: {cause}"))
+        } else if self.can_match(account) {
+            Verdict::Warn(format!("{cause} for a new user; {advice}"))
+        } else {
+            Verdict::Reject(format!("{cause}; {advice}"))
+        })
+    }
+
     fn of_json(&self, text: &[u8]) -> serde_json::Result<Result<ParsedAccount, InvalidImportLine>> {
         json::parse(text).map(|members| json::line(members, self))
     }
 
-    fn of_header(&self, header: &[Vec<u8>]) -> Result<CsvHeader<AccountField<'s>>, String> {
-        let cells: Vec<_> = header
-            .iter()
-            .map(|cell| String::from_utf8_lossy(cell).trim().to_owned())
-            .collect();
+    fn of_header(&self, cells: &[String]) -> Result<CsvHeader<AccountField<'s>>, String> {
         let is_there = |column: &str| cells.iter().any(|cell| same(cell, column));
         let origin = Origin::detect(is_there);
         let mut maps = self.mappings.iter();
@@ -734,7 +768,7 @@ mod tests {
     }
 
     fn header(maps: &[&str], text: &str) -> Result<Vec<(&'static str, usize)>, String> {
-        let cells: Vec<_> = text.split(',').map(|it| it.as_bytes().to_vec()).collect();
+        let cells: Vec<_> = text.split(',').map(String::from).collect();
         let header = columns(maps)?.of_header(&cells)?;
         let fields = header.fields.iter();
         Ok(fields
@@ -785,7 +819,7 @@ mod tests {
             ("login_name,etag,title", Ok(vec!["login_name", "title"])),
             ("mail,title", Err(())),
         ] {
-            let cells: Vec<_> = text.split(',').map(|it| it.as_bytes().to_vec()).collect();
+            let cells: Vec<_> = text.split(',').map(String::from).collect();
             let header = columns.of_header(&cells).map_err(drop);
             let names = header.map(|it| it.fields.iter().map(|(it, _)| it.name()).collect());
             assert_eq!(names, expected, "{text}");

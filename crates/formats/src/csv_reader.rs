@@ -1,408 +1,288 @@
-//! Reader for CSV files (RFC 4180) with the separators and line ends that spreadsheets write. It detects a truncated
-//! file.
-//!
-//! The `csv` crate reads an unclosed quote as one long last field, which would hide that an import file is truncated.
-//! This reader limits the length of a record, so that an unclosed quote cannot
-//! exhaust the memory.
+//! Reads CSV with the `csv` crate, and adds what an import needs: the separator, line numbers, a
+//! size limit, and errors for wrong quotes, which that crate accepts.
 
-use std::io::{self, BufRead};
+use std::io::{self, BufRead as _, Read};
 
 use super::{
-    dialect::CsvDialect,
-    encoding::CellDecoder,
-    lines::{ImportLineLengthLimit, SKIPPED_BYTES_MAX},
-    text::{TextDecodingReader, next_byte},
+    lines::{ImportLineLengthLimit, ImportReadError, SKIPPED_BYTES_MAX},
+    text::TextDecodingReader,
 };
 
-/// Record of a CSV file.
-#[derive(Debug, PartialEq, Eq)]
+/// Maximum number of lines before the header, such as titles and empty rows.
+pub(super) const TITLE_LINES_MAX: usize = 10;
+
+const MISQUOTED: &str = "a closing quote is followed by something other than a separator";
+
 pub(super) struct CsvRecord {
-    /// Line number at which the CSV record begins, from 1.
+    /// Number of the line in which the record begins, from 1.
     pub(super) line: u64,
-    /// Fields of the CSV record, or its syntax error.
     pub(super) fields: Result<Vec<Vec<u8>>, &'static str>,
-    /// Whether the CSV file ended before the line end of this record.
+    /// Whether the file ends without a line break after this record.
     pub(super) at_end: bool,
 }
 
-impl CsvRecord {
-    /// Whether all fields of the CSV record are empty, or the record is the end of a block of code in Markdown.
-    pub(super) fn has_no_value(&self) -> bool {
-        let fields = self.fields.as_ref();
-        let is_empty = |field: &Vec<u8>| field.trim_ascii().is_empty();
-        fields.is_ok_and(|fields| fields.iter().all(is_empty) || fields == &[b"```"])
-    }
-}
-
-/// Error after which no further CSV record can be read.
-#[derive(Debug)]
-pub(super) enum CsvReadError {
-    /// A quoted CSV field that begins in `line` has no closing quote, or is too long.
-    OpenQuote { line: u64, too_long: bool },
-    /// The operating system could not read the CSV file, or the file has no line ends.
-    Io { line: u64, error: io::Error },
-}
-
 pub(super) struct CsvReader<R> {
-    input: TextDecodingReader<R>,
-    dialect: CsvDialect,
-    line: u64,
-    /// Maximum length of a CSV record.
+    parser: csv::Reader<LineFeeder<R>>,
+    separator: u8,
     limit: ImportLineLengthLimit,
 }
 
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum CsvParserState {
-    FieldStart,
-    Plain,
-    Quoted,
-    /// State after a quote in a quoted CSV field. The quote is the end of the field, or the first half of an escaped
-    /// quote.
-    QuoteInQuoted,
-    /// State after an error in the CSV record. The rest of its line is skipped.
-    Skip,
-}
-
-impl<R: BufRead> CsvReader<R> {
-    /// Creates a CSV reader. Detects the separator and the line end from the first lines of the file.
+impl<R: Read> CsvReader<R> {
+    /// `is_column` recognizes the header, whose separator applies to the whole file.
     pub(super) fn open(
         mut input: TextDecodingReader<R>,
         limit: ImportLineLengthLimit,
+        is_column: impl Fn(&str) -> bool,
     ) -> io::Result<Self> {
-        let ahead = input.ahead_until(CsvDialect::is_decided_by)?;
-        Ok(Self {
-            dialect: CsvDialect::of(ahead),
+        let has_header = |text: &[u8]| {
+            let whole_lines = &text[..text.iter().rposition(is_break).unwrap_or(0)];
+            best_separator(whole_lines, &is_column).1 > 1
+        };
+        let (separator, _) = best_separator(input.ahead_until(has_header)?, &is_column);
+        let feeder = LineFeeder {
             input,
+            record: Vec::new(),
+            bytes_max: limit.bytes + SKIPPED_BYTES_MAX,
+            first_line: 1,
             line: 1,
+            previous: b'\n',
+            at_end: false,
+        };
+        let parser = parser(separator).from_reader(feeder);
+        Ok(Self {
+            parser,
+            separator,
             limit,
         })
     }
 
-    /// Number of bytes of the CSV file that were read.
-    pub(super) fn bytes(&self) -> u64 {
-        self.input.position()
+    pub(super) fn input(&self) -> &TextDecodingReader<R> {
+        &self.parser.get_ref().input
     }
 
-    /// Returns the next CSV record, or `None` at the end of the file. Empty lines are skipped.
-    pub(super) fn next_record(&mut self) -> Result<Option<CsvRecord>, CsvReadError> {
-        let mut record = self.next_raw_record()?;
-        if let Some(CsvRecord {
-            fields: Ok(fields), ..
-        }) = &mut record
-        {
-            for cell in fields {
-                self.input.cells.decode(cell);
-            }
+    /// Returns the next record, or `None` at the end of the file. Empty lines are skipped.
+    pub(super) fn next_record(&mut self) -> Result<Option<CsvRecord>, ImportReadError> {
+        self.parser.get_mut().record.clear();
+        let mut fields = csv::ByteRecord::new();
+        let read = self.parser.read_byte_record(&mut fields);
+        let feeder = self.parser.get_ref();
+        let line = feeder.first_line;
+        if !read.map_err(|error| ImportReadError::io(line, &error.into()))? {
+            return Ok(None);
         }
-        Ok(record)
-    }
-
-    /// Whether a cell so far was read as Windows-1252, although nobody has named that encoding.
-    pub(super) fn has_guessed_encoding(&self) -> bool {
-        self.input.cells == CellDecoder::Guessed
-    }
-
-    fn next_raw_record(&mut self) -> Result<Option<CsvRecord>, CsvReadError> {
-        let mut record = PartialCsvRecord::new(self.line, self.dialect);
-        let mut skipped = 0;
-        loop {
-            let Some(byte) = self.next_byte()? else {
-                return match record.state {
-                    CsvParserState::Quoted => Err(CsvReadError::OpenQuote {
-                        line: record.quote_line,
-                        too_long: false,
-                    }),
-                    CsvParserState::FieldStart if record.is_empty() => Ok(None),
-                    CsvParserState::FieldStart
-                    | CsvParserState::Plain
-                    | CsvParserState::QuoteInQuoted
-                    | CsvParserState::Skip => Ok(Some(record.finish(true))),
-                };
-            };
-            let ends_line = byte == self.dialect.line_end;
-            if ends_line {
-                self.line += 1;
-            }
-            if ends_line && record.state != CsvParserState::Quoted {
-                if record.is_blank() {
-                    record = PartialCsvRecord::new(self.line, self.dialect);
-                    continue;
-                }
-                return Ok(Some(record.finish(false)));
-            }
-            record.push(byte, self.line);
-            if record.length > self.limit.bytes {
-                if record.state == CsvParserState::Quoted {
-                    return Err(CsvReadError::OpenQuote {
-                        line: record.quote_line,
-                        too_long: true,
-                    });
-                }
-                skipped += record.length;
-                if skipped > SKIPPED_BYTES_MAX {
-                    let error = io::Error::other(
-                        "no line break was found for this line, so the \
-                        file is not CSV",
-                    );
-                    return Err(CsvReadError::Io {
-                        line: record.line,
-                        error,
-                    });
-                }
-                record.fail(self.limit.exceeded);
-            }
+        let mut is_valid = is_well_quoted(&feeder.record, &fields);
+        if !is_valid {
+            let text = without_spaces_around_quotes(&feeder.record, self.separator);
+            let read = parser(self.separator)
+                .from_reader(&*text)
+                .read_byte_record(&mut fields);
+            is_valid = read.is_ok() && is_well_quoted(&text, &fields);
         }
-    }
-
-    fn next_byte(&mut self) -> Result<Option<u8>, CsvReadError> {
-        let line = self.line;
-        next_byte(&mut self.input).map_err(|error| CsvReadError::Io { line, error })
-    }
-}
-
-/// CSV record of which a part has been read.
-struct PartialCsvRecord {
-    line: u64,
-    dialect: CsvDialect,
-    state: CsvParserState,
-    quote_line: u64,
-    /// Whether white space has followed the last quote, which therefore ended the field.
-    is_closed: bool,
-    fields: Vec<Vec<u8>>,
-    field: Vec<u8>,
-    error: Option<&'static str>,
-    length: usize,
-}
-
-impl PartialCsvRecord {
-    fn new(line: u64, dialect: CsvDialect) -> Self {
-        Self {
+        let fields = if !is_valid {
+            // The parser has taken the following rows, or the end of the file, for part of a field.
+            if fields.as_slice().iter().any(is_break) {
+                let why = "a quote is opened here and never closed: is the file cut off?";
+                return Err(ImportReadError::truncated(line, why));
+            }
+            Err(MISQUOTED)
+        } else if feeder.record.len() > self.limit.bytes + 1 {
+            Err(self.limit.exceeded)
+        } else {
+            Ok(fields.iter().map(<[u8]>::to_vec).collect())
+        };
+        let at_end = feeder.at_end;
+        Ok(Some(CsvRecord {
             line,
-            dialect,
-            state: CsvParserState::FieldStart,
-            quote_line: line,
-            is_closed: false,
-            fields: Vec::new(),
-            field: Vec::new(),
-            error: None,
-            length: 0,
-        }
-    }
-
-    fn is_empty(&self) -> bool {
-        self.length == 0
-    }
-
-    /// Whether the line of the CSV record is empty, apart from a carriage return.
-    fn is_blank(&self) -> bool {
-        self.fields.is_empty()
-            && self.state != CsvParserState::QuoteInQuoted
-            && (self.field.is_empty() || self.field == b"\r")
-            && self.error.is_none()
-    }
-
-    fn push(&mut self, byte: u8, line: u64) {
-        self.length += 1;
-        match (self.state, byte) {
-            (CsvParserState::FieldStart, b' ') if self.dialect.has_padding => {}
-            // People put spaces before the opening quote.
-            (CsvParserState::FieldStart | CsvParserState::Plain, b'"')
-                if self.field.iter().all(|it| *it == b' ') =>
-            {
-                self.field.clear();
-                self.state = CsvParserState::Quoted;
-                self.quote_line = line;
-            }
-            (
-                CsvParserState::FieldStart | CsvParserState::Plain | CsvParserState::QuoteInQuoted,
-                byte,
-            ) if byte == self.dialect.separator => {
-                self.end_field();
-            }
-            (CsvParserState::FieldStart | CsvParserState::Plain, byte) => {
-                self.state = CsvParserState::Plain;
-                self.field.push(byte);
-            }
-            (CsvParserState::Quoted, b'"') => self.state = CsvParserState::QuoteInQuoted,
-            (CsvParserState::Quoted, byte) => self.field.push(byte),
-            (CsvParserState::QuoteInQuoted, b'"') if !self.is_closed => {
-                self.state = CsvParserState::Quoted;
-                self.field.push(b'"');
-            }
-            // Spaces after the closing quote, and the carriage return of the line end CR LF, belong to no CSV field.
-            (CsvParserState::QuoteInQuoted, b' ' | b'\r') => self.is_closed = true,
-            (CsvParserState::QuoteInQuoted, _) => {
-                self.fail("a closing quote is followed by something other than a separator");
-            }
-            (CsvParserState::Skip, _) => {}
-        }
-    }
-
-    fn end_field(&mut self) {
-        self.fields.push(std::mem::take(&mut self.field));
-        (self.state, self.is_closed) = (CsvParserState::FieldStart, false);
-    }
-
-    fn fail(&mut self, error: &'static str) {
-        self.error.get_or_insert(error);
-        self.state = CsvParserState::Skip;
-        self.length = 1;
-        self.field.clear();
-    }
-
-    fn finish(mut self, at_end: bool) -> CsvRecord {
-        if self.state == CsvParserState::Plain && self.field.last() == Some(&b'\r') {
-            self.field.pop();
-        }
-        self.end_field();
-        CsvRecord {
-            line: self.line,
-            fields: self.error.map_or(Ok(self.fields), Err),
+            fields,
             at_end,
+        }))
+    }
+}
+
+fn parser(separator: u8) -> csv::ReaderBuilder {
+    let mut builder = csv::ReaderBuilder::new();
+    builder
+        .delimiter(separator)
+        .has_headers(false)
+        .flexible(true);
+    builder
+}
+
+/// The separator that yields the most column names in one of the first rows, and their number.
+/// Without any, it is the one that yields the most fields.
+fn best_separator(text: &[u8], is_column: &impl Fn(&str) -> bool) -> (u8, usize) {
+    let score = |separator: u8| {
+        let rows = parser(separator).from_reader(text).into_byte_records();
+        let scores = rows.flatten().take(TITLE_LINES_MAX + 1).map(|row| {
+            let is_known = |name: &&[u8]| is_column(String::from_utf8_lossy(name).trim());
+            (row.iter().filter(is_known).count(), row.len())
+        });
+        (scores.max().unwrap_or_default(), separator)
+    };
+    // The last of equal ones wins.
+    let best = b"|\t;,"
+        .map(score)
+        .into_iter()
+        .max_by_key(|(score, _)| *score);
+    let ((columns, _), separator) = best.expect("there are separators");
+    (separator, columns)
+}
+
+/// Whether each field is in the text of its record as it is, or in quotes by RFC 4180.
+fn is_well_quoted(mut text: &[u8], fields: &csv::ByteRecord) -> bool {
+    for field in fields {
+        let mut length = field.len();
+        if text.starts_with(b"\"") {
+            let parts: Vec<_> = field.split(|byte| *byte == b'"').collect();
+            let quoted = [b"\"", &*parts.join(&b"\"\""[..]), b"\""].concat();
+            if !text.starts_with(&quoted) {
+                return false;
+            }
+            length = quoted.len();
+        } else if field.trim_ascii_start().starts_with(b"\"") {
+            return false;
         }
+        text = text.get(length + 1..).unwrap_or_default();
+    }
+    true
+}
+
+/// Repairs a row that was typed as `ana, "Lima, Ana"`.
+fn without_spaces_around_quotes(record: &[u8], separator: u8) -> Vec<u8> {
+    let is_boundary = |byte: &u8| *byte == separator || is_break(byte);
+    let is_text = |byte: &u8| *byte != b' ';
+    let mut parts: Vec<_> = record.split(|byte| *byte == b'"').collect();
+    // Every other part is outside the quotes.
+    for part in parts.iter_mut().step_by(2) {
+        let start = part.iter().position(is_text).unwrap_or(part.len());
+        if part.get(start).is_none_or(is_boundary) {
+            *part = &part[start..];
+        }
+        if let Some(last) = part.iter().rposition(is_text)
+            && is_boundary(&part[last])
+        {
+            *part = &part[..=last];
+        }
+    }
+    parts.join(&b'"')
+}
+
+fn is_break(byte: &u8) -> bool {
+    matches!(byte, b'\r' | b'\n')
+}
+
+/// Gives the parser at most one line at a time. The parser reads only when it needs more, so the
+/// text since its last record is exactly its next record.
+struct LineFeeder<R> {
+    input: TextDecodingReader<R>,
+    record: Vec<u8>,
+    bytes_max: usize,
+    first_line: u64,
+    /// Unlike the input's line number, this also counts a carriage return alone.
+    line: u64,
+    previous: u8,
+    /// Whether the last line break was missing, and has been added.
+    at_end: bool,
+}
+
+impl<R: Read> Read for LineFeeder<R> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        if self.record.is_empty() {
+            self.first_line = self.line;
+        }
+        if self.record.len() > self.bytes_max {
+            let why = "this row does not end: is a quote left open, or is the file not CSV?";
+            return Err(io::Error::other(why));
+        }
+        let ahead = self.input.fill_buf()?;
+        let mut length = ahead
+            .split_inclusive(is_break)
+            .next()
+            .unwrap_or_default()
+            .read(buffer)?;
+        self.input.consume(length);
+        if length == 0 && !is_break(&self.previous) {
+            self.at_end = true;
+            length = b"\n".as_slice().read(buffer)?;
+        }
+        let text = &buffer[..length];
+        if !self.record.is_empty() || !text.iter().all(is_break) {
+            self.record.extend_from_slice(text);
+        }
+        if let Some(&last) = text.last() {
+            let ends_crlf = self.previous == b'\r' && text == b"\n";
+            self.line += u64::from(is_break(&last) && !ends_crlf);
+            self.previous = last;
+        }
+        Ok(length)
     }
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used, reason = "a test that cannot go on fails")]
 mod tests {
     use super::*;
     use crate::lines::ACCOUNT_LINE;
 
-    const LIMIT: ImportLineLengthLimit = ImportLineLengthLimit {
-        bytes: 256,
-        ..ACCOUNT_LINE
-    };
-
-    fn open(text: &str) -> CsvReader<io::BufReader<&[u8]>> {
-        // A buffer of one byte tests every possible boundary between two reads of the CSV file.
-        let input = io::BufReader::with_capacity(1, text.as_bytes());
-        CsvReader::open(TextDecodingReader::open(input).unwrap(), LIMIT).unwrap()
-    }
-
-    fn read(text: &str) -> Vec<(u64, Result<Vec<String>, &'static str>)> {
-        let mut reader = open(text);
+    /// Each record as its line and its fields, or as its error.
+    fn read(input: impl Read) -> Vec<String> {
+        let input = TextDecodingReader::open(input).unwrap();
+        let mut reader = CsvReader::open(input, ACCOUNT_LINE, |name| name == "a").unwrap();
         let mut records = Vec::new();
-        while let Some(record) = reader.next_record().unwrap() {
-            let fields = record.fields.map(|fields| {
-                fields
-                    .into_iter()
-                    .map(|field| String::from_utf8(field).unwrap())
-                    .collect()
-            });
-            records.push((record.line, fields));
-        }
-        assert_eq!(reader.bytes(), text.len() as u64);
-        records
-    }
-
-    fn good(line: u64, fields: &[&str]) -> (u64, Result<Vec<String>, &'static str>) {
-        (
-            line,
-            Ok(fields.iter().map(|field| (*field).to_owned()).collect()),
-        )
-    }
-
-    #[test]
-    fn fields_are_kept_exactly() {
-        for (text, fields) in [
-            ("a,b", &["a", "b"][..]),
-            ("a,b\n", &["a", "b"]),
-            ("a,b\r\n", &["a", "b"]),
-            ("\"a\",\"b\"\r\n", &["a", "b"]),
-            ("\"a,b\",\"c\"\"d\"", &["a,b", "c\"d"]),
-            (",", &["", ""]),
-            ("\"\",", &["", ""]),
-            (" a ,b ", &[" a ", "b "]),
-            ("a,  b, \"c,d\" ", &["a", "b", "c,d"]),
-            ("a,b, \"c\"", &["a", "b", "c"]),
-            ("=1+1,@x", &["=1+1", "@x"]),
-            ("a\"b,c", &["a\"b", "c"]),
-            ("\"\"", &[""]),
-            ("\"a\rb\",c", &["a\rb", "c"]),
-        ] {
-            assert_eq!(read(text), [good(1, fields)], "{text:?}");
+        loop {
+            match reader.next_record() {
+                Ok(Some(CsvRecord { line, fields, .. })) => records.push(match fields {
+                    Ok(fields) => {
+                        format!("{line} {}", str::from_utf8(&fields.join(&b'/')).unwrap())
+                    }
+                    Err(why) => format!("{line} {why}"),
+                }),
+                Ok(None) => return records,
+                Err(error) => return [records, vec![error.to_string()]].concat(),
+            }
         }
     }
 
     #[test]
-    fn records_have_the_number_of_their_first_line() {
-        assert_eq!(
-            read("a,b\n\n\r\n\"c\nd\",e\nf,g"),
-            [
-                good(1, &["a", "b"]),
-                good(4, &["c\nd", "e"]),
-                good(6, &["f", "g"])
-            ]
-        );
-    }
-
-    #[test]
-    fn separator_and_line_end_of_the_first_line_apply_to_all() {
-        for (text, second) in [
-            ("a;b\r\nc,\r;d\r\n", ["c,\r", "d"]),
-            ("a\tb\nc,\r;\td", ["c,\r;", "d"]),
-            ("a,b\rc;,\"d\re\"\r", ["c;", "d\re"]),
+    fn records_have_their_fields_and_the_number_of_their_first_line() {
+        for (text, expected) in [
+            ("a,b", &["1 a/b"][..]),
+            (" \"a\" , \" b,c\" \n", &["1 a/ b,c"]),
+            ("\"a,b\",\"c\"\"d\",\"\",e\"f\r\n", &["1 a,b/c\"d//e\"f"]),
+            (
+                "a,b\n\n\r\n\"c\r\nd\",e\nf,g",
+                &["1 a/b", "4 c\r\nd/e", "6 f/g"],
+            ),
+            ("a\tb\rc,;\td\r", &["1 a/b", "2 c,;/d"]),
+            ("Staff, all, 2026\na;b\n", &["1 Staff, all, 2026", "2 a/b"]),
+            ("sep=|\nx|y|z\n", &["1 sep=/", "2 x/y/z"]),
         ] {
-            assert_eq!(read(text), [good(1, &["a", "b"]), good(2, &second)]);
+            assert_eq!(read(text.as_bytes()), expected, "{text:?}");
         }
     }
 
     #[test]
     fn record_after_an_invalid_one_is_read() {
-        let records = read("\"a\"b,c\nd,e\n");
-        assert!(records[0].1.is_err());
-        assert_eq!(records[1], good(2, &["d", "e"]));
-        let long = format!("{}\nd,e", "x".repeat(LIMIT.bytes * 3));
-        let records = read(&long);
-        assert!(records[0].1.as_ref().unwrap_err().contains("65,536"));
-        assert_eq!(records[1], good(2, &["d", "e"]));
-    }
-
-    #[test]
-    fn unclosed_quote_reports_its_line() {
-        for (text, expected) in [("a,b\nc,\"d\ne,f\n", 2), ("\"", 1), ("a\n\"b\"\"", 2)] {
-            let mut reader = open(text);
-            let error = loop {
-                match reader.next_record() {
-                    Ok(Some(_)) => {}
-                    Ok(None) => panic!("{text:?} was read to its end"),
-                    Err(error) => break error,
-                }
-            };
-            let CsvReadError::OpenQuote { line, too_long } = error else {
-                panic!("{error:?}");
-            };
-            assert_eq!((line, too_long), (expected, false), "{text:?}");
+        let long = "x".repeat(ACCOUNT_LINE.bytes + 1);
+        for (row, why) in [("\"b\"c,d", "quote"), (&long, "65,536")] {
+            let records = read(format!("a,b\n{row}\nd,e").as_bytes());
+            assert!(records[1].contains(why), "{}", records[1]);
+            assert_eq!(records[2], "3 d/e");
         }
     }
 
     #[test]
-    fn an_input_without_end_and_line_ends_is_refused() {
-        let input = TextDecodingReader::open(io::BufReader::new(io::repeat(b'x'))).unwrap();
-        let error = CsvReader::open(input, ACCOUNT_LINE).unwrap().next_record();
-        assert!(matches!(error, Err(CsvReadError::Io { line: 1, .. })));
-    }
-
-    #[test]
-    fn length_of_an_unclosed_quote_is_limited() {
-        let text = format!("a,\"{}", "x\n".repeat(LIMIT.bytes));
-        let mut reader = open(&text);
-        let error = reader.next_record().unwrap_err();
-        assert!(matches!(
-            error,
-            CsvReadError::OpenQuote {
-                line: 1,
-                too_long: true
-            }
-        ));
-    }
-
-    #[test]
-    fn last_record_reports_a_missing_line_end() {
-        let mut reader = open("a\nb");
-        assert!(!reader.next_record().unwrap().unwrap().at_end);
-        assert!(reader.next_record().unwrap().unwrap().at_end);
-        assert!(reader.next_record().unwrap().is_none());
+    fn unclosed_quote_ends_the_file() {
+        for rest in [
+            "c,\"d",
+            "c,\"d\"\"",
+            "c,\"d\ne,f\n",
+            "c,\"d\ne,\"f\"\ng,h\n",
+        ] {
+            let records = read(format!("a,b\n{rest}").as_bytes());
+            assert_eq!(records.len(), 2, "{rest:?}");
+            assert!(records[1].starts_with("line 2: a quote"), "{records:?}");
+        }
+        let endless = read(b"a,b\n\"".chain(io::repeat(b'x')));
+        assert!(endless[1].contains("does not end"), "{endless:?}");
     }
 }

@@ -3,24 +3,11 @@
 use clap::ValueEnum;
 use jiff::{
     civil::{Date, Time},
+    fmt::strtime,
     tz::{Offset, TimeZone},
 };
 use serde::{Deserialize, Serialize};
 
-const MONTHS: [&str; 12] = [
-    "january",
-    "february",
-    "march",
-    "april",
-    "may",
-    "june",
-    "july",
-    "august",
-    "september",
-    "october",
-    "november",
-    "december",
-];
 const NOT_A_DATE: &str = "is not a date; write it like 2026-12-31";
 const RFC_3339: &str = "%Y-%m-%dT%H:%M:%SZ";
 
@@ -105,15 +92,16 @@ impl Calendar {
     fn date(&self, parts: [&str; 3], is_dotted: bool) -> Result<Date, &'static str> {
         use DateFormat::{Dmy, Mdy, Ymd};
         let [first, second, third] = parts;
+        let is_word = |part: &str| part.starts_with(char::is_alphabetic);
         let read = |format| match format {
             Dmy => date(third, second, first),
             Mdy => date(third, first, second),
             Ymd => date(first, second, third),
         };
         let format = match self.format {
-            _ if month_by_name(first).is_some() => Mdy,
+            _ if is_word(first) => Mdy,
             _ if first.len() == 4 => Ymd,
-            format if month_by_name(second).is_some() && format != Some(Ymd) => Dmy,
+            format if is_word(second) && format != Some(Ymd) => Dmy,
             Some(format) => return read(format).ok_or("does not match --date-format"),
             None if third.len() == 2 => {
                 return Err("has a two-digit year; add --date-format dmy, mdy or ymd");
@@ -156,68 +144,34 @@ fn split_date(text: &str) -> Option<([&str; 3], &str)> {
 }
 
 fn date(year: &str, month: &str, day: &str) -> Option<Date> {
-    let year = match (year.len(), year.parse().ok()?) {
-        (4, year) => year,
-        // The convention of POSIX.
-        (2, year @ 69..) => 1900 + year,
-        (2, year) => 2000 + year,
+    let year_format = match year.len() {
+        4 => "%Y",
+        2 => "%y",
         _ => return None,
     };
-    let month = month_by_name(month).or_else(|| month.parse().ok())?;
-    Date::new(year, month, day.parse().ok()?).ok()
-}
-
-fn month_by_name(word: &str) -> Option<i8> {
-    let word = word.to_ascii_lowercase();
-    let mut months = (1..).zip(MONTHS);
-    let (number, _) = months.find(|(_, name)| word.len() >= 3 && name.starts_with(&word))?;
-    Some(number)
+    let text = format!("{year} {month} {day}")
+        .to_ascii_lowercase()
+        .replace("sept ", "sep ");
+    let parse =
+        |month_format| Date::strptime(format!("{year_format} {month_format} %d"), &text).ok();
+    ["%m", "%b", "%B"].into_iter().find_map(parse)
 }
 
 /// Parses what follows a date, such as `T18:00:00+01:00` or `6:00 PM`. Both parts are optional.
 fn time_of_day(text: &str) -> Option<(Option<Time>, Option<Offset>)> {
-    let text = text
+    let mut text = text
         .trim_start_matches(['T', ',', ' '])
         .to_ascii_uppercase();
-    let end = text.find(|c: char| !c.is_ascii_digit() && !":.".contains(c));
-    let (clock, rest) = text.split_at(end.unwrap_or(text.len()));
-    let rest = rest.trim_start();
-    if clock.is_empty() {
-        return Some((None, offset(rest)?));
+    for utc in ["Z", "UTC", "GMT"] {
+        text = text.replace(utc, "+0000");
     }
-    let whole_seconds = clock.split('.').next()?;
-    let numbers: Option<Vec<i8>> = whole_seconds.split(':').map(|n| n.parse().ok()).collect();
-    let (hour, minute, second) = match *numbers? {
-        [hour, minute] => (hour, minute, 0),
-        [hour, minute, second] => (hour, minute, second),
-        _ => return None,
-    };
-    let (hour, rest) = match rest.split_at_checked(2) {
-        Some(("AM", rest)) if hour <= 12 => (hour % 12, rest),
-        Some(("PM", rest)) if hour <= 12 => (hour % 12 + 12, rest),
-        _ => (hour, rest),
-    };
-    let time = Time::new(hour, minute, second, 0).ok()?;
-    Some((Some(time), offset(rest.trim_start())?))
-}
-
-/// Parses an optional offset from UTC. The outer `None` is for an invalid one.
-fn offset(text: &str) -> Option<Option<Offset>> {
-    let (sign, digits) = match text {
-        "" => return Some(None),
-        "Z" | "UTC" | "GMT" => return Some(Some(Offset::UTC)),
-        _ => text.split_at_checked(1)?,
-    };
-    let digits = digits.replace(':', "");
-    let (hours, minutes) = digits.split_at_checked(2).filter(|_| digits.len() == 4)?;
-    let minutes =
-        i32::from(hours.parse::<u8>().ok()?) * 60 + i32::from(minutes.parse::<u8>().ok()?);
-    let seconds = match sign {
-        "+" => minutes * 60,
-        "-" => minutes * -60,
-        _ => return None,
-    };
-    Offset::from_seconds(seconds).ok().map(Some)
+    let clocks = ["", "%H:%M:%S%.f", "%H:%M", "%I:%M:%S%.f %p", "%I:%M %p"];
+    let mut formats = clocks
+        .iter()
+        .flat_map(|clock| ["", " %z", " %:z"].map(|zone| format!("{clock}{zone}")));
+    let parsed = formats.find_map(|format| strtime::parse(format, &text).ok())?;
+    let time = parsed.hour().and_then(|_| parsed.to_time().ok());
+    Some((time, parsed.offset()))
 }
 
 #[cfg(test)]
@@ -236,6 +190,12 @@ mod tests {
             (None, "31/03/2027", Ok("2027-03-31T00:00:00Z")),
             (None, "3/3/2027", Ok("2027-03-03T00:00:00Z")),
             (None, "1-Feb-26", Ok("2026-02-01T00:00:00Z")),
+            (None, "1 Sept 2026 6:00PM UTC", Ok("2026-09-01T18:00:00Z")),
+            (
+                None,
+                "2026-12-18 18:00:00 -0130",
+                Ok("2026-12-18T19:30:00Z"),
+            ),
             (None, "February 1, 2026", Ok("2026-02-01T00:00:00Z")),
             (
                 None,

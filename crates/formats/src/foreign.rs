@@ -16,7 +16,7 @@ use crate::{
     columns::ImportColumnRules,
     json::{self, JsonObjectMembers},
     lines::{InvalidImportLine, ParsedImportLine},
-    text::{TextDecodingReader, read_text},
+    text::{TextDecodingReader, read_short},
 };
 
 /// Length from which a word may be a hash, and not just the name of its scheme.
@@ -50,13 +50,14 @@ impl Kind {
     /// Reads all accounts. People write these files by hand, so they are small.
     pub(super) fn read(
         self,
-        input: impl BufRead,
+        mut input: TextDecodingReader<impl BufRead>,
         columns: &ImportColumnRules<'_>,
     ) -> Result<Vec<ParsedImportLine>, String> {
-        let text = read_text(input).map_err(|error| error.to_string())?;
+        let bytes = read_short(&mut input).map_err(|error| error.to_string())?;
+        let text = input.decoded(&bytes)?;
         let entries = match self {
-            Self::Htpasswd => htpasswd::read(&text),
-            Self::Authelia => authelia::read(&text)?,
+            Self::Htpasswd => htpasswd::read(text),
+            Self::Authelia => authelia::read(text)?,
         };
         let count = entries.len();
         let convert = |(index, (number, members)): (usize, Entry)| {

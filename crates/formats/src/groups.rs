@@ -134,7 +134,6 @@ impl<'s> ImportLineParser for GroupFileColumns<'s> {
     /// The limit for lines with groups is high, because a line contains all members of its group.
     const LIMIT: ImportLineLengthLimit = ImportLineLengthLimit {
         bytes: 64 << 20,
-        text: "64 MiB",
         exceeded: "the line is longer than 64 MiB",
     };
     const ARRAY_KEYS: &'static [&'static str] = &["data", "groups", "items", "records", "value"];
@@ -143,9 +142,7 @@ impl<'s> ImportLineParser for GroupFileColumns<'s> {
         GroupField::all(self.0.schema).any(|it| loosely(it.name()) == loosely(column))
     }
 
-    fn of_header(&self, cells: &[Vec<u8>]) -> Result<CsvHeader<GroupField<'s>>, String> {
-        let cells = cells.iter().map(|cell| String::from_utf8_lossy(cell));
-        let cells: Vec<_> = cells.map(|cell| cell.trim().to_owned()).collect();
+    fn of_header(&self, cells: &[String]) -> Result<CsvHeader<GroupField<'s>>, String> {
         let origin = Origin::detect(|name| cells.iter().any(|cell| cell == name));
         let (mut fields, mut unnamed, mut unknown) = (Vec::new(), Vec::new(), Vec::new());
         for (index, cell) in cells.iter().enumerate() {

@@ -110,7 +110,7 @@ pub(super) fn line(
     }
     // Only JSON objects that lack the key for the login name are refused here. Empty names are
     // left for the server to refuse.
-    if line.login_name.is_empty() && !given.contains("login_name") {
+    if line.login_name.is_empty() && !line.has_derived_name && !given.contains("login_name") {
         return Err(bad(format!("`login_name` is missing; {DERIVE}")));
     }
     Ok(line)

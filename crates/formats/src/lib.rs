@@ -13,7 +13,6 @@ mod column_names;
 pub mod columns;
 mod csv_reader;
 mod dates;
-mod dialect;
 pub mod encoding;
 pub mod entries;
 mod foreign;

@@ -8,10 +8,10 @@ use std::{
 use super::{
     AccountFileFormat, FilePosition,
     account::ParsedAccount,
-    array_reader::{JsonArrayReadError, JsonArrayReader, JsonFileShape},
+    array_reader::{self, JsonFileShape},
     columns::ImportColumnRules,
-    csv_reader::{CsvReadError, CsvReader, CsvRecord},
-    dialect::TITLE_LINES_MAX,
+    csv_reader::{CsvReader, CsvRecord, TITLE_LINES_MAX},
+    encoding::UNDECODABLE,
     entries::{
         ImportBlockStorage, ImportBlocksInMemory, LdifContent, LdifImportConverter, LdifRemainder,
     },
@@ -20,10 +20,20 @@ use super::{
     text::{CARRIAGE_RETURNS, TextDecodingReader},
 };
 
-const NOT_UTF8: &str = "the line is not valid UTF-8; specify the file's encoding, as in --encoding windows-1250, or \
-    save it as UTF-8";
 const UNTERMINATED: &str =
     "the file ends without a line break; check that its last entry is complete";
+/// First words of the rows in which spreadsheets and reports add up their columns.
+const TOTALS: [&str; 9] = [
+    "total",
+    "totals",
+    "subtotal",
+    "grand",
+    "sum",
+    "summe",
+    "gesamt",
+    "gesamtsumme",
+    "gesamtergebnis",
+];
 const EMPTY: &str = "it is empty: did the export fail?";
 /// Number of bytes that are skipped of a line that is too long, before the reader gives up on the whole file.
 pub(super) const SKIPPED_BYTES_MAX: usize = 4 << 20;
@@ -32,8 +42,6 @@ pub(super) const SKIPPED_BYTES_MAX: usize = 4 << 20;
 #[derive(Clone, Copy, Debug)]
 pub struct ImportLineLengthLimit {
     pub(super) bytes: usize,
-    /// The maximum line length as text with its unit, for error messages.
-    pub(super) text: &'static str,
     /// Error message for a line that exceeds the maximum length.
     pub(super) exceeded: &'static str,
 }
@@ -41,7 +49,6 @@ pub struct ImportLineLengthLimit {
 /// Maximum length of a line with an account in an import file.
 pub(super) const ACCOUNT_LINE: ImportLineLengthLimit = ImportLineLengthLimit {
     bytes: 64 * 1024,
-    text: "65,536 bytes",
     exceeded: "the line is longer than 65,536 bytes",
 };
 
@@ -57,9 +64,11 @@ pub trait ImportLineParser: Clone {
     const LIMIT: ImportLineLengthLimit;
     /// Keys under which the exports of other programs have their array of objects, in lower case.
     const ARRAY_KEYS: &'static [&'static str];
+    /// Whether a row such as `Total,,,2003` is skipped. A group may well have that name.
+    const SKIPS_TOTALS: bool = false;
 
     /// Interprets the header of a CSV file. Errors name unknown, duplicate and missing columns.
-    fn of_header(&self, cells: &[Vec<u8>]) -> Result<CsvHeader<Self::Field>, String>;
+    fn of_header(&self, cells: &[String]) -> Result<CsvHeader<Self::Field>, String>;
 
     /// Whether a column has this name. A line of a CSV file without any such name is a title, and no header.
     fn knows(&self, column: &str) -> bool;
@@ -89,9 +98,29 @@ pub trait ImportLineParser: Clone {
     /// Validates a parsed account or group after its last field was added.
     fn whole(&self, line: Self::Draft, has_name_column: bool) -> Result<Self::Line, String>;
 
+    /// Decides on a parsed line whose name could not be derived. `None` for any other line.
+    /// `columns` has the names of a CSV file's columns, by field.
+    fn review(
+        &self,
+        _line: &mut Self::Line,
+        _columns: &[(Self::Field, String)],
+    ) -> Option<Verdict> {
+        None
+    }
+
     /// Parses an account or group from a JSON object. The outer `Result` reports JSON syntax
     /// errors, the inner one invalid content.
     fn of_json(&self, text: &[u8]) -> serde_json::Result<Result<Self::Line, InvalidImportLine>>;
+}
+
+/// What happens to a line without a name, with the message for the user.
+pub enum Verdict {
+    /// The line is imported, with a warning.
+    Warn(String),
+    /// The line counts as absent from the file.
+    Skip(String),
+    /// The line is invalid.
+    Reject(String),
 }
 
 /// Splits a CSV cell into values without surrounding white space. Empty values are left out.
@@ -166,7 +195,7 @@ impl fmt::Display for ImportReadError {
 }
 
 impl ImportReadError {
-    fn truncated(line: u64, message: impl Into<String>) -> Self {
+    pub(super) fn truncated(line: u64, message: impl Into<String>) -> Self {
         Self {
             line,
             is_truncated: true,
@@ -191,15 +220,19 @@ pub type AccountImportFileReader<'s, R> = ImportFileReader<R, ImportColumnRules<
 pub struct ImportFileReader<R, C: ImportLineParser> {
     format: FormatReader<R, C>,
     ended: bool,
-    /// Whether a CSV file counts as cut off if it lacks the final line break, or a line lacks fields.
+    /// Whether a CSV file counts as cut off if any line is missing fields, and not only its last.
     pub is_strict: bool,
+    /// Line numbers and messages about the lines so far that were skipped, or need attention.
+    pub warnings: Vec<(u64, String)>,
+    /// The names of a CSV file's columns, by field.
+    column_names: Vec<(C::Field, String)>,
     /// Groups and numbers of ignored entries in an LDIF file. `None` for other formats.
     pub others: Option<LdifRemainder>,
 }
 
 enum FormatReader<R, C: ImportLineParser> {
     Csv {
-        reader: CsvReader<R>,
+        reader: Box<CsvReader<R>>,
         header: CsvHeader<C::Field>,
         /// Cells of the header, which a file that was joined from several has again.
         names: Vec<Vec<u8>>,
@@ -207,11 +240,11 @@ enum FormatReader<R, C: ImportLineParser> {
     },
     Jsonl {
         input: TextDecodingReader<R>,
-        line: u64,
         columns: C,
     },
     Array {
-        reader: JsonArrayReader<TextDecodingReader<R>>,
+        input: TextDecodingReader<R>,
+        is_in_object: bool,
         columns: C,
     },
     /// Accounts of an LDIF file. The entries of such a file refer to each other, so all of them were read before.
@@ -228,6 +261,8 @@ impl<R> AccountImportFileReader<'_, R> {
             format: FormatReader::Entries(Box::new(found.accounts.into_lines())),
             ended: false,
             is_strict: false,
+            warnings: Vec::new(),
+            column_names: Vec::new(),
             others: Some(found.others),
         }
     }
@@ -267,28 +302,45 @@ impl<'s, R: BufRead> AccountImportFileReader<'s, R> {
 impl<R: BufRead, C: ImportLineParser> ImportFileReader<R, C> {
     /// Opens a CSV file and reads its header.
     pub fn open_csv(input: TextDecodingReader<R>, columns: &C) -> Result<Self, String> {
-        let mut reader = CsvReader::open(input, C::LIMIT).map_err(|error| error.to_string())?;
-        let (names, _) = read_header(&mut reader, columns)?;
-        Ok(Self::with(FormatReader::Csv {
-            reader,
-            header: columns
-                .of_header(&names)
-                .map_err(|why| foreign::without_hashes(&why))?,
-            names,
-            columns: columns.clone(),
-        }))
+        let (reader, names, _) = read_header(input, columns)?;
+        reader.input().decoded(&names.concat())?;
+        let texts = trimmed(&names);
+        let header = columns
+            .of_header(&texts)
+            .map_err(|why| foreign::without_hashes(&why))?;
+        let fields = header.fields.iter();
+        Ok(Self {
+            column_names: fields
+                .map(|(field, index)| (*field, texts[*index].clone()))
+                .collect(),
+            ..Self::with(FormatReader::Csv {
+                reader: Box::new(reader),
+                header,
+                names,
+                columns: columns.clone(),
+            })
+        })
     }
 
     /// Opens a JSON file. Detects whether it has one object on each line, an array of objects, or an object with such an
     /// array.
     pub fn open_json(mut input: TextDecodingReader<R>, columns: C) -> Result<Self, String> {
+        check_single_bytes(&mut input)?;
         let failed = |error: io::Error| error.to_string();
         let is_array_key = |key: &str| C::ARRAY_KEYS.contains(&key) && !columns.knows(key);
         let ahead = input.ahead_until(|ahead| JsonFileShape::of(ahead, is_array_key).is_some());
         let ahead = ahead.map_err(failed)?;
-        if let Some(JsonFileShape::Array { offset }) = JsonFileShape::of(ahead, is_array_key) {
-            let reader = JsonArrayReader::open(input, offset, C::LIMIT.bytes).map_err(failed)?;
-            return Ok(Self::with(FormatReader::Array { reader, columns }));
+        if let Some(JsonFileShape::Array {
+            offset,
+            is_in_object,
+        }) = JsonFileShape::of(ahead, is_array_key)
+        {
+            input.consume(offset + 1);
+            return Ok(Self::with(FormatReader::Array {
+                input,
+                is_in_object,
+                columns,
+            }));
         }
         if foreign::is_realm(ahead) {
             return Err(format!(
@@ -307,12 +359,7 @@ impl<R: BufRead, C: ImportLineParser> ImportFileReader<R, C> {
             }
             Some(_) => {}
         }
-        let line = 0;
-        Ok(Self::with(FormatReader::Jsonl {
-            input,
-            line,
-            columns,
-        }))
+        Ok(Self::with(FormatReader::Jsonl { input, columns }))
     }
 
     /// The fields that the columns of a CSV file are stored in, such as `expires` for `last_day`.
@@ -330,16 +377,13 @@ impl<R: BufRead, C: ImportLineParser> ImportFileReader<R, C> {
             .collect()
     }
 
-    /// Whether a line so far was read as Windows-1252, although nobody has named that encoding.
-    pub fn has_guessed_encoding(&self) -> bool {
-        matches!(&self.format, FormatReader::Csv { reader, .. } if reader.has_guessed_encoding())
-    }
-
     fn with(format: FormatReader<R, C>) -> Self {
         Self {
             format,
             ended: false,
             is_strict: false,
+            warnings: Vec::new(),
+            column_names: Vec::new(),
             others: None,
         }
     }
@@ -349,26 +393,67 @@ impl<R: BufRead, C: ImportLineParser> Iterator for ImportFileReader<R, C> {
     type Item = Result<ParsedImportLine<C::Line>, ImportReadError>;
 
     fn next(&mut self) -> Option<Self::Item> {
-        if self.ended {
-            return None;
+        while !self.ended {
+            let next = self.next_line();
+            self.ended = !matches!(next, Ok(Some(_)));
+            let Ok(Some(mut line)) = next else {
+                return next.transpose();
+            };
+            match self.review(&mut line) {
+                None => {}
+                Some(Verdict::Warn(message)) => self.warnings.push((line.number, message)),
+                Some(Verdict::Reject(why)) => {
+                    line.content = Err(InvalidImportLine::invalid("", why))
+                }
+                Some(Verdict::Skip(message)) => {
+                    self.warnings.push((line.number, message));
+                    continue;
+                }
+            }
+            return Some(Ok(line));
         }
-        let next = match &mut self.format {
+        None
+    }
+}
+
+impl<R: BufRead, C: ImportLineParser> ImportFileReader<R, C> {
+    fn next_line(&mut self) -> Result<Option<ParsedImportLine<C::Line>>, ImportReadError> {
+        match &mut self.format {
             FormatReader::Csv {
                 reader,
                 header,
                 names,
                 columns,
-            } => next_csv(reader, header, names, columns, self.is_strict),
-            FormatReader::Jsonl {
+            } => {
+                let Some(record) = next_row::<R, C>(reader, names, &mut self.warnings)? else {
+                    return Ok(None);
+                };
+                check_complete(&record, header.count, self.is_strict)?;
+                Ok(Some(ParsedImportLine {
+                    number: record.line,
+                    bytes: reader.input().position(),
+                    content: csv_line(record, reader.input(), names, header, columns),
+                }))
+            }
+            FormatReader::Jsonl { input, columns } => next_json(input, columns),
+            FormatReader::Array {
                 input,
-                line,
+                is_in_object,
                 columns,
-            } => next_json(input, line, columns),
-            FormatReader::Array { reader, columns } => next_element(reader, columns),
+            } => next_element(input, *is_in_object, columns),
             FormatReader::Entries(lines) => lines.next().transpose(),
-        };
-        self.ended = !matches!(next, Ok(Some(_)));
-        next.transpose()
+        }
+    }
+
+    fn review(&self, line: &mut ParsedImportLine<C::Line>) -> Option<Verdict> {
+        match &self.format {
+            FormatReader::Csv { columns, .. }
+            | FormatReader::Jsonl { columns, .. }
+            | FormatReader::Array { columns, .. } => {
+                columns.review(line.content.as_mut().ok()?, &self.column_names)
+            }
+            FormatReader::Entries(_) => None,
+        }
     }
 }
 
@@ -380,26 +465,37 @@ pub fn csv_columns(
     if foreign::Kind::of(&mut input)?.is_some() {
         return Ok(Vec::new());
     }
-    let mut reader = CsvReader::open(input, ACCOUNT_LINE).map_err(|error| error.to_string())?;
-    let (names, following) = read_header(&mut reader, columns)?;
+    let (mut reader, names, following) = read_header(input, columns)?;
+    reader.input().decoded(&names.concat())?;
     let first = following
         .or_else(|| reader.next_record().ok()??.fields.ok())
         .unwrap_or_default();
-    let text = |cell: Option<&Vec<u8>>| {
-        cell.map_or_else(String::new, |it| {
-            foreign::without_hashes(String::from_utf8_lossy(it).trim())
-        })
+    let mut values = trimmed(&first).into_iter();
+    let column = |name: String| {
+        let value = values.next().unwrap_or_default();
+        (
+            foreign::without_hashes(&name),
+            foreign::without_hashes(&value),
+        )
     };
-    Ok((0..names.len())
-        .map(|at| (text(names.get(at)), text(first.get(at))))
-        .collect())
+    Ok(trimmed(&names).into_iter().map(column).collect())
+}
+
+/// Rejects UTF-16 without a byte order mark, whose ASCII characters are valid UTF-8 with NULs.
+fn check_single_bytes(input: &mut TextDecodingReader<impl BufRead>) -> Result<(), String> {
+    let start = input.peek(2).map_err(|error| error.to_string())?;
+    if start.iter().take(2).any(|byte| *byte == 0) {
+        return Err(UNDECODABLE.to_owned());
+    }
+    Ok(())
 }
 
 fn read_entries<R: BufRead>(
-    input: TextDecodingReader<R>,
+    mut input: TextDecodingReader<R>,
     columns: ImportColumnRules<'_>,
     storage: Box<dyn ImportBlockStorage>,
 ) -> Result<LdifContent, String> {
+    check_single_bytes(&mut input)?;
     let mut reader = LdifReader::new(input);
     let mut entries = LdifImportConverter::new(columns, storage);
     let mut is_empty = true;
@@ -425,115 +521,110 @@ type CsvCells = Vec<Vec<u8>>;
 /// `version:v1.0` or `#TYPE` stand before it. If there is none, returns the first record with several names,
 /// and the record after it, which was read too.
 fn read_header<R: BufRead, C: ImportLineParser>(
-    reader: &mut CsvReader<R>,
+    mut input: TextDecodingReader<R>,
     columns: &C,
-) -> Result<(CsvCells, Option<CsvCells>), String> {
+) -> Result<(CsvReader<R>, CsvCells, Option<CsvCells>), String> {
+    check_single_bytes(&mut input)?;
+    let is_column = |name: &str| !name.is_empty() && columns.knows(name);
+    let mut reader =
+        CsvReader::open(input, C::LIMIT, is_column).map_err(|error| error.to_string())?;
     let mut unknown: Vec<CsvCells> = Vec::new();
-    let names = |cells: &[Vec<u8>]| {
-        let names = cells
+    let count = |cells: &CsvCells| {
+        cells
             .iter()
-            .map(|it| String::from_utf8_lossy(it).trim().to_owned());
-        names.filter(|it| !it.is_empty()).collect::<Vec<_>>()
+            .filter(|cell| !cell.trim_ascii().is_empty())
+            .count()
     };
     while unknown.len() <= TITLE_LINES_MAX {
-        let next = reader.next_record();
-        let Some(record) = next.map_err(|error| unreadable(error, C::LIMIT).to_string())? else {
+        let Some(record) = reader.next_record().map_err(|error| error.to_string())? else {
             break;
         };
         let cells = record
             .fields
             .map_err(|error| format!("line {}: {error}", record.line))?;
-        let of_line = names(&cells);
-        let known = of_line.iter().filter(|name| columns.knows(name)).count();
+        let names = trimmed(&cells);
+        let known = names.iter().filter(|name| is_column(name)).count();
         // A title or a value may be a word that also names a column, such as `Groups` or `active`.
-        let may_be_other = of_line.len() == 1
-            || known == 1 && unknown.iter().any(|it| names(it).len() >= of_line.len());
-        if known > 0 && !(may_be_other && columns.of_header(&cells).is_err()) {
-            return Ok((cells, None));
+        let may_be_other = count(&cells) == 1
+            || known == 1 && unknown.iter().any(|other| count(other) >= count(&cells));
+        if known > 0 && !(may_be_other && columns.of_header(&names).is_err()) {
+            return Ok((reader, cells, None));
         }
         unknown.push(cells);
     }
-    let at = unknown.iter().position(|it| names(it).len() > 1);
+    let at = unknown.iter().position(|cells| count(cells) > 1);
     let mut records = unknown.into_iter().skip(at.unwrap_or(0));
     let header = records
         .next()
         .ok_or("the file ends before its header line")?;
-    Ok((header, records.next()))
+    Ok((reader, header, records.next()))
 }
 
-fn unreadable(error: CsvReadError, limit: ImportLineLengthLimit) -> ImportReadError {
-    match error {
-        CsvReadError::OpenQuote { line, too_long } => ImportReadError::truncated(
-            line,
-            if too_long {
-                format!(
-                    "a quote is opened here and not closed within {}",
-                    limit.text
-                )
-            } else {
-                "a quote is opened here and never closed: is the file cut off?".to_owned()
-            },
-        ),
-        CsvReadError::Io { line, error } => ImportReadError::io(line, &error),
-    }
+fn trimmed(cells: &[Vec<u8>]) -> Vec<String> {
+    let texts = cells.iter().map(|cell| String::from_utf8_lossy(cell));
+    texts.map(|text| text.trim().to_owned()).collect()
 }
 
-fn next_csv<R: BufRead, C: ImportLineParser>(
+/// Returns the next CSV record that is neither empty, the header again, nor a total.
+fn next_row<R: BufRead, C: ImportLineParser>(
     reader: &mut CsvReader<R>,
-    header: &CsvHeader<C::Field>,
     names: &[Vec<u8>],
-    columns: &C,
-    is_strict: bool,
-) -> Result<Option<ParsedImportLine<C::Line>>, ImportReadError> {
-    let record = loop {
-        let next = reader.next_record();
-        match next.map_err(|error| unreadable(error, C::LIMIT))? {
-            // Spreadsheets write CSV records without any values for rows that are empty.
-            Some(record) if record.has_no_value() => {}
-            Some(record) if record.fields.as_deref() == Ok(names) => {}
-            Some(record) => break record,
-            None => return Ok(None),
+    warnings: &mut Vec<(u64, String)>,
+) -> Result<Option<CsvRecord>, ImportReadError> {
+    while let Some(record) = reader.next_record()? {
+        match &record.fields {
+            Ok(cells)
+                if cells == names || cells.iter().all(|cell| cell.trim_ascii().is_empty()) => {}
+            // The end of a code block that was copied from Markdown.
+            Ok(cells) if cells == &[b"```"] => {}
+            Ok(cells) if C::SKIPS_TOTALS && names.len() > 1 && is_total(cells) => {
+                warnings.push((
+                    record.line,
+                    "skipped, because it is a row of totals".to_owned(),
+                ));
+            }
+            Ok(_) | Err(_) => return Ok(Some(record)),
         }
+    }
+    Ok(None)
+}
+
+/// Whether a row has a label such as `Total`, and no other words.
+fn is_total(cells: &[Vec<u8>]) -> bool {
+    let texts = cells.iter().map(|cell| String::from_utf8_lossy(cell));
+    let mut labels = texts.filter(|text| text.contains(char::is_alphabetic));
+    let (Some(label), None) = (labels.next(), labels.next()) else {
+        return false;
     };
-    let number = record.line;
-    if let (Ok(fields), true) = (&record.fields, record.at_end)
-        && fields.len() < header.count
-    {
-        return Err(ImportReadError::truncated(
-            number,
-            format!(
-                "the file ends in the middle of this line, after {} of {} fields: is it cut off?",
-                fields.len(),
-                header.count
-            ),
-        ));
-    }
-    if let Ok(fields) = &record.fields
-        && is_strict
-        && fields.len() < header.count
-    {
-        let why = format!(
-            "this line has {} of {} fields: is it cut off?",
-            fields.len(),
-            header.count
-        );
-        return Err(ImportReadError::truncated(number, why));
-    }
-    if is_strict && record.at_end {
-        return Err(ImportReadError::truncated(
-            number,
-            "the file ends without a line break: is it cut off?",
-        ));
-    }
-    Ok(Some(ParsedImportLine {
-        number,
-        bytes: reader.bytes(),
-        content: csv_line(record, header, columns),
-    }))
+    let word = label.trim().split([' ', ':']).next().unwrap_or_default();
+    TOTALS.iter().any(|total| word.eq_ignore_ascii_case(total))
+}
+
+/// Fails if missing fields show that the file is cut off.
+fn check_complete(
+    record: &CsvRecord,
+    count: usize,
+    is_strict: bool,
+) -> Result<(), ImportReadError> {
+    let found = record.fields.as_ref().map_or(count, Vec::len);
+    let why = if found >= count {
+        return Ok(());
+    } else if record.at_end {
+        format!(
+            "the file ends in the middle of this line, after {found} of {count} fields: is it cut off?"
+        )
+    } else if is_strict {
+        format!("this line has {found} of {count} fields: is it cut off?")
+    } else {
+        return Ok(());
+    };
+    Err(ImportReadError::truncated(record.line, why))
 }
 
 fn csv_line<C: ImportLineParser>(
     record: CsvRecord,
+    input: &TextDecodingReader<impl BufRead>,
+    names: &[Vec<u8>],
     header: &CsvHeader<C::Field>,
     columns: &C,
 ) -> Result<C::Line, InvalidImportLine> {
@@ -574,7 +665,13 @@ fn csv_line<C: ImportLineParser>(
     }
     let mut line = C::Draft::default();
     for (field, index) in &header.fields {
-        let text = str::from_utf8(&fields[*index]).map_err(|_| bad(NOT_UTF8.to_owned()))?;
+        let mut text = input
+            .decoded(&fields[*index])
+            .map_err(|why| bad(why.to_owned()))?;
+        // After a header such as `login_name, password`, the space is no part of the password.
+        if names[*index].starts_with(b" ") {
+            text = text.trim_start_matches(' ');
+        }
         if !text.trim().is_empty() {
             columns
                 .put(&mut line, *field, C::values_in(*field, text))
@@ -586,14 +683,13 @@ fn csv_line<C: ImportLineParser>(
 
 fn next_json<R: BufRead, C: ImportLineParser>(
     input: &mut TextDecodingReader<R>,
-    line: &mut u64,
     columns: &C,
 ) -> Result<Option<ParsedImportLine<C::Line>>, ImportReadError> {
     let limit = C::LIMIT;
     loop {
-        *line += 1;
+        let line = input.line();
         let mut text = Vec::new();
-        let read = |error: io::Error| ImportReadError::io(*line, &error);
+        let read = |error: io::Error| ImportReadError::io(line, &error);
         let length = (&mut *input)
             .take(limit.bytes as u64 + 1)
             .read_until(b'\n', &mut text)
@@ -612,6 +708,10 @@ fn next_json<R: BufRead, C: ImportLineParser>(
             Err(InvalidImportLine::invalid("", limit.exceeded))
         } else if text.trim_ascii().is_empty() {
             continue;
+        } else if let Err(why) = input.decoded(&text)
+            && text.trim_ascii_end().ends_with(b"}")
+        {
+            Err(InvalidImportLine::invalid("", why))
         } else {
             match columns.of_json(&text) {
                 Ok(content) => content,
@@ -620,17 +720,17 @@ fn next_json<R: BufRead, C: ImportLineParser>(
                 }
                 Err(error) if error.is_eof() && !complete => {
                     return Err(ImportReadError::truncated(
-                        *line,
+                        line,
                         format!(
                             "the file ends in the middle of this line ({error}): is it cut off?"
                         ),
                     ));
                 }
-                Err(error) => Err(json::bad_line(&error, *line)),
+                Err(error) => Err(json::bad_line(&error, line)),
             }
         };
         return Ok(Some(ParsedImportLine {
-            number: *line,
+            number: line,
             bytes: input.position(),
             content,
         }));
@@ -638,37 +738,26 @@ fn next_json<R: BufRead, C: ImportLineParser>(
 }
 
 fn next_element<R: BufRead, C: ImportLineParser>(
-    reader: &mut JsonArrayReader<TextDecodingReader<R>>,
+    input: &mut TextDecodingReader<R>,
+    is_in_object: bool,
     columns: &C,
 ) -> Result<Option<ParsedImportLine<C::Line>>, ImportReadError> {
-    let element = reader.next_element().map_err(|error| match error {
-        JsonArrayReadError::CutOff { line } => ImportReadError::truncated(
-            line,
-            "the file ends before the array is closed: is it cut \
-                off?",
-        ),
-        JsonArrayReadError::MoreFollows { line } => ImportReadError::truncated(
-            line,
-            "another array or object begins \
-            here; only the first was read, so import the rest from a separate file",
-        ),
-        JsonArrayReadError::Io { line, error } => ImportReadError::io(line, &error),
-    })?;
-    Ok(element.map(|element| {
-        let number = element.line;
-        let content = match element.text.as_deref().map(|text| columns.of_json(text)) {
-            Some(Ok(content)) => content,
-            Some(Err(error)) => Err(json::bad_line(&error, number)),
-            None => Err(InvalidImportLine::invalid(
-                "",
-                format!("the object is longer than {}", C::LIMIT.text),
-            )),
-        };
-        ParsedImportLine {
-            number,
-            bytes: reader.input().position(),
-            content,
-        }
+    let bytes_max = C::LIMIT.bytes + SKIPPED_BYTES_MAX;
+    let Some((number, text)) = array_reader::next_element(input, is_in_object, bytes_max)? else {
+        return Ok(None);
+    };
+    let content = if text.len() > C::LIMIT.bytes {
+        Err(InvalidImportLine::invalid("", C::LIMIT.exceeded))
+    } else if let Err(why) = input.decoded(&text) {
+        Err(InvalidImportLine::invalid("", why))
+    } else {
+        let parsed = columns.of_json(&text);
+        parsed.unwrap_or_else(|error| Err(json::bad_line(&error, number)))
+    };
+    Ok(Some(ParsedImportLine {
+        number,
+        bytes: input.position(),
+        content,
     }))
 }
 

@@ -27,4 +27,6 @@ pub struct ReadOptions {
     pub inactive_statuses: Vec<String>,
     /// Template for rows without a username, such as `{given_name}.{family_name}`.
     pub username: Option<String>,
+    /// Whether rows are skipped if a value that their username is derived from is missing.
+    pub skip_without_username: bool,
 }

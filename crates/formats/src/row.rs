@@ -20,6 +20,7 @@ pub(crate) struct Conventions {
     calendar: Calendar,
     statuses: StatusWords,
     pub(crate) username: Option<Template>,
+    pub(crate) skips_without_username: bool,
 }
 
 /// An account whose fields are still being added.
@@ -69,6 +70,7 @@ impl Conventions {
             },
             statuses,
             username: username.map(Template::parse).transpose()?,
+            skips_without_username: options.skip_without_username,
         })
     }
 

@@ -1,16 +1,15 @@
-//! Decoder that converts a text file from UTF-8 or UTF-16 to UTF-8.
+//! Reads a text file as UTF-8: by its byte order mark, by a given encoding, or as it is.
 
 use std::io::{self, BufRead, Read};
 
-use crate::encoding::{CellDecoder, Encoding};
+use encoding_rs_io::{DecodeReaderBytes, DecodeReaderBytesBuilder};
 
-/// Maximum number of bytes of a text file that can be inspected before they are read.
-const AHEAD_BYTES_MAX: usize = 64 * 1024;
-/// Number of bytes at the beginning of a file that identify the file type.
-const SIGNATURE_BYTES: u64 = 3;
-/// Replacement for an invalid UTF-16 character. The replacement is not valid UTF-8 either, so the line is rejected
-/// instead of imported with a changed name.
-const NO_CHARACTER: u8 = 0xff;
+use crate::encoding::{Encoding, UNDECODABLE};
+
+/// Number of bytes that are read at once, and that are inspected to detect the format of a file.
+const CHUNK_BYTES: usize = 64 * 1024;
+/// Maximum size of a text that is read as a whole, such as a configuration or a key.
+const WHOLE_TEXT_BYTES_MAX: usize = 4 << 20;
 
 /// Reason why a file with the line ends of classic Mac OS is refused.
 pub(super) const CARRIAGE_RETURNS: &str =
@@ -27,155 +26,142 @@ const FOREIGN: [(&[u8], &str); 3] = [
     ),
 ];
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum TextEncoding {
-    Utf8,
-    Utf16Le,
-    Utf16Be,
-}
-
-/// Text file that is decoded while it is read. The beginning of the text can be inspected before it is read.
+/// Text file that is decoded while it is read. The text can be inspected before it is read.
 pub struct TextDecodingReader<R> {
-    input: R,
-    encoding: TextEncoding,
-    /// Converts the cells of a CSV file that may be in an older encoding. Their bytes pass this reader unchanged.
-    pub(super) cells: CellDecoder,
-    /// Bytes of the text file that were read but not decoded yet: an incomplete character at the end of the last read.
-    raw: Vec<u8>,
-    /// Decoded text of the text file. The caller has read the first `consumed` bytes.
-    decoded: Vec<u8>,
+    input: DecodeReaderBytes<R, Vec<u8>>,
+    has_encoding: bool,
+    /// Decoded text, of which the caller has read the first `consumed` bytes.
+    buffer: Vec<u8>,
     consumed: usize,
     bytes: u64,
+    line: u64,
 }
 
-impl<R: BufRead> TextDecodingReader<R> {
-    /// Detects the encoding of a text file and skips the byte order mark. If the file is not text, the error advises
-    /// the user what to do with it.
-    pub fn open(mut input: R) -> Result<Self, String> {
-        let mut raw = Vec::new();
-        // A pipe can deliver single bytes, so one call of `read` would not be enough for the file's signature.
-        let read = (&mut input).take(SIGNATURE_BYTES).read_to_end(&mut raw);
-        read.map_err(|error| format!("cannot be read: {error}"))?;
-        if let Some((_, what)) = FOREIGN.iter().find(|(begins, _)| raw.starts_with(begins)) {
-            return Err((*what).to_owned());
-        }
-        let (encoding, mark) = match raw.as_slice() {
-            [0xef, 0xbb, 0xbf, ..] => (TextEncoding::Utf8, 3),
-            [0xff, 0xfe, ..] => (TextEncoding::Utf16Le, 2),
-            [0xfe, 0xff, ..] => (TextEncoding::Utf16Be, 2),
-            // These patterns match UTF-16 without a byte order mark. Import files begin with an ASCII character, which
-            // has one zero byte in UTF-16.
-            [1..=255, 0, ..] => (TextEncoding::Utf16Le, 0),
-            [0, 1..=255, ..] => (TextEncoding::Utf16Be, 0),
-            _ => (TextEncoding::Utf8, 0),
-        };
-        let is_unicode = mark > 0 || encoding != TextEncoding::Utf8;
+impl<R: Read> TextDecodingReader<R> {
+    /// Opens a file in UTF-8, or one with a byte order mark.
+    pub fn open(input: R) -> Result<Self, String> {
+        Self::open_as(input, None)
+    }
+
+    /// Opens a file in the given encoding, unless it has a byte order mark. If the file is not
+    /// text, the error advises the user what to do with it.
+    pub fn open_as(input: R, encoding: Option<Encoding>) -> Result<Self, String> {
+        let input = DecodeReaderBytesBuilder::new()
+            .encoding(encoding.map(|Encoding(encoding)| encoding))
+            .bom_override(true)
+            .strip_bom(true)
+            .utf8_passthru(encoding.is_none())
+            .build(input);
         let mut text = Self {
             input,
-            cells: if is_unicode {
-                CellDecoder::UNICODE
-            } else {
-                CellDecoder::Undecided
-            },
-            encoding,
-            raw: raw.split_off(mark),
-            decoded: Vec::new(),
+            has_encoding: encoding.is_some(),
+            buffer: Vec::new(),
             consumed: 0,
-            bytes: mark as u64,
+            bytes: 0,
+            line: 1,
         };
-        text.decode(false);
-        Ok(text)
-    }
-
-    /// Whether the first bytes of the file show that it is Unicode.
-    pub fn is_unicode(&self) -> bool {
-        self.cells == CellDecoder::UNICODE
-    }
-
-    /// Sets the encoding of a CSV file, unless its first bytes show that it is Unicode.
-    #[must_use]
-    pub fn with_encoding(mut self, encoding: Option<Encoding>) -> Self {
-        if let (Some(encoding), CellDecoder::Undecided) = (encoding, self.cells) {
-            self.cells = CellDecoder::Known(encoding);
+        let start = text
+            .peek(3)
+            .map_err(|error| format!("cannot be read: {error}"))?;
+        match FOREIGN.iter().find(|(magic, _)| start.starts_with(magic)) {
+            Some((_, advice)) => Err((*advice).to_owned()),
+            None => Ok(text),
         }
-        self
     }
 
-    /// Number of bytes of the text file that the caller has read, in the encoding of the file.
+    /// Number of bytes that the caller has read, in UTF-8.
     pub fn position(&self) -> u64 {
         self.bytes
     }
 
-    /// Returns the next part of the text file without consuming it. Decodes more of the file until `is_enough` returns
-    /// true for the text, at most 64 KiB.
+    /// Number of the line in which the caller is, from 1.
+    pub(super) fn line(&self) -> u64 {
+        self.line
+    }
+
+    /// Checks that a part of the text was decoded. With an encoding, U+FFFD replaces what was not.
+    pub(super) fn decoded<'t>(&self, text: &'t [u8]) -> Result<&'t str, &'static str> {
+        match str::from_utf8(text) {
+            Ok(text) if !(self.has_encoding && text.contains('\u{fffd}')) => Ok(text),
+            Ok(_) | Err(_) => Err(UNDECODABLE),
+        }
+    }
+
+    /// Returns the next text without consuming it: at least `bytes`, unless the file ends before.
+    pub(super) fn peek(&mut self, bytes: usize) -> io::Result<&[u8]> {
+        while self.ahead().len() < bytes && self.read_more()? {}
+        Ok(self.ahead())
+    }
+
+    /// Returns the next text without consuming it. Reads on until `is_enough` accepts the text, or
+    /// that has 64 KiB.
     pub fn ahead_until(&mut self, is_enough: impl Fn(&[u8]) -> bool) -> io::Result<&[u8]> {
-        while !is_enough(self.ahead()) && self.ahead().len() < AHEAD_BYTES_MAX && self.read_on()? {}
+        while !is_enough(self.ahead()) && self.ahead().len() < CHUNK_BYTES && self.read_more()? {}
         Ok(self.ahead())
     }
 
     fn ahead(&self) -> &[u8] {
-        &self.decoded[self.consumed..]
+        &self.buffer[self.consumed..]
     }
 
-    /// Decodes more of the text file, at least one character. Returns false at the end of the file.
-    fn read_on(&mut self) -> io::Result<bool> {
-        let before = self.decoded.len();
-        while self.decoded.len() == before {
-            let length = match self.input.fill_buf() {
-                Ok(piece) => {
-                    self.raw.extend_from_slice(piece);
-                    piece.len()
-                }
-                Err(error) if error.kind() == io::ErrorKind::Interrupted => continue,
-                Err(error) => return Err(error),
-            };
-            self.input.consume(length);
-            self.decode(length == 0);
-            if length == 0 {
-                break;
+    /// Returns false at the end of the file.
+    fn read_more(&mut self) -> io::Result<bool> {
+        self.buffer.drain(..std::mem::take(&mut self.consumed));
+        let mut chunk = [0; CHUNK_BYTES];
+        let length = loop {
+            match self.input.read(&mut chunk) {
+                Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
+                read => break read?,
             }
-        }
-        Ok(self.decoded.len() > before)
-    }
-
-    fn decode(&mut self, at_end: bool) {
-        let unit = match self.encoding {
-            TextEncoding::Utf8 => return self.decoded.append(&mut self.raw),
-            TextEncoding::Utf16Le => u16::from_le_bytes,
-            TextEncoding::Utf16Be => u16::from_be_bytes,
         };
-        let (pairs, _) = self.raw.as_chunks::<2>();
-        let mut units: Vec<_> = pairs.iter().map(|pair| unit(*pair)).collect();
-        if !at_end {
-            // The last UTF-16 unit is the first half of a surrogate pair, whose second half follows in the next read.
-            units.pop_if(|last| (0xd800..0xdc00).contains(last));
-        }
-        self.raw.drain(..units.len() * 2);
-        for character in char::decode_utf16(units) {
-            match character {
-                Ok(character) => {
-                    let mut bytes = [0; 4];
-                    let character = character.encode_utf8(&mut bytes);
-                    self.decoded.extend_from_slice(character.as_bytes());
-                }
-                Err(_) => self.decoded.push(NO_CHARACTER),
-            }
-        }
-        if at_end && !self.raw.is_empty() {
-            self.raw.clear();
-            self.decoded.push(NO_CHARACTER);
-        }
+        self.buffer.extend_from_slice(&chunk[..length]);
+        Ok(length > 0)
     }
 }
 
-/// Maximum size of a text that is read as a whole, such as a configuration or a key.
-const WHOLE_TEXT_BYTES_MAX: usize = 4 << 20;
+impl<R: Read> BufRead for TextDecodingReader<R> {
+    fn fill_buf(&mut self) -> io::Result<&[u8]> {
+        self.peek(1)
+    }
 
-/// Reads a short text in UTF-8 or UTF-16, as Notepad and PowerShell write it, without its byte order mark.
+    fn consume(&mut self, length: usize) {
+        let breaks = self.ahead()[..length].iter().filter(|byte| **byte == b'\n');
+        self.line += breaks.count() as u64;
+        self.bytes += length as u64;
+        self.consumed += length;
+    }
+}
+
+impl<R: Read> Read for TextDecodingReader<R> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        let length = self.fill_buf()?.read(buffer)?;
+        self.consume(length);
+        Ok(length)
+    }
+}
+
+/// Reads a short text in UTF-8, or with a byte order mark as Notepad and PowerShell write it.
 pub fn read_text(input: impl Read) -> io::Result<String> {
-    let text = TextDecodingReader::open(io::BufReader::new(input)).map_err(io::Error::other)?;
+    let text = TextDecodingReader::open(input).map_err(io::Error::other)?;
+    let bytes = read_short(text)?;
+    let invalid = |offset: usize| {
+        let line = bytes[..offset].split(|byte| *byte == b'\n').count();
+        let why = format!("line {line} is not valid UTF-8; save the file as UTF-8");
+        io::Error::new(io::ErrorKind::InvalidData, why)
+    };
+    let text = str::from_utf8(&bytes).map_err(|error| invalid(error.valid_up_to()))?;
+    // UTF-16 without a byte order mark would otherwise become a wrong password.
+    match text.find('\0') {
+        Some(offset) => Err(invalid(offset)),
+        None => Ok(text.to_owned()),
+    }
+}
+
+/// Reads a file that people write by hand, and that is therefore short.
+pub(super) fn read_short(input: impl Read) -> io::Result<Vec<u8>> {
     let mut bytes = Vec::new();
-    text.take(WHOLE_TEXT_BYTES_MAX as u64 + 1)
+    input
+        .take(WHOLE_TEXT_BYTES_MAX as u64 + 1)
         .read_to_end(&mut bytes)?;
     if bytes.len() > WHOLE_TEXT_BYTES_MAX {
         let why = format!(
@@ -184,136 +170,48 @@ pub fn read_text(input: impl Read) -> io::Result<String> {
         );
         return Err(io::Error::new(io::ErrorKind::InvalidData, why));
     }
-    String::from_utf8(bytes).map_err(|error| {
-        let before = &error.as_bytes()[..error.utf8_error().valid_up_to()];
-        let line = before.split(|byte| *byte == b'\n').count();
-        let why = format!("line {line} is not valid UTF-8; save the file as UTF-8");
-        io::Error::new(io::ErrorKind::InvalidData, why)
-    })
-}
-
-impl<R: BufRead> BufRead for TextDecodingReader<R> {
-    fn fill_buf(&mut self) -> io::Result<&[u8]> {
-        if self.ahead().is_empty() {
-            self.decoded.clear();
-            self.consumed = 0;
-            self.read_on()?;
-        }
-        Ok(self.ahead())
-    }
-
-    fn consume(&mut self, length: usize) {
-        let read = &self.ahead()[..length];
-        self.bytes += match self.encoding {
-            TextEncoding::Utf8 => length as u64,
-            TextEncoding::Utf16Le | TextEncoding::Utf16Be => {
-                read.iter().copied().map(bytes_in_utf16).sum()
-            }
-        };
-        self.consumed += length;
-    }
-}
-
-impl<R: BufRead> Read for TextDecodingReader<R> {
-    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        let length = self.fill_buf()?.read(buffer)?;
-        self.consume(length);
-        Ok(length)
-    }
-}
-
-/// Number of bytes of a character in UTF-16, given the first byte of the character's UTF-8 form. Returns 0 for
-/// continuation bytes.
-fn bytes_in_utf16(byte: u8) -> u64 {
-    match byte {
-        0x80..=0xbf => 0,
-        0xf0..=0xf4 => 4,
-        _ => 2,
-    }
-}
-
-/// Reads one byte of a file. `None` at the end of the file.
-pub(super) fn next_byte(input: &mut impl BufRead) -> io::Result<Option<u8>> {
-    let byte = loop {
-        match input.fill_buf() {
-            Ok(buffer) => break buffer.first().copied(),
-            Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
-            Err(error) => return Err(error),
-        }
-    };
-    if byte.is_some() {
-        input.consume(1);
-    }
-    Ok(byte)
+    Ok(bytes)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    /// Encodes a text as UTF-16 without a byte order mark. `little` selects little-endian.
-    fn utf16(text: &str, little: bool) -> Vec<u8> {
-        let units = text.encode_utf16();
-        units
-            .flat_map(|unit| {
-                if little {
-                    unit.to_le_bytes()
-                } else {
-                    unit.to_be_bytes()
-                }
-            })
-            .collect()
+    fn read(file: &[u8], encoding: Option<&str>) -> Result<String, String> {
+        let encoding = encoding.map(|name| name.parse().expect("an encoding"));
+        let mut text = TextDecodingReader::open_as(file, encoding)?;
+        let bytes = read_short(&mut text).expect("read");
+        Ok(text.decoded(&bytes)?.to_owned())
     }
 
     #[test]
-    fn text_is_decoded_in_every_encoding_and_buffer_size() {
-        const TEXT: &str = "login_name,real_name\r\nzoe.u,Zo\u{eb} \u{20ac}\u{1f600}\r\n";
-        for (name, file) in [
-            ("plain", TEXT.as_bytes().to_vec()),
-            ("marked", format!("\u{feff}{TEXT}").into_bytes()),
-            ("little", utf16(&format!("\u{feff}{TEXT}"), true)),
-            ("big", utf16(&format!("\u{feff}{TEXT}"), false)),
-            ("little, not marked", utf16(TEXT, true)),
-            ("big, not marked", utf16(TEXT, false)),
+    fn text_is_decoded_by_its_byte_order_mark_or_the_given_encoding() {
+        for (file, encoding) in [
+            ("Jiří".as_bytes(), None),
+            ("\u{feff}Jiří".as_bytes(), None),
+            ("\u{feff}Jiří".as_bytes(), Some("windows-1252")),
+            (b"\xff\xfeJ\0i\0\x59\x01\xed\0", None),
+            (b"\xfe\xff\0J\0i\x01\x59\0\xed", Some("windows-1252")),
+            (b"J\0i\0\x59\x01\xed\0", Some("utf-16le")),
+            (b"Ji\xf8\xed", Some("windows-1250")),
         ] {
-            for piece in [1, 2, 3, 5, 1000] {
-                let input = io::BufReader::with_capacity(piece, file.as_slice());
-                let mut text = TextDecodingReader::open(input).expect(name);
-                let ahead = text.ahead_until(|ahead| ahead.contains(&b'\n'));
-                assert!(
-                    ahead
-                        .expect("read")
-                        .starts_with(b"login_name,real_name\r\n")
-                );
-                let mut read = String::new();
-                text.read_to_string(&mut read).expect("UTF-8");
-                assert_eq!(read, TEXT, "{name}, pieces of {piece}");
-                assert_eq!(text.position(), file.len() as u64, "{name}");
-            }
+            assert_eq!(read(file, encoding).as_deref(), Ok("Jiří"), "{file:?}");
         }
     }
 
     #[test]
-    fn incomplete_utf16_character_becomes_invalid_utf8() {
-        let half = [utf16("a", true), vec![0x00, 0xd8], utf16("b", true)].concat();
-        let cut_off = [utf16("ab", true), vec![b'c']].concat();
-        for (file, expected) in [(half, &b"a\xffb"[..]), (cut_off, b"ab\xff")] {
-            let mut text = TextDecodingReader::open(file.as_slice()).expect("text");
-            let mut read = Vec::new();
-            text.read_to_end(&mut read).expect("read");
-            assert_eq!(read, expected);
-        }
-    }
-
-    #[test]
-    fn files_that_are_not_text_are_refused_with_advice() {
-        for (begins, part) in [
-            (&b"PK\x03\x04..."[..], "save the sheet as CSV"),
-            (b"\xd0\xcf\x11\xe0", "save the sheet as CSV"),
-            (b"\x1f\x8b\x08", "gunzip"),
+    fn other_files_are_rejected_with_advice() {
+        for (file, encoding, advice) in [
+            (&b"Ji\xf8\xed"[..], None, "--encoding"),
+            (b"\xef\xbb\xbfJi\xf8\xed", None, "--encoding"),
+            (b"Ji\xf8\xed", Some("utf-8"), "--encoding"),
+            (b"PK\x03\x04...", None, "save the sheet as CSV"),
+            (b"\xd0\xcf\x11\xe0", None, "save the sheet as CSV"),
+            (b"\x1f\x8b\x08", None, "gunzip"),
         ] {
-            let error = TextDecodingReader::open(begins).err().expect("refused");
-            assert!(error.contains(part), "{error}");
+            let error = read(file, encoding).expect_err("rejected");
+            assert!(error.contains(advice), "{error}");
         }
+        assert!(read_text(&b"p\0w\0"[..]).is_err());
     }
 }

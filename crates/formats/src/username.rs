@@ -68,26 +68,32 @@ impl Template {
         })
     }
 
-    /// Returns the username of a row, or why it has none.
-    pub(crate) fn render(&self, account: &ParsedAccount) -> Result<String, String> {
+    /// Name of the first attribute that the template needs, and that a row does not have.
+    pub(crate) fn missing(&self, account: &ParsedAccount) -> Option<&'static str> {
+        self.0.iter().find_map(|part| match part {
+            Part::Text(_) => None,
+            Part::Value { source, .. } => {
+                source.value(account).is_none().then(|| source.attribute())
+            }
+        })
+    }
+
+    /// Returns the username of a row, or `None` if a value is [missing](Self::missing).
+    pub(crate) fn render(&self, account: &ParsedAccount) -> Result<Option<String>, String> {
         let mut name = String::new();
         for part in &self.0 {
             match part {
                 Part::Text(text) => name.push_str(text),
                 Part::Value { source, chars_max } => {
-                    let value = source.value(account).filter(|value| !value.is_empty());
-                    let value = value.ok_or_else(|| {
-                        format!(
-                            "cannot derive a username: the row has no valid {}",
-                            source.attribute()
-                        )
-                    })?;
+                    let Some(value) = source.value(account) else {
+                        return Ok(None);
+                    };
                     name.extend(value.chars().take(*chars_max));
                 }
             }
         }
         match LoginName::parse(&name) {
-            Ok(name) => Ok(name.as_str().to_owned()),
+            Ok(name) => Ok(Some(name.as_str().to_owned())),
             Err(why) => Err(format!("the derived username `{name}` is invalid: {why}")),
         }
     }
@@ -124,11 +130,12 @@ impl Source {
 
     fn value(self, account: &ParsedAccount) -> Option<String> {
         let value = account.value(self.attribute())?;
-        Some(match self {
+        let value = match self {
             Self::Email | Self::EmployeeNumber => value.to_owned(),
             Self::EmailLocal => value.rsplit_once('@')?.0.to_owned(),
             Self::GivenName | Self::FamilyName => simplified(value),
-        })
+        };
+        (!value.is_empty()).then_some(value)
     }
 }
 

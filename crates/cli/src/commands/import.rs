@@ -65,8 +65,7 @@ Examples:
 A CSV file begins with a header that names the columns: login_name, real_name and, optionally, password and attributes
 such as mail, in any order. Put multiple values of an attribute on separate lines within one quoted field. Commas,
 semicolons or tabs separate the columns. A JSON file has one object per line, or an array of objects, with login_name,
-real_name, password and attributes. Files are UTF-8 or UTF-16. CSV may also be Windows-1252, or the encoding specified
-with --encoding.
+real_name, password and attributes. A file needs --encoding unless it is UTF-8 or has a byte order mark.
 
 Special columns:
   real_name                 full name; defaults to the given and family name, or the username
@@ -307,14 +306,10 @@ fn send_lines(
     sender: &mpsc::Sender<Result<ParsedImportLine, ImportReadError>>,
     out: CliOutputWriter,
 ) {
-    let mut has_told = false;
-    while let Some(line) = lines.next() {
-        if !has_told && lines.has_guessed_encoding() {
-            out.note(source::GUESSED_ENCODING);
-            has_told = true;
-        }
+    for line in lines.by_ref() {
         if sender.blocking_send(line).is_err() {
             break;
         }
     }
+    source::show_warnings(&lines.warnings, out);
 }

@@ -26,6 +26,14 @@ use crate::shared::{
 
 /// Reads a file. The files that it names are relative to it.
 pub(crate) fn read(path: &Path) -> CommandResult<Document> {
+    let extension = path.extension().unwrap_or_default().to_ascii_lowercase();
+    if extension == "yaml" || extension == "yml" {
+        let why = format!(
+            "`{}` is YAML, but only TOML and JSON are read",
+            path.display()
+        );
+        return Err(CommandFailure::input(why).hint("convert it to JSON, as with `yq -o json`"));
+    }
     let (name, text) = if path.as_os_str() == "-" {
         ("standard input".to_owned(), read_text(io::stdin()))
     } else {

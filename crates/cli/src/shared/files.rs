@@ -1,6 +1,12 @@
 //! The files and documents that a spec names, from the disk and the network of this machine.
 
-use std::{env, fs::File, io, path::Path, sync::Arc};
+use std::{
+    env,
+    fs::File,
+    io::{self, BufRead as _, BufReader},
+    path::Path,
+    sync::Arc,
+};
 
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
@@ -13,12 +19,20 @@ use quorid_runtime::{http_client::Client, seams::TcpNetwork};
 use tokio_rustls::rustls::{ClientConfig, RootCertStore};
 
 const FILE_HINT: &str = "--document-file FILE, with a copy of the document";
+/// First bytes of a certificate as Windows exports it by default. No text begins with them.
+const DER_SEQUENCE: &[u8] = b"\x30\x82";
+const NOT_PEM: &str = "it is a binary (DER) certificate, but PEM is needed; export it as \"Base-64 \
+    encoded X.509\", or convert it with `openssl x509 -inform der -in FILE -out ca.pem`";
 
 pub(crate) struct LocalFiles;
 
 impl Files for LocalFiles {
     fn read(&self, path: &Path) -> io::Result<String> {
-        File::open(path).and_then(read_text)
+        let mut file = BufReader::new(File::open(path)?);
+        if file.fill_buf()?.starts_with(DER_SEQUENCE) {
+            return Err(io::Error::new(io::ErrorKind::InvalidData, NOT_PEM));
+        }
+        read_text(file)
     }
 
     fn fetch<'a>(&'a self, url: &'a str) -> BoxFuture<'a, Result<Vec<u8>>> {

@@ -23,8 +23,8 @@ fn rules(maps: &[&str]) -> ImportColumnRules<'static> {
     rules.expect("valid options").ignoring_others(true)
 }
 
-fn cells(header: &str) -> Vec<Vec<u8>> {
-    header.split(',').map(Vec::from).collect()
+fn cells(header: &str) -> Vec<String> {
+    header.split(',').map(str::to_owned).collect()
 }
 
 fn spellings(name: &str) -> [String; 3] {

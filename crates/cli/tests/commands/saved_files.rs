@@ -149,7 +149,7 @@ async fn an_endless_file_is_refused_as_a_password_configuration_or_certificate()
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn csv_of_excel_is_read_as_windows_1252_with_a_note_or_in_a_named_encoding() {
+async fn a_file_in_a_legacy_code_page_needs_its_encoding() {
     let directory = CliTestCluster::start().await;
     let import = |command: &[&str], content: &[u8]| {
         let file = directory.file("saved.csv");
@@ -161,28 +161,81 @@ async fn csv_of_excel_is_read_as_windows_1252_with_a_note_or_in_a_named_encoding
         )
     };
 
-    let (code, notes) = import(
-        &["import"],
-        b"login_name;real_name\r\nben;Ben\r\njoerg;J\xf6rg Wei\xdf\r\n",
-    );
-    assert!(code == Some(0) && notes.contains("Windows-1252"), "{notes}");
-    assert_eq!(directory.lookup("joerg")["real_name"], "Jörg Weiß");
+    let czech = b"login_name;real_name\r\njiri;Ji\xf8\xed \xc8ern\xfd\r\n";
+    let (code, notes) = import(&["import"], czech);
+    assert!(code == Some(7) && notes.contains("--encoding"), "{notes}");
+    let (code, notes) = import(&["import", "--encoding", "windows-1250"], czech);
+    assert_eq!(code, Some(0), "{notes}");
+    assert_eq!(directory.lookup("jiri")["real_name"], "Jiří Černý");
 
-    let (code, notes) = import(
-        &["group", "import"],
-        b"group_name;description\r\nsales;B\xfcro\r\n",
-    );
-    assert!(code == Some(0) && notes.contains("Windows-1252"), "{notes}");
+    let groups = b"group_name;description\r\nsales;B\xfcro\r\n";
+    let (code, notes) = import(&["group", "import", "--encoding", "windows-1252"], groups);
+    assert_eq!(code, Some(0), "{notes}");
     assert!(
         directory
             .succeed(&["group", "show", "sales"])
             .contains("Büro")
     );
+}
 
-    let cyrillic = b"login_name;real_name\r\nivan;\xc8\xe2\xe0\xed\r\n";
-    let (code, notes) = import(&["import"], cyrillic);
-    assert!(code == Some(7) && notes.contains("--encoding"), "{notes}");
-    let (code, notes) = import(&["import", "--encoding", "windows-1251"], cyrillic);
-    assert!(code == Some(0) && !notes.contains("1252"), "{notes}");
-    assert_eq!(directory.lookup("ivan")["real_name"], "Иван");
+#[tokio::test(flavor = "multi_thread")]
+async fn skipped_rows_do_not_keep_a_sync_from_disabling_missing_users() {
+    let directory = CliTestCluster::start().await;
+    let sync = |rows: &str, options: &[&str]| {
+        let text = format!("Employee ID,First Name,Email - Work\n1,Ana,ana@example.org\n{rows}");
+        let options = [&["--sync", "hr", "--preset", "workday"], options].concat();
+        let (exit, _, stderr) = directory.import_text("hr.csv", &text, &options);
+        (exit, stderr)
+    };
+    let is_disabled = || {
+        directory.lookup("ben@example.org")["attributes"]
+            .get("disabled")
+            .is_some()
+    };
+    let (exit, stderr) = sync("2,Ben,ben@example.org", &[]);
+    assert!(exit == 0 && !is_disabled(), "{stderr}");
+
+    let (exit, stderr) = sync("3,Cy,\n", &[]);
+    assert!(
+        exit == 2 && stderr.contains("`Email - Work` is empty"),
+        "{stderr}"
+    );
+
+    let (exit, stderr) = sync("3,Cy,\nTotal,2,\n", &["--skip-without-username"]);
+    assert!(exit == 0 && is_disabled(), "{stderr}");
+    assert!(
+        stderr.contains("line 3: skipped") && stderr.contains("line 4: skipped"),
+        "{stderr}"
+    );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn yaml_documents_and_der_certificates_are_rejected_with_the_needed_format() {
+    let directory = CliTestCluster::start().await;
+    let source = [
+        "source",
+        "add",
+        "corp",
+        "ldaps://127.0.0.1:1",
+        "--skip-test",
+        "--ldap-ca",
+    ];
+    for (command, name, content, part) in [
+        (
+            &["apply"][..],
+            "site.yaml",
+            &b"group:\n- name: a\n"[..],
+            "only TOML and JSON",
+        ),
+        (&source, "corp.cer", b"\x30\x82\x01\x7f\x30\x82", "PEM"),
+    ] {
+        let file = directory.file(name);
+        std::fs::write(&file, content).expect("written");
+        let output = directory.run(&[command, &[&file.to_string_lossy()]].concat());
+        let stderr = String::from_utf8_lossy(&output.stderr);
+        assert!(
+            !output.status.success() && stderr.contains(part),
+            "{stderr}"
+        );
+    }
 }

@@ -5,7 +5,9 @@ use std::io::{self, BufRead, Read as _};
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 
 use super::{HAS, LACKS, LdifEntry};
-use crate::{ldap::LOCKED_FOR_GOOD, may_limit_logins, text::CARRIAGE_RETURNS};
+use crate::{
+    encoding::UNDECODABLE, ldap::LOCKED_FOR_GOOD, may_limit_logins, text::CARRIAGE_RETURNS,
+};
 
 /// Maximum length in bytes of an LDIF line with its continuation lines. The limit is high because entries may contain
 /// pictures.
@@ -298,6 +300,7 @@ impl PartialLdifRecord {
 
 /// Parses an LDIF line to the name and value of an attribute.
 fn attribute(line: &[u8]) -> Result<(String, Vec<u8>), String> {
+    str::from_utf8(line).map_err(|_| UNDECODABLE)?;
     let colon = line.iter().position(|byte| *byte == b':');
     let (name, rest) = colon
         .and_then(|at| line.split_at_checked(at))

@@ -320,3 +320,25 @@ fn invalid_options_are_named() {
         assert!(why.contains(part), "{why}");
     }
 }
+
+#[test]
+fn row_without_an_email_address_names_the_column_or_is_skipped() {
+    let text = "Employee ID,First Name,Email - Work\n1,Ben,ben@example.org\n2,Cy,\n,Di,\n";
+    let mut options = preset(Preset::Workday);
+    let mut lines = open(text, &options).unwrap();
+    let rows: Vec<_> = lines.by_ref().map(|line| line.unwrap().content).collect();
+    // The employee number can still find an existing user.
+    assert_eq!(
+        rows[1].as_ref().unwrap().value("employee_number"),
+        Some("2")
+    );
+    for message in [&lines.warnings[0].1, &rows[2].as_ref().unwrap_err().message] {
+        assert!(message.contains("`Email - Work` is empty"), "{message}");
+        assert!(message.contains("--skip-without-username"), "{message}");
+    }
+
+    options.skip_without_username = true;
+    let mut lines = open(text, &options).unwrap();
+    assert_eq!(lines.by_ref().count(), 1);
+    assert_eq!(lines.warnings.len(), 2);
+}

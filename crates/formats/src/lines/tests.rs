@@ -92,7 +92,7 @@ fn byte_order_mark_is_skipped_with_any_buffer_size() {
                 ],
                 "pieces of {piece}"
             );
-            assert_eq!(lines[1].bytes, text.len() as u64);
+            assert_eq!(lines[1].bytes, (text.len() - "\u{feff}".len()) as u64);
         }
     }
 }
@@ -299,7 +299,7 @@ fn invalid_json_lines_are_reported_and_skipped() {
 #[test]
 fn json_array_may_have_objects_on_several_lines() {
     let text = "\n[\n{\"login_name\":\"ana\",\n \"real_name\":\"Ana\"},\n\
-                {\"login_name\":\"bo\",\n\"x\" 1},{\"login_name\":\"cy\",\"floor\":1,\"room\":2},\n\
+                {\"login_name\":\"bo\",\n\"x\":1},{\"login_name\":\"cy\",\"floor\":1,\"room\":2},\n\
                 {\"login_name\":\"eve\",\"real_name\":\"Eve\"}";
     let lines = read(AccountFileFormat::Jsonl, format!("{text}]\n").as_bytes());
     let lines: Vec<_> = lines.into_iter().map(Result::unwrap).collect();
@@ -307,18 +307,121 @@ fn json_array_may_have_objects_on_several_lines() {
     assert_eq!(numbers, [3, 5, 6, 7]);
     assert_eq!(lines[0].content, Ok(account("ana", "Ana", None)));
     assert_eq!(lines[3].content, Ok(account("eve", "Eve", None)));
-    assert_eq!(lines[3].bytes, text.len() as u64 + 1);
+    assert_eq!(lines[3].bytes, text.len() as u64);
     let message = |line: &ParsedImportLine| line.content.as_ref().unwrap_err().message.clone();
-    assert!(
-        message(&lines[1]).ends_with("at line 6 column 5"),
-        "{}",
-        message(&lines[1])
-    );
     assert!(message(&lines[2]).contains("keys not recognized: `floor`, `room`"));
 
     let lines = read(AccountFileFormat::Jsonl, text.as_bytes());
-    let error = lines[3].as_ref().unwrap_err();
+    let error = lines[4].as_ref().unwrap_err();
     assert_eq!((error.line, error.is_truncated), (7, true));
+}
+
+#[test]
+fn json_array_ends_at_the_first_fault_in_its_syntax() {
+    const ANA: &str = r#"{"login_name":"ana","title":"],\"}"}"#;
+    for (before, after, expected) in [
+        ("[", "]", None),
+        (r#"{"count":1,"users": ["#, r#"],"next":{"a":[]}}"#, None),
+        ("[", ",\n{\"a\":1,\n\"x\" 1}]", Some("at line 3 column 5")),
+        ("[", ",\n{\"a\":", Some("line 2: the file ends")),
+        (r#"{"users":["#, "],", Some("cut off")),
+        ("[", "]\n[]", Some("line 2: another array")),
+    ] {
+        let text = format!("{before}{ANA}{after}");
+        let lines = read(AccountFileFormat::Jsonl, text.as_bytes());
+        assert!(lines[0].as_ref().unwrap().content.is_ok(), "{text}");
+        let error = lines
+            .get(1)
+            .map(|line| line.as_ref().unwrap_err().to_string());
+        match (error, expected) {
+            (Some(error), Some(part)) => assert!(error.contains(part), "{error}"),
+            (error, expected) => assert_eq!(error.as_deref(), expected),
+        }
+    }
+}
+
+#[test]
+fn size_of_an_array_element_is_limited() {
+    let long = format!(
+        "[{{\"title\":\"{}\"}},{{\"login_name\":\"ana\"}},{{\"title\":\"",
+        "x".repeat(70_000)
+    );
+    let input =
+        TextDecodingReader::open(io::BufReader::new(long.as_bytes().chain(io::repeat(b'x'))));
+    let mut lines = AccountImportFileReader::open_json(input.unwrap(), columns(&[])).unwrap();
+    let mut next = || lines.next().unwrap();
+    assert!(
+        next()
+            .unwrap()
+            .content
+            .unwrap_err()
+            .message
+            .contains("65,536")
+    );
+    assert_eq!(next().unwrap().content.unwrap().login_name, "ana");
+    assert!(next().unwrap_err().message.contains("does not end"));
+}
+
+#[test]
+fn text_that_does_not_decode_is_rejected_in_every_format() {
+    use AccountFileFormat::{Csv, Jsonl, Ldif};
+    for (format, file) in [
+        (Csv, &b"login_name,real_name\njiri,Ji\xf8\xed\n"[..]),
+        (Csv, b"users:\n  jiri:\n    displayname: Ji\xf8\xed\n"),
+        (
+            Jsonl,
+            b"{\"login_name\":\"jiri\",\"real_name\":\"Ji\xf8\xed\"}\n",
+        ),
+        (
+            Jsonl,
+            b"[{\"login_name\":\"jiri\",\"real_name\":\"Ji\xf8\xed\"}]",
+        ),
+        (Ldif, b"dn: uid=jiri\nuid: jiri\ncn: Ji\xf8\xed\n"),
+    ] {
+        let name = |encoding| {
+            let input = TextDecodingReader::open_as(file, encoding)?;
+            let mut lines = AccountImportFileReader::open(input, format, columns(&[]))?;
+            let account = lines.next().unwrap().unwrap().content;
+            account
+                .map(|account| account.real_name.unwrap())
+                .map_err(|bad| bad.message)
+        };
+        assert!(name(None).unwrap_err().contains("--encoding"), "{file:?}");
+        assert_eq!(name("windows-1250".parse().ok()).as_deref(), Ok("Jiří"));
+    }
+    for header in [&b"login_name,K\xfcndigung\n"[..], b"i\0d\0\n\0"] {
+        assert!(open(Csv, header).err().unwrap().contains("--encoding"));
+    }
+}
+
+#[test]
+fn rows_of_totals_are_skipped_with_a_warning() {
+    let text = "login_name,real_name,employee_number\n\
+                total,Tom Talbot,1\nSubtotal,,1\nsum.li,,2\n,Grand Total,\"2,003\"\nTOTAL: 2";
+    let mut lines = open(AccountFileFormat::Csv, text.as_bytes()).unwrap();
+    lines.is_strict = true;
+    let names: Vec<_> = lines
+        .by_ref()
+        .map(|line| line.unwrap().content.unwrap().login_name)
+        .collect();
+    assert_eq!(names, ["total", "sum.li"]);
+    let skipped: Vec<_> = lines.warnings.iter().map(|(line, _)| *line).collect();
+    assert_eq!(skipped, [3, 5, 6]);
+}
+
+#[test]
+fn strict_reader_needs_all_fields_but_no_final_line_break() {
+    for (last, is_read) in [
+        ("ben,Ben", true),
+        ("ben,\"Ben\"", true),
+        ("ben", false),
+        ("ben\n", false),
+    ] {
+        let text = format!("login_name,real_name\n{last}");
+        let mut lines = open(AccountFileFormat::Csv, text.as_bytes()).unwrap();
+        lines.is_strict = true;
+        assert_eq!(lines.next().unwrap().is_ok(), is_read, "{last:?}");
+    }
 }
 
 #[test]

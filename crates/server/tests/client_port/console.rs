@@ -283,7 +283,7 @@ async fn an_import_has_a_preview_and_creates_nothing_twice() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_preview_names_a_guessed_encoding_and_offers_others() {
+async fn the_preview_rejects_text_that_is_not_utf8_and_offers_encodings() {
     let server = TestServer::start(AccessMode::Closed).await;
     create_ana(&server).await;
     let mut groups = GroupsClient::new(server.connect_as_operator().await);
@@ -315,11 +315,16 @@ async fn the_preview_names_a_guessed_encoding_and_offers_others() {
     };
 
     server.post("/console/import", &headers, &upload).await;
-    let guessed = page().await;
+    let rejected = page().await;
     assert!(
-        guessed.contains("Jan Dvoøák") && guessed.contains("read as windows-1252"),
-        "{guessed}"
+        rejected.contains("text is in another encoding"),
+        "{rejected}"
     );
+    assert!(
+        !rejected.contains("Jan Dvo") && !rejected.contains("--encoding"),
+        "{rejected}"
+    );
+    assert!(empty.contains("windows-1250: Central European"), "{empty}");
 
     send("do=encoding&encoding=windows-1250").await;
     send("do=columns").await;
@@ -337,7 +342,9 @@ async fn the_preview_names_a_guessed_encoding_and_offers_others() {
 
     send("do=bring").await;
     page_with(&server, "/console/import", &cookie, "Done.").await;
-    let found = server.get_with("/console/accounts?q=jan", &[&cookie]).await;
+    let found = server
+        .get_with("/console/accounts?q=dvorak,+jan", &[&cookie])
+        .await;
     assert!(found.contains("Jan Dvořák"), "{found}");
 }
 

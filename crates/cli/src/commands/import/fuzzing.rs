@@ -2,7 +2,7 @@
 //! and Authelia, other even numbers for CSV, odd ones for JSON. From 128 on, columns are renamed as by `--map`. The second
 //! byte is the size of the pieces in which the file is read. The rest is the file.
 
-use std::io::{BufRead, BufReader};
+use std::io::{self, BufRead, BufReader, Read};
 
 use quorid_directory::Schema;
 use quorid_formats::{
@@ -31,19 +31,21 @@ pub fn check(data: &[u8]) {
     };
     let format = format_of(kind);
     let whole = read(file, kind);
-    let pieces = BufReader::with_capacity(usize::from(piece).max(1), file);
+    let pieces = BufReader::new(Pieces {
+        file,
+        bytes: piece.max(1),
+    });
     assert_eq!(shown(&read(pieces, kind)), shown(&whole));
     // The positions in the files of htpasswd and Authelia are only estimates for the progress bar.
     let (Ok(items), false) = (whole, kind == FOREIGN_KIND) else {
         return;
     };
     let (mut line_before, mut bytes_before) = (0, 0);
-    let text = TextDecodingReader::open(file).map(|mut text| {
-        // The array may be within an object.
-        let ahead = text.ahead_until(|ahead| ahead.contains(&b'['));
-        ahead.is_ok_and(|ahead| ahead.contains(&b'['))
-    });
-    let is_array = format == AccountFileFormat::Jsonl && text == Ok(true);
+    let mut text = Vec::new();
+    let mut decoder = TextDecodingReader::open(file).expect("it was opened before");
+    decoder.read_to_end(&mut text).expect("it is in memory");
+    // The array may be within an object.
+    let is_array = format == AccountFileFormat::Jsonl && text.contains(&b'[');
     for item in items {
         let Ok((number, bytes, content)) = item else {
             break;
@@ -58,16 +60,10 @@ pub fn check(data: &[u8]) {
             "{bytes} bytes after {bytes_before}"
         );
         (line_before, bytes_before) = (number, bytes);
-        // If the last character of a UTF-16 file is cut off, the reported position is one byte after the end of the
-        // file.
-        let end = usize::try_from(bytes).expect("a length").min(file.len());
-        // Ignore a trailing zero byte: in little-endian UTF-16 it is the second half of the line
-        // break.
-        let ends = file[..end].strip_suffix(b"\0").unwrap_or(&file[..end]);
-        let ends_line = matches!(ends.last(), Some(b'\n' | b'\r'));
-        let ends_element = is_array && matches!(ends.last(), Some(b',' | b']'));
+        let end = usize::try_from(bytes).expect("a length");
+        let ends_line = matches!(text[..end].last(), Some(b'\n' | b'\r'));
         assert!(
-            end >= file.len() || ends_line || ends_element,
+            end == text.len() || ends_line || is_array,
             "line {number} ends after {end} bytes"
         );
         if let Ok(line) = content {
@@ -92,6 +88,18 @@ pub fn check(data: &[u8]) {
                 written_again(&line, format);
             }
         }
+    }
+}
+
+/// A file that arrives in small pieces, as from a pipe.
+struct Pieces<'a> {
+    file: &'a [u8],
+    bytes: u8,
+}
+
+impl Read for Pieces<'_> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        Read::take(&mut self.file, self.bytes.into()).read(buffer)
     }
 }
 

@@ -63,15 +63,11 @@ pub(crate) async fn import_groups(
             return Err(CommandFailure::usage(why).hint("quorid import"));
         }
     };
-    let mut lines = lines.or_failure(CommandFailure::usage, &source.name)?;
+    let lines = lines.or_failure(CommandFailure::usage, &source.name)?;
     // Read the whole file first, so that no group is imported if reading fails.
     let read: Vec<_> = lines
-        .by_ref()
         .collect::<Result<_, _>>()
         .or_failure(CommandFailure::usage, &source.name)?;
-    if lines.has_guessed_encoding() {
-        context.out.note(source::GUESSED_ENCODING);
-    }
     let origin = SourceInfo {
         name: source.name,
         bytes: source.bytes,

@@ -23,6 +23,10 @@ pub(super) struct LayoutArgs {
     /// Derive missing usernames from a template, such as '{given_name}.{family_name}'
     #[arg(long, value_name = "TEMPLATE")]
     username: Option<String>,
+    /// Skip rows that are missing the value from which their username is derived, such as the email
+    /// address. With --sync, a user whose row is skipped counts as missing
+    #[arg(long)]
+    skip_without_username: bool,
 }
 
 impl LayoutArgs {
@@ -34,6 +38,7 @@ impl LayoutArgs {
             active_statuses: self.active_statuses,
             inactive_statuses: self.inactive_statuses,
             username: self.username,
+            skip_without_username: self.skip_without_username,
             ..options
         }
     }

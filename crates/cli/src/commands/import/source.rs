@@ -10,11 +10,13 @@ use clap::Args;
 use quorid_formats::{encoding::Encoding, format_of, text::TextDecodingReader};
 
 use super::AccountFileFormat;
-use crate::shared::errors::{CommandFailure, IntoCommandFailure as _};
+use crate::shared::{
+    errors::{CommandFailure, IntoCommandFailure as _},
+    terminal::CliOutputWriter,
+};
 
-/// Note for a file that was read in an encoding that nobody has named.
-pub(super) const GUESSED_ENCODING: &str = "the file is not UTF-8, and is read as Windows-1252; if names look wrong, \
-    specify a different --encoding";
+/// Maximum number of a reader's warnings that are printed.
+const WARNINGS_MAX: usize = 20;
 
 /// The file of an import.
 #[derive(Args, Debug)]
@@ -24,8 +26,8 @@ pub(super) struct SourceArgs {
     /// File format [default: detected from the extension, or else from the content]
     #[arg(long, value_enum)]
     format: Option<AccountFileFormat>,
-    /// Encoding of a CSV file, such as windows-1250 or macintosh [default: UTF-8, UTF-16 or
-    /// windows-1252, detected from the content]
+    /// Encoding of a file without a byte order mark, such as windows-1252 or macintosh
+    /// [default: UTF-8]
     #[arg(long, value_name = "NAME")]
     encoding: Option<Encoding>,
 }
@@ -53,23 +55,33 @@ pub(super) fn open(
     } else {
         open_file(path)?
     };
-    let mut input = TextDecodingReader::open(input).or_failure(CommandFailure::input, &name)?;
+    let mut input = TextDecodingReader::open_as(input, args.encoding)
+        .or_failure(CommandFailure::input, &name)?;
     let format = match args.format.or_else(|| AccountFileFormat::of(path)) {
         Some(format) => format,
         None => format_of(&mut input)
             .or_failure(CommandFailure::input, format_args!("cannot read {name}"))?
             .unwrap_or(usual),
     };
-    if args.encoding.is_some() && format != AccountFileFormat::Csv {
-        let why = format!("{name} is not CSV, so --encoding does not apply");
-        return Err(CommandFailure::usage(why).hint("save the file as UTF-8"));
-    }
     Ok(ImportInputStream {
-        input: input.with_encoding(args.encoding),
+        input,
         format,
         bytes,
         name,
     })
+}
+
+/// Prints what a reader has found about lines that it did not reject.
+pub(super) fn show_warnings(warnings: &[(u64, String)], out: CliOutputWriter) {
+    for (line, text) in warnings.iter().take(WARNINGS_MAX) {
+        out.warn(&format!("line {line}: {text}"));
+    }
+    if warnings.len() > WARNINGS_MAX {
+        out.warn(&format!(
+            "and {} more such lines",
+            warnings.len() - WARNINGS_MAX
+        ));
+    }
 }
 
 type OpenedImportFile = (Box<dyn BufRead + Send>, Option<u64>, String);

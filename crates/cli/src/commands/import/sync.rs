@@ -14,7 +14,7 @@ use quorid_plans::{
 };
 use tokio::{sync::oneshot, time::timeout};
 
-use super::{AccountImportFileReader, report::ImportProgressReporter, source::GUESSED_ENCODING};
+use super::{AccountImportFileReader, report::ImportProgressReporter, source::show_warnings};
 use crate::shared::{errors::CommandResult, terminal::CliOutputWriter};
 
 /// Time limit for storing the result. The sync may just have failed for lack of a leader.
@@ -125,9 +125,7 @@ async fn follow(
                 Ok(())
             }),
         };
-        if lines.has_guessed_encoding() {
-            out.note(GUESSED_ENCODING);
-        }
+        show_warnings(&lines.warnings, out);
         read.map(|()| planner)
     });
     let _ = ended.await;

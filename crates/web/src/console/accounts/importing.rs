@@ -102,7 +102,6 @@ struct WebConsoleImportProgress {
     has_changes: bool,
     /// Unknown columns that were ignored.
     ignored: Vec<String>,
-    has_guessed_encoding: bool,
     /// The file, until the import begins.
     upload: Option<UploadedImportFile>,
     /// The columns of a CSV file, whose meanings the visitor may choose.
@@ -162,7 +161,6 @@ impl WebConsoleImportProgress {
             new_groups: Vec::new(),
             has_changes: false,
             ignored: Vec::new(),
-            has_guessed_encoding: false,
             upload: None,
             columns: Vec::new(),
         }
@@ -220,7 +218,7 @@ pub(crate) async fn upload(web: &Arc<Web>, head: &Parts, body: Body) -> Response
         maps,
         ignored,
         ignores_others: visit.form.find("ignore-others").is_some(),
-        encoding: None,
+        encoding: visit.form.get(ENCODING).parse().ok(),
     };
     respond_to(&visit, preview(&visit, upload).await)
 }
@@ -230,7 +228,9 @@ async fn preview(visit: &Visit, upload: UploadedImportFile) -> Result<Reply, Ser
     let refuse = |status, why: &str| Ok(Reply::Page(page(visit).error(status, why)));
     let name = upload.name.clone();
     let (read, columns) = upload.read_in_pool(&visit.web).await?;
-    let mut state = match read.map_err(|why| format!("The file cannot be read: {why}.")) {
+    let mut state = match read
+        .map_err(|why| format!("The file cannot be read: {}.", file::for_console(&why)))
+    {
         Ok((state, lines)) => {
             let client = visit.client(visit.caller.clone()).dry_run();
             let state = Mutex::new(state);

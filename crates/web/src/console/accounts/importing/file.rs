@@ -7,11 +7,11 @@ use quorid_directory::Schema;
 use quorid_formats::{
     AccountFileFormat,
     columns::{self, ImportColumnRules},
-    encoding::Encoding,
+    encoding::{Encoding, UNDECODABLE},
     entries::LdifRemainder,
     format_of,
     lines::{AccountImportFileReader, ParsedImportLine, csv_columns},
-    text::TextDecodingReader,
+    text::{TextDecodingReader, read_text},
 };
 use quorid_service::ServiceError;
 
@@ -46,10 +46,9 @@ pub(super) struct Lines {
 type Parsed = Result<(WebConsoleImportProgress, Lines), String>;
 
 impl UploadedImportFile {
-    /// Whether the file is neither UTF-8 nor marked as UTF-16, so that its encoding is a choice.
-    pub(super) fn has_older_encoding(&self) -> bool {
-        str::from_utf8(&self.content).is_err()
-            && TextDecodingReader::open(&self.content[..]).is_ok_and(|text| !text.is_unicode())
+    /// Whether the visitor has chosen an encoding, or has to.
+    pub(super) fn needs_encoding(&self) -> bool {
+        self.encoding.is_some() || read_text(&self.content[..]).is_err()
     }
 
     /// Parses the file in the thread pool, because this can take seconds. Also returns the columns of a CSV file, unless
@@ -68,10 +67,7 @@ impl UploadedImportFile {
     }
 
     fn read(self, schema: &Schema, of_csv: &mut Vec<ImportColumn>) -> Parsed {
-        let open = || {
-            TextDecodingReader::open(&self.content[..])
-                .map(|text| text.with_encoding(self.encoding))
-        };
+        let open = || TextDecodingReader::open_as(&self.content[..], self.encoding);
         let mut text = open()?;
         let format = match AccountFileFormat::of(Path::new(&self.name)) {
             Some(format) => format,
@@ -105,8 +101,11 @@ impl UploadedImportFile {
             match &line.content {
                 // A file can have half a million of these. Only the groups of LDIF depend on them.
                 Err(invalid) if source.others.is_none() => {
-                    let rejected =
-                        RejectedImportLine::new(line.number, &invalid.login_name, &invalid.message);
+                    let rejected = RejectedImportLine::new(
+                        line.number,
+                        &invalid.login_name,
+                        &for_console(&invalid.message),
+                    );
                     state.rejected.push(rejected);
                 }
                 Ok(account) if account.credentials.is_some() && !self.takes_seeds => {
@@ -120,8 +119,20 @@ impl UploadedImportFile {
                 Ok(_) | Err(_) => source.accounts.push(line),
             }
         }
-        state.has_guessed_encoding = lines.has_guessed_encoding();
+        for (line, text) in &lines.warnings {
+            state.remark(*line, "", text);
+        }
         state.ignored = columns.ignored_others();
         Ok((state, source))
     }
+}
+
+/// Rewords a reader's advice that names an option of the command line.
+pub(super) fn for_console(message: &str) -> String {
+    message
+        .replace(
+            UNDECODABLE,
+            "the text is in another encoding; choose the file's encoding, or save it as UTF-8",
+        )
+        .replace(", or skip such rows with --skip-without-username", "")
 }

@@ -54,6 +54,7 @@ fn form() -> PageSection {
                 is_required: true,
                 ..HtmlFormField::new("file", "File", "")
             },
+            encoding_field(None),
             HtmlFormField {
                 legend: Some(
                     "Optional: for a CSV file, you can also map unrecognized columns on the next \
@@ -131,12 +132,12 @@ fn of_import(mut page: Page, visit: &Visit, import: &WebConsoleImportJob) -> Pag
         | WebConsoleImportPhase::Done
         | WebConsoleImportPhase::Stopped(_) => page.section(section),
     };
-    if let Some(upload) = state.csv().filter(|upload| upload.has_older_encoding()) {
+    if let Some(upload) = state.csv().filter(|upload| upload.needs_encoding()) {
         let form = PageForm {
             is_quiet: true,
             ..ask(Action::Encoding, "Read again")
         };
-        page = page.section(encoding_section(upload, state.has_guessed_encoding, form));
+        page = page.section(encoding_section(upload, form));
     }
     if state.phase == WebConsoleImportPhase::Done && state.created > 0 {
         page = page.section(invitations::after_import(
@@ -190,32 +191,29 @@ fn of_import(mut page: Page, visit: &Visit, import: &WebConsoleImportJob) -> Pag
     }
 }
 
-/// Creates the section that says how a file in an older encoding was read, and offers other encodings.
-fn encoding_section(
-    upload: &UploadedImportFile,
-    has_guessed: bool,
-    mut form: PageForm,
-) -> PageSection {
-    let guess = has_guessed.then(|| "windows-1252".to_owned());
-    let current = upload
-        .encoding
-        .map(|encoding| encoding.to_string())
-        .or(guess);
-    let lead = match &current {
-        Some(name) => format!(
-            "The file is not UTF-8, and was read as {name}. If names look wrong, choose another encoding."
-        ),
+/// Creates the section that says in which encoding a file was read, and offers others.
+fn encoding_section(upload: &UploadedImportFile, mut form: PageForm) -> PageSection {
+    let lead = match upload.encoding {
+        Some(name) => {
+            format!("The file was read as {name}. If names look wrong, choose another encoding.")
+        }
         None => {
             "The file is not UTF-8. Choose the encoding of the computer that saved it.".to_owned()
         }
     };
-    let choices =
-        Encoding::USUAL.map(|(name, languages)| (name.to_owned(), format!("{name}: {languages}")));
-    form.fields.push(HtmlFormField {
-        input: FormInputType::Choice(choices.into()),
-        ..HtmlFormField::new(ENCODING, "Encoding", current.unwrap_or_default())
-    });
+    form.fields.push(encoding_field(upload.encoding));
     PageSection::new("Encoding").lead(lead).form(form)
+}
+
+fn encoding_field(chosen: Option<Encoding>) -> HtmlFormField {
+    let default = (String::new(), "UTF-8 (default)".to_owned());
+    let others =
+        Encoding::USUAL.map(|(name, languages)| (name.to_owned(), format!("{name}: {languages}")));
+    let chosen = chosen.map(|encoding| encoding.to_string());
+    HtmlFormField {
+        input: FormInputType::Choice([default].into_iter().chain(others).collect()),
+        ..HtmlFormField::new(ENCODING, "Encoding", chosen.unwrap_or_default())
+    }
 }
 
 /// Creates the box by which the visitor has the new groups created. `None` if there are none.
