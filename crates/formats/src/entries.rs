@@ -383,19 +383,25 @@ impl<'s> LdifImportConverter<'s> {
         } else {
             ObjectKind::Person
         };
-        if self.has_login_name(&said) {
-            let account = self.read_account(position, &said, kind);
-            return self.account(position, account);
-        }
-        if said.has_class(&PEOPLE) {
+        let account = if self.has_login_name(&said) {
+            self.read_account(position, &said, kind)
+        } else if said.has_class(&PEOPLE) {
             let why = format!(
                 "`{}` has no uid to use as its username; to use another attribute, add for example --map \
                  mail=login_name",
                 said.dn
             );
-            return self.account(position, Err(InvalidImportLine::invalid("", why)));
-        }
-        self.passed_over.entries += 1;
+            Err(InvalidImportLine::invalid("", why))
+        } else {
+            self.passed_over.entries += 1;
+            return;
+        };
+        let account = account.map_err(|mut bad| {
+            let key = tracking::key(&said, self.names.schema);
+            bad.source_id = key.map(|key| key.values.concat()).unwrap_or_default();
+            bad
+        });
+        self.account(position, account);
     }
 
     /// Whether an entry has the class `person` only because Active Directory derives its class

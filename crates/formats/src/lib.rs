@@ -114,7 +114,7 @@ impl AccountFileFormat {
 }
 
 /// Position in an import file: line number and byte offset.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct FilePosition {
     /// Line number in the import file, from 1.
     pub line: u64,

@@ -165,6 +165,8 @@ pub struct InvalidImportLine {
     pub login_name: String,
     /// Description of the error in the line of the import file.
     pub message: String,
+    /// The immutable ID of an entry that a sync reads. Empty for other lines.
+    pub source_id: String,
 }
 
 impl InvalidImportLine {
@@ -173,6 +175,7 @@ impl InvalidImportLine {
         Self {
             login_name: login_name.to_owned(),
             message: message.into(),
+            source_id: String::new(),
         }
     }
 }
@@ -222,6 +225,8 @@ pub struct ImportFileReader<R, C: ImportLineParser> {
     ended: bool,
     /// Whether a CSV file counts as cut off if any line is missing fields, and not only its last.
     pub is_strict: bool,
+    /// The last field of the latest CSV line, if no line break ends it, so that it may be cut off.
+    pub unterminated: Option<C::Field>,
     /// Line numbers and messages about the lines so far that were skipped, or need attention.
     pub warnings: Vec<(u64, String)>,
     /// The names of a CSV file's columns, by field.
@@ -261,6 +266,7 @@ impl<R> AccountImportFileReader<'_, R> {
             format: FormatReader::Entries(Box::new(found.accounts.into_lines())),
             ended: false,
             is_strict: false,
+            unterminated: None,
             warnings: Vec::new(),
             column_names: Vec::new(),
             others: Some(found.others),
@@ -382,6 +388,7 @@ impl<R: BufRead, C: ImportLineParser> ImportFileReader<R, C> {
             format,
             ended: false,
             is_strict: false,
+            unterminated: None,
             warnings: Vec::new(),
             column_names: Vec::new(),
             others: None,
@@ -429,6 +436,9 @@ impl<R: BufRead, C: ImportLineParser> ImportFileReader<R, C> {
                     return Ok(None);
                 };
                 check_complete(&record, header.count, self.is_strict)?;
+                let last = header.fields.last();
+                let last = last.filter(|(_, index)| record.at_end && index + 1 == header.count);
+                self.unterminated = last.map(|(field, _)| *field);
                 Ok(Some(ParsedImportLine {
                     number: record.line,
                     bytes: reader.input().position(),

@@ -105,8 +105,7 @@ impl Import {
             .buffered(self.in_flight);
         let (deferred, mut memberships) = report_lines(outcomes, &self.schema, report).await?;
         references::set_all(&importer, &turns, deferred, self.in_flight, report).await?;
-        let mut groups = GroupImporter::new(self);
-        groups.origin = importer.writer.as_ref().map_or("", sync::Writer::origin);
+        let groups = GroupImporter::new(self);
         if let Some(mut others) = others {
             memberships
                 .add_primary_groups(&self.client, others.primary_groups, &mut others.passed_over)

@@ -177,6 +177,52 @@ async fn a_synchronised_file_moves_and_disables_only_its_own_persons() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_last_field_that_may_be_cut_off_lets_nobody_in() {
+    let directory = CliTestCluster::start().await;
+    let sync = |row: &str| {
+        let content = format!("real_name,login_name,employee_number,expires\nAna,{row}");
+        let command = sync_command(&directory, &content);
+        let output = directory.run(&command.split(' ').collect::<Vec<_>>());
+        let is_expiring = directory
+            .succeed(&["user", "show", "ana"])
+            .contains("2020-01-01");
+        (output.status.success(), is_expiring)
+    };
+    assert_eq!(sync("ana,e1,2099-01-01"), (true, false));
+    assert_eq!(sync("ana,e1,2020-01-01"), (true, true));
+
+    assert_eq!(sync("ana,e1,"), (false, true));
+    assert_eq!(sync("ana,e1,\n"), (true, false));
+
+    for (groups, expected) in [("hr-auditors", "hr-auditors"), ("hr", ""), ("hr\n", "hr")] {
+        let content = format!("login_name,employee_number,groups\nana,e1,{groups}");
+        let command = sync_command(&directory, &content);
+        directory.run(&command.split(' ').collect::<Vec<_>>());
+        assert_eq!(directory.groups_of("ana").concat(), expected);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_denied_username_costs_neither_the_row_nor_references_to_its_holder() {
+    let directory = CliTestCluster::start().await;
+    run(
+        &directory,
+        "create kim Kim --set login_alias=kim@corp.example",
+    );
+    let header = "real_name,login_name,employee_number,manager,title";
+    for rows in [
+        "A,ana,e1,,\nB,bob,e2,,\nC,cy,e3,,\n",
+        "A,bob,e1,,\nB,bob,e2,,\nC,kim@corp.example,e3,bob,Buyer\n",
+    ] {
+        let command = sync_command(&directory, &format!("{header}\n{rows}"));
+        directory.run(&command.split(' ').collect::<Vec<_>>());
+    }
+
+    let shown = directory.succeed(&["user", "show", "cy"]);
+    assert!(shown.contains("Buyer") && shown.contains("bob"), "{shown}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_damaged_file_is_not_synchronised() {
     let directory = CliTestCluster::start().await;
     let whole = staff(5);
@@ -194,7 +240,6 @@ async fn a_damaged_file_is_not_synchronised() {
         (String::new(), "ends before"),
         (staff(0), "lists no users"),
         (staff(2), "--approve 3"),
-        (whole[..whole.len() - 3].to_owned(), "cut off"),
         (whole[..whole.len() - 10].to_owned(), "cut off"),
         (whole.replace("Sales", ""), "--approve 5"),
         (whole.replace("lisbon", ""), "--approve 5"),

@@ -104,7 +104,7 @@ async fn a_repeated_migration_copies_later_changes() {
     assert_eq!(migration.counts(&[]), ([0, 1, 1, 0], [0, 2, 0]));
     assert_eq!(to.lookup("ana")["real_name"], "Ana Okri");
     assert_eq!(to.groups_of("ben"), [""; 0]);
-    let members = to.succeed(&["group", "members", "staff"]);
+    let members = to.succeed(&["group", "show", "staff"]);
     assert!(!members.contains("ana"), "{members}");
     assert_eq!(to.groups_of("ana"), ["dev", "staff"], "added in Quorid");
 

@@ -1,7 +1,7 @@
 //! Tests of stored sources, and of the passwords that they check.
 
 use quorid_directory::{
-    AttributeEdit, EditAction, HashChange, Hold, LdapSource, NewTokenSpec, Operation,
+    AttributeEdit, EditAction, FeatureLevel, HashChange, Hold, LdapSource, NewTokenSpec, Operation,
     PASSWORD_SOURCE, Principal, Rejection, Revision, SchemaViolation, SourceRun, SourceSettings,
     SourceStep, StateView as _, SyncRequest, SyncSource, Time, TokenPurpose, TokenScope,
 };
@@ -57,6 +57,17 @@ fn violation(result: Result<(), Rejection>) -> Option<SchemaViolation> {
         return None;
     };
     Some(violation)
+}
+
+#[test]
+fn ignored_attributes_need_a_higher_level() {
+    let mut ignoring = settings();
+    ignoring.ldap.get_or_insert_default().ignored = vec!["uidNumber".to_owned()];
+    assert_eq!(add_source().level(), FeatureLevel::SOURCES);
+    assert_eq!(
+        step(SourceStep::Set(ignoring)).level(),
+        FeatureLevel::SAFE_DEFAULTS
+    );
 }
 
 #[test]

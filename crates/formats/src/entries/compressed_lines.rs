@@ -101,7 +101,7 @@ impl CompressedImportLines {
 
 /// An import line with types that `serde` knows: its number, its end in bytes, and its account or its error.
 #[derive(Serialize, Deserialize)]
-struct EncodedLine(u64, u64, Result<EncodedAccount, (String, String)>);
+struct EncodedLine(u64, u64, Result<EncodedAccount, (String, String, String)>);
 
 #[derive(Serialize, Deserialize)]
 struct EncodedAccount {
@@ -125,7 +125,7 @@ struct EncodedAccount {
 fn compress(lines: Vec<ParsedImportLine>) -> Vec<u8> {
     let encode = |line: ParsedImportLine| {
         let content = line.content.map(EncodedAccount::from);
-        let content = content.map_err(|bad| (bad.login_name, bad.message));
+        let content = content.map_err(|bad| (bad.login_name, bad.message, bad.source_id));
         EncodedLine(line.number, line.bytes, content)
     };
     let lines: Vec<_> = lines.into_iter().map(encode).collect();
@@ -143,7 +143,11 @@ fn decompress(block: &[u8]) -> Vec<ParsedImportLine> {
         bytes,
         content: content
             .map(ParsedAccount::from)
-            .map_err(|(name, message)| InvalidImportLine::invalid(&name, message)),
+            .map_err(|(login_name, message, source_id)| InvalidImportLine {
+                login_name,
+                message,
+                source_id,
+            }),
     };
     lines.into_iter().map(decode).collect()
 }

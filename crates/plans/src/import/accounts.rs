@@ -28,6 +28,7 @@ use super::{
     difference::{AccountDiff, has_factor, is_as_new, is_missing_reference, is_reference},
     ledger::content_hash,
     pace::PasswordRequestLimit,
+    refusal::Released,
     report::{Effect, Imported, Rejection},
     sync::{PrivilegedRules, Writer, shortfall},
 };
@@ -60,8 +61,7 @@ pub(super) struct AccountImporter {
     pub(super) closed_rules: PrivilegedRules,
     /// The rules of a sync, whose lines have an id exactly if their account exists.
     pub(super) writer: Option<Writer>,
-    /// The unique attributes from which a sync first removes a value, each with the account's id.
-    pub(super) released: HashSet<(String, String)>,
+    pub(super) released: Released,
     /// The group for users whose MFA methods could not be imported.
     pub(super) mfa_group: MfaGroup,
     /// Values of references whose accounts are known to exist.
@@ -84,7 +84,7 @@ impl AccountImporter {
             rejects_denied: import.rejects_denied,
             closed_rules: PrivilegedRules::default(),
             writer: None,
-            released: HashSet::new(),
+            released: Released::new(),
             mfa_group: MfaGroup::Shared(tokio::sync::Mutex::default()),
             existing: Mutex::default(),
             namesakes: Mutex::default(),
@@ -130,6 +130,7 @@ impl AccountImporter {
             references.extend(missing.cloned());
         }
         let mut object = Imported {
+            id: account.id,
             real_name: account.real_name,
             content,
             ..Imported::new(effect, account.login_name.clone(), fields)

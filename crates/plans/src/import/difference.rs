@@ -30,19 +30,31 @@ impl AccountDiff {
     /// they are. So does an existing password, because it cannot be compared and its owner may have chosen it since.
     /// A person who has chosen a passkey instead gets none. With `replaces_password`, the line sets it.
     pub(super) fn of(schema: &Schema, account: &Account, line: &ParsedAccount) -> Self {
-        Self::clearing(schema, account, line, &line.cleared)
+        let is_same = |asked: &Attribute| has(schema, account, asked);
+        Self::compare(schema, account, line, &line.cleared, is_same)
     }
 
-    /// Like [`of`](Self::of), but removes these attributes instead of those that the line names.
-    pub(super) fn clearing(
+    /// Like [`of`](Self::of), but also follows the case and the order of values, and removes these
+    /// attributes instead of those that the line names.
+    pub(super) fn exact(
         schema: &Schema,
         account: &Account,
         line: &ParsedAccount,
         cleared: &[String],
     ) -> Self {
-        let edits = line.attributes.iter();
-        let edits = edits
-            .filter(|asked| !is_stored(schema, &account.attributes, &account.referenced, asked));
+        let is_same =
+            |asked: &Attribute| is_stored(schema, &account.attributes, &account.referenced, asked);
+        Self::compare(schema, account, line, cleared, is_same)
+    }
+
+    fn compare(
+        schema: &Schema,
+        account: &Account,
+        line: &ParsedAccount,
+        cleared: &[String],
+        is_same: impl Fn(&Attribute) -> bool,
+    ) -> Self {
+        let edits = line.attributes.iter().filter(|asked| !is_same(asked));
         let edits = edits
             .map(|attribute| AttributeEdit::replace(&attribute.name, attribute.values.clone()));
         let assigns = line.assign_posix_number && !has_posix_number(account);

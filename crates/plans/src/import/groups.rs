@@ -4,8 +4,8 @@ use std::{collections::HashSet, pin::pin};
 
 use futures_util::{StreamExt as _, stream};
 use quorid_api::{
-    AccountName, Attribute, AttributeEdit, ChangeMembers, Error as ApiError, Group, GroupName,
-    MemberChanges, MemberName, NewGroup, Read, Reason, UpdateGroup,
+    AccountName, Attribute, AttributeEdit, Error as ApiError, Group, GroupName, MemberChanges,
+    MemberName, NewGroup, Read, Reason, UpdateGroup,
 };
 use quorid_formats::{
     account::{POSIX_NUMBER_NAME, is_automatic_number},
@@ -27,8 +27,6 @@ use crate::{
 /// Imports groups with their attributes and members.
 pub(super) struct GroupImporter<'a> {
     import: &'a Import,
-    /// Origin of the members that a sync adds; empty for none. A sync sets no attributes.
-    pub(super) origin: &'a str,
 }
 
 /// Normalized name of an account or group that is a member of an imported group.
@@ -73,7 +71,7 @@ impl GroupRequest {
 
 impl<'a> GroupImporter<'a> {
     pub(super) fn new(import: &'a Import) -> Self {
-        Self { import, origin: "" }
+        Self { import }
     }
 
     /// Imports all groups of the import source, with their members.
@@ -400,22 +398,6 @@ impl<'a> GroupImporter<'a> {
 
     async fn send(&self, request: &GroupRequest, members: MemberChanges) -> Result<Group> {
         let client = &self.import.client;
-        if !self.origin.is_empty() && !client.is_dry_run() && !members.add.is_empty() {
-            let group = match request.clone() {
-                GroupRequest::Create(new) => {
-                    GroupName::meant_by(&client.create_group(new).await?.id)
-                }
-                GroupRequest::Update(change) => change.group,
-            };
-            let change = ChangeMembers {
-                group,
-                etag: None,
-                add: members.add,
-                remove: members.remove,
-                request_id: None,
-            };
-            return Ok(client.change_members_as(self.origin, change).await?);
-        }
         Ok(match request.clone() {
             GroupRequest::Create(new) => client.create_group_with_members(new, members.add).await?,
             GroupRequest::Update(change) => {

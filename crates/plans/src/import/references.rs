@@ -152,7 +152,11 @@ impl DeferredReferences {
     /// Sets the references of one account. `planned` are the accounts that a dry run would have created. Returns a
     /// message for each value that is left out.
     async fn set(&mut self, importer: &AccountImporter, planned: &[String]) -> Result<Vec<String>> {
-        let name = AccountName::Login(self.login_name.clone());
+        // A dry run has not renamed the account.
+        let name = match &self.unreported {
+            Some(existing) if !existing.id.is_empty() => AccountName::meant_by(&existing.id),
+            Some(_) | None => AccountName::Login(self.login_name.clone()),
+        };
         let mut references = std::mem::take(&mut self.references);
         let mut stored = Vec::new();
         if self.unreported.is_some()

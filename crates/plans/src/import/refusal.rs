@@ -1,12 +1,15 @@
 //! Single values that a server refuses. A sync leaves such a value out, and writes the rest.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 
 use quorid_api::{AccountName, Attribute, Client, GroupName, Read, Reason};
 use quorid_directory::Schema;
 
 use super::difference::value_key;
 use crate::{Error, ErrorKind};
+
+/// The unique attributes from which a sync first removes a value, each with the id of the object.
+pub(super) type Released = HashSet<(String, String)>;
 
 /// The value to which a rejection refers.
 pub(super) struct RefusedValue {
@@ -48,6 +51,12 @@ impl RefusedValue {
             is_reserved: detail("held").is_some_and(|held| held == "reserved"),
             message: rejected.message.clone(),
         })
+    }
+
+    /// Whether the value is refused only because a dry run has not released it.
+    pub(super) fn is_assumed(&self, client: &Client, released: &Released) -> bool {
+        let holder = self.holder.clone().unwrap_or_default();
+        client.is_dry_run() && released.contains(&(self.attribute.clone(), holder))
     }
 
     /// Removes the value from the attributes of a request, and returns it if it was among them.

@@ -1,7 +1,7 @@
 //! The results of an import, and the interface that shows them.
 
 use std::{
-    collections::{BTreeSet, HashMap, HashSet},
+    collections::{BTreeSet, HashMap},
     ops::{Deref, DerefMut},
 };
 
@@ -97,8 +97,6 @@ pub struct Recorder<R> {
     gains: HashMap<FilePosition, Gain>,
     /// The fields that a sync has changed ahead of each line.
     changed: HashMap<FilePosition, Vec<String>>,
-    /// The groups of a file whose members a sync changes itself, as reports name them.
-    changed_groups: HashSet<String>,
 }
 
 impl<R: Report> Recorder<R> {
@@ -110,7 +108,6 @@ impl<R: Report> Recorder<R> {
             ledger: is_dry_run.then(|| Ledger::new(import.schema.clone(), import.update)),
             gains: HashMap::new(),
             changed: HashMap::new(),
-            changed_groups: HashSet::new(),
         }
     }
 
@@ -120,13 +117,6 @@ impl<R: Report> Recorder<R> {
             changed.iter().for_each(|field| object.adds(field));
             // A dry run finds the same fields in another order.
             object.fields.sort();
-        }
-        if object.name.starts_with(GROUP)
-            && self
-                .changed_groups
-                .contains(&object.name.to_ascii_lowercase())
-        {
-            object.adds("members");
         }
         let entered = match &mut self.ledger {
             Some(ledger) => ledger.enter(position.line, object),
@@ -171,12 +161,6 @@ impl<R: Report> Recorder<R> {
         self.changed.entry(position).or_default().extend(fields);
     }
 
-    /// Counts the members of a group as changed, even if the importer has none to add.
-    pub(super) fn changes_members(&mut self, group: &str) {
-        let name = format!("{GROUP}{group}");
-        self.changed_groups.insert(name.to_ascii_lowercase());
-    }
-
     /// Whether a dry run would have created the account with this login name.
     pub(super) fn would_create(&self, login_name: &str) -> bool {
         let ledger = self.ledger.as_ref();
@@ -215,6 +199,8 @@ pub struct Imported {
     pub effect: Effect,
     /// Login name of the account, or `group:` and the name of the group.
     pub name: String,
+    /// Id of an account; empty if the import has not looked at it.
+    pub id: String,
     /// Real name of an account.
     pub real_name: String,
     /// Number of members that the source names for a group.
@@ -248,6 +234,7 @@ impl Imported {
         Self {
             effect,
             name,
+            id: String::new(),
             real_name: String::new(),
             members: 0,
             fields,

@@ -170,7 +170,7 @@ fn set(schema: &Schema, number: AttributeNumber, value: &str) -> AttributeEdit {
 
 /// A name that an account or a group has while its old one passes to another. It is a POSIX name.
 fn interim_name(id: &str) -> String {
-    format!("swap-{}", &id[id.len().saturating_sub(24)..])
+    format!("swap-{}", &id[id.len().saturating_sub(12)..])
 }
 
 fn group_key(name: &str) -> String {

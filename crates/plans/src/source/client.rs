@@ -70,7 +70,7 @@ impl Client {
             let name = host.unwrap_or_else(|| server.name().to_owned());
             Ok((server, name))
         };
-        self.first_answer(source, |url| connect(url)).await
+        self.first_answer(source, connect).await
     }
 
     /// Tries the replicas in turn. The error has the failure of each.
@@ -182,6 +182,12 @@ impl SourceClient for Client {
             if !filter.is_empty() {
                 parse_filter(filter).map_err(|error| (setting, explain(&error)))?;
             }
+        }
+        if let Some(name) = source.ignored.iter().find(|name| name.contains('_')) {
+            let why = format!(
+                "`{name}` is not an LDAP attribute; use the name in the source, such as uidNumber"
+            );
+            return Err(("ignored", why));
         }
         columns(source, schema).map_err(|why| ("mappings", why))?;
         Ok(())

@@ -86,24 +86,44 @@ impl Client {
 }
 
 impl Run<'_> {
+    /// Losses are applied before other replicas are asked, because reading these can take long.
     async fn execute(&self, report: &mut RunReport) -> Result {
-        let (mut plan, replica, mut referrals) = self.plan(("", HashSet::new())).await?;
-        let settled = self.settle(&replica, plan.doubts()).await;
+        let approved = self.request.approved;
+        let (plan, replica) = self.plan(("", HashSet::new()), approved, report).await?;
+        let doubts = plan.doubts();
+        let mut failure = self.apply(plan, report).await?;
+        let settled = self.settle(&replica, doubts).await;
         if !settled.is_empty() {
-            (plan, _, referrals) = self.plan((&replica, settled)).await?;
+            let mut next = RunReport::default();
+            if self.request.is_dry_run {
+                *report = RunReport::default();
+            }
+            // The first pass has used the approval, unless it was a preview.
+            let approved = if self.request.is_dry_run { approved } else { 0 };
+            let (plan, _) = self.plan((&replica, settled), approved, &mut next).await?;
+            let applied = self.apply(plan, &mut next).await;
+            report.append(next);
+            failure = applied?;
         }
-        for referral in referrals {
-            report.note(format!("warning: {referral}"));
-        }
+        failure.map_or(Ok(()), Err)
+    }
+
+    /// Returns why a part of the plan was not applied.
+    async fn apply(&self, plan: Plan, report: &mut RunReport) -> Result<Option<Error>> {
         let mut recorder = Recorder::new(&mut *report, &self.import);
         let outcome = plan.run(&self.import, &mut recorder).await?;
         report.held_back = outcome.held_back;
-        outcome.failure.map_or(Ok(()), Err)
+        Ok(outcome.failure)
     }
 
-    /// Plans from the first replica that answers, and also returns its name and its referrals.
+    /// Plans from the first replica that answers, and also returns its name.
     /// `settled` has the doubts that do not apply to a certain replica.
-    async fn plan(&self, settled: (&str, HashSet<Doubt>)) -> Result<(Plan, String, Vec<String>)> {
+    async fn plan(
+        &self,
+        settled: (&str, HashSet<Doubt>),
+        approved: u32,
+        report: &mut RunReport,
+    ) -> Result<(Plan, String)> {
         let (server, replica) = self.client.connect(self.ldap, self.secret).await?;
         let entries = self.read(server).await?;
         let source = Source::live(&self.source.settings.name, self.request.adopts);
@@ -140,10 +160,11 @@ impl Run<'_> {
                 None => Error::input(why).hint("check the base, the user filter and the bind DN"),
             });
         }
-        let plan = planner
-            .finish(&self.import, self.request.approved as usize)
-            .await?;
-        Ok((plan, replica, entries.referrals))
+        let plan = planner.finish(&self.import, approved as usize).await?;
+        for referral in entries.referrals {
+            report.warnings.push(format!("warning: {referral}"));
+        }
+        Ok((plan, replica))
     }
 
     /// Reads a replica, within the limits on time and entries.

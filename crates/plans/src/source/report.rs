@@ -1,5 +1,7 @@
 //! Collects the results of the leader's sync for [`SourceRun`].
 
+use std::{collections::HashSet, mem::take};
+
 use quorid_directory::SourceRun;
 use quorid_formats::{FilePosition, entries::IgnoredLdifItemCounts};
 
@@ -13,38 +15,61 @@ pub(super) struct RunReport {
     created: u32,
     updated: u32,
     unchanged: u32,
-    losses: u32,
+    pub(super) losses: u32,
     /// Users and groups whose gains need approval too.
     pub(super) held_back: usize,
     rejected: u32,
-    /// Losses, gains, rejections and warnings. They come first, because the list may be cut.
+    /// Losses and gains. They come first, because the list may be cut.
     notable: Vec<String>,
+    rejections: Vec<String>,
+    pub(super) warnings: Vec<String>,
     left_out: Vec<String>,
     routine: Vec<String>,
 }
 
 impl RunReport {
-    pub(super) fn note(&mut self, line: String) {
+    fn note(&mut self, line: String) {
         self.notable.push(line);
     }
 
     fn reject(&mut self, name: &str, why: &str) {
         self.rejected += 1;
-        self.note(format!("rejected {name}: {why}"));
+        self.rejections.push(format!("rejected {name}: {why}"));
     }
 
     fn change(&mut self, line: String) {
         self.routine.push(line);
     }
 
+    /// Adds the changes of a second pass over the same entries, whose rejections replace these.
+    pub(super) fn append(&mut self, next: Self) {
+        let repeated: HashSet<_> = next.warnings.iter().collect();
+        self.warnings.retain(|line| !repeated.contains(line));
+        *self = Self {
+            created: self.created + next.created,
+            updated: self.updated + next.updated,
+            unchanged: next.unchanged.saturating_sub(self.created + self.updated),
+            losses: self.losses + next.losses,
+            notable: [take(&mut self.notable), next.notable].concat(),
+            routine: [take(&mut self.routine), next.routine].concat(),
+            warnings: [take(&mut self.warnings), next.warnings].concat(),
+            ..next
+        };
+    }
+
     pub(super) fn finish(mut self, error: String) -> SourceRun {
-        let left_out = self.left_out.len();
+        let left_out = match self.left_out.len() {
+            0 => String::new(),
+            count => format!("; values left out: {count}"),
+        };
+        self.notable.append(&mut self.rejections);
+        self.notable.append(&mut self.warnings);
         self.notable.append(&mut self.left_out);
         self.notable.append(&mut self.routine);
         SourceRun {
             error,
             summary: format!(
-                "users: {} created, {} updated, {} unchanged, {} losing access; rejected entries: {}; values left out: {left_out}",
+                "users: {} created, {} updated, {} unchanged, {} losing access; rejected entries: {}{left_out}",
                 self.created, self.updated, self.unchanged, self.losses, self.rejected
             ),
             losses: self.losses.saturating_add(self.held_back.try_into().unwrap_or(u32::MAX)),
@@ -96,7 +121,7 @@ impl Report for &mut RunReport {
     }
 
     fn warn(&mut self, _: FilePosition, name: &str, text: &str) {
-        self.note(format!("warning for {name}: {text}"));
+        self.warnings.push(format!("warning for {name}: {text}"));
     }
 
     fn pass_over(&mut self, _: IgnoredLdifItemCounts) {}

@@ -369,3 +369,40 @@ async fn objects_without_ids_are_matched_by_name_unless_two_groups_had_that_name
     assert!(groups.contains(&"staff".to_owned()), "{groups:?}");
     assert!(!groups.contains(&"admins".to_owned()), "{groups:?}");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn one_run_swaps_addresses_removes_values_and_names_who_has_a_taken_one() {
+    let directory = CliTestCluster::with_sso().await;
+    let values = |name, attribute: &str| directory.lookup(name)["attributes"][attribute].clone();
+    let mut users = [user("ben", 2), user("cleo", 3), user("dora", 4)];
+    let set_addresses = |users: &mut [Value; 3], addresses: [&str; 3]| {
+        for (user, address) in users.iter_mut().zip(addresses) {
+            user["email"] = json!(format!("{address}@example.org"));
+            user["emailVerified"] = json!(true);
+        }
+    };
+    set_addresses(&mut users, ["north", "south", "west"]);
+    users[0]["attributes"] = json!({"department": ["Sales"]});
+    directory.migrate_realm(&realm(), &users, &[]);
+    assert_eq!(values("ben", "department"), json!(["Sales"]));
+    directory.succeed(&["modify", "ben", "--set", "title=Clerk"]);
+
+    set_addresses(&mut users, ["south", "north", "south"]);
+    users[0]["attributes"] = json!({});
+    for (options, updated) in [(&["--dry-run"][..], 3), (&[], 3), (&[], 0)] {
+        let ended = directory.migrate_realm(&realm(), &users, options);
+        assert_eq!(
+            counts(&ended.summary),
+            [0, updated, 3 - updated, 0],
+            "{}",
+            ended.text
+        );
+        assert!(ended.text.contains("it belongs to `ben`"), "{}", ended.text);
+    }
+
+    assert_eq!(values("ben", "mail"), json!(["south@example.org"]));
+    assert_eq!(values("cleo", "mail"), json!(["north@example.org"]));
+    assert_eq!(values("dora", "mail"), Value::Null);
+    assert_eq!(values("ben", "department"), Value::Null);
+    assert_eq!(values("ben", "title"), json!(["Clerk"]));
+}

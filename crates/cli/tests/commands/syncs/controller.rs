@@ -26,7 +26,7 @@ pub(super) struct Controller {
 #[derive(Default)]
 pub(super) struct State {
     host: &'static str,
-    entries: Vec<LdapSearchResultEntry>,
+    pub(super) entries: Vec<LdapSearchResultEntry>,
     /// Entries that replace the others when this many more pages of whole users have been sent.
     pub(super) next: Option<(usize, Vec<LdapSearchResultEntry>)>,
     /// Whether the controller closes every connection.

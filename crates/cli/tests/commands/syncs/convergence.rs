@@ -36,6 +36,7 @@ async fn converge(kind: Kind) {
     println!("QUORID_TEST_SEED={seed}");
     let mut rng = StdRng::seed_from_u64(seed);
     let site = Site::start(kind).await;
+    site.controllers[1].state().is_down = true;
     let mut domain = Domain::default();
     let mut past = Vec::new();
     let mut facts = site.facts().await;
@@ -47,20 +48,29 @@ async fn converge(kind: Kind) {
         let preview = site.sync(&format!("{APPROVED} --dry-run"));
         assert_eq!(site.facts().await, facts, "a preview changes nothing");
         let said = comparable_output(site.sync(APPROVED));
-        println!("{said:#?}");
         assert_eq!(comparable_output(preview), said);
 
         let before = std::mem::replace(&mut facts, site.facts().await);
         check_access(&domain, &before, &facts);
         revoked.extend(before.access());
         revoked.retain(|fact| !facts.0.contains(fact));
-        if let Some(stale) = past
-            .choose(&mut rng)
-            .filter(|_| kind == Kind::Live && round % 2 == 1)
-        {
-            sync_from_stale_replica(&site, stale, &revoked).await;
+        if kind == Kind::Live && round % 2 == 1 {
+            // The replicas take turns, and each lags by no more than the rounds since its last one.
+            let [first, second] = &site.controllers;
+            let (failing, lagging) = if round % 4 == 1 {
+                (first, second)
+            } else {
+                (second, first)
+            };
+            failing.state().is_down = true;
+            lagging.state().is_down = false;
+            lagging.serve(past.choose(&mut rng).expect("an earlier round"));
+            past.clear();
+            check_stale_replica(&site, &revoked).await;
+            failing.state().is_down = false;
             site.publish(&domain);
             site.sync(APPROVED);
+            failing.state().is_down = true;
             facts = site.facts().await;
             check_access(&domain, &before, &facts);
             revoked.retain(|fact| !facts.0.contains(fact));
@@ -105,13 +115,8 @@ fn comparable_output(mut said: Said) -> Said {
     said
 }
 
-/// Takes the replica down that was read last, and syncs from the other one, which lags.
-async fn sync_from_stale_replica(site: &Site, stale: &Domain, revoked: &BTreeSet<Fact>) {
-    let before = site.controllers[0].state().pages;
-    site.sync("--dry-run");
-    let current = usize::from(site.controllers[0].state().pages == before);
-    site.controllers[current].state().is_down = true;
-    site.controllers[1 - current].serve(stale);
+/// Syncs from a replica that lags, and checks that no revoked access returns.
+async fn check_stale_replica(site: &Site, revoked: &BTreeSet<Fact>) {
     // Approve the losses, but not the gains that wait.
     let mut said = site.sync("--adopt");
     if said.contains("is the source complete?") {
@@ -128,7 +133,6 @@ async fn sync_from_stale_replica(site: &Site, stale: &Domain, revoked: &BTreeSet
     let access = site.facts().await.access();
     let regained: Vec<_> = access.intersection(revoked).collect();
     assert!(regained.is_empty(), "{regained:?}");
-    site.controllers[current].state().is_down = false;
 }
 
 /// Checks that nobody has access that the domain does not give, and that nobody has lost an account

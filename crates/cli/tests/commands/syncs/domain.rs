@@ -234,11 +234,16 @@ impl Domain {
         match rng.random_range(0..4) {
             0 => drop(self.user(one).values.remove(attribute)),
             1 => {
-                let mine = self.user(one).get("mail").to_vec();
-                let theirs = self.user(other).values.insert("mail", mine);
+                let attribute = if rng.random_bool(0.7) {
+                    "mail"
+                } else {
+                    "posix_number"
+                };
+                let mine = self.user(one).get(attribute).to_vec();
+                let theirs = self.user(other).values.insert(attribute, mine);
                 self.user(one)
                     .values
-                    .insert("mail", theirs.unwrap_or_default());
+                    .insert(attribute, theirs.unwrap_or_default());
             }
             _ => {
                 let values = self.values(rng, attribute);
@@ -282,7 +287,12 @@ impl Domain {
                 let name = self.group(one).name.clone();
                 self.group(one).name = std::mem::replace(&mut self.group(other).name, name);
             }
-            3 | 4 => {
+            3 => {
+                let number = self.group(one).posix_number.clone();
+                self.group(one).posix_number =
+                    std::mem::replace(&mut self.group(other).posix_number, number);
+            }
+            4 => {
                 self.group(one).description =
                     rng.random_bool(0.5).then(|| format!("Since {number}"))
             }

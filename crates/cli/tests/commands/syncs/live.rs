@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use ldap3_proto::proto::LdapSearchResultEntry;
 use tokio::time::{Instant, sleep};
 
 use super::{
@@ -47,7 +48,6 @@ async fn a_conflict_costs_one_value_and_names_both_users() {
 
     domain.user(1).set("department", "Shop");
     domain.user(1).set("mail", "shop@example.org");
-    domain.user(3).values.clear();
     domain.user(4).set("posix_number", "10000");
     domain.user(5).set("mail", "gone@example.org");
     domain.user(6).name = "user7".to_owned();
@@ -69,7 +69,7 @@ async fn a_conflict_costs_one_value_and_names_both_users() {
         "user6: login_name `user7` was left out: it belongs to `user7`",
         "adm-ana: mail `ana@example.org` was left out: it belongs to `ana`",
         "group Unix Admins: posix_number `10005` was left out",
-        "2 created, 2 updated, 7 unchanged, 1 losing access; rejected entries: 0; values left out: 6",
+        "2 created, 1 updated, 8 unchanged, 1 losing access; rejected entries: 0; values left out: 6",
     ] {
         assert!(said.contains(line), "{line}: {said:?}");
     }
@@ -100,6 +100,8 @@ async fn a_source_removes_only_the_values_that_it_has_written() {
         domain.user(user).values.clear();
     }
     site.publish(&domain);
+    let mistaken = words("source modify corp --ignore posix_number");
+    assert!(!site.cluster.run(&mistaken).status.success());
     site.cluster
         .succeed(&words("source modify corp --ignore loginShell"));
     site.sync("");
@@ -195,8 +197,11 @@ async fn a_replica_that_lags_gives_nothing_back_and_delays_nobody_else() {
     first.state().is_down = false;
     assert_eq!(site.sync("").code, Some(1));
     assert!(!site.facts().await.is_enabled(1));
+    stale.user(5).is_disabled = true;
     site.publish(&stale);
-    assert_eq!(site.sync("").code, Some(0));
+    let said = site.sync("");
+    assert_eq!(said.code, Some(0));
+    assert!(said.contains("disable user5") && said.contains("enable user1"));
     let facts = site.facts().await;
     assert!(facts.is_enabled(1) && facts.is_member(2, payroll));
 }
@@ -212,6 +217,78 @@ async fn an_admin_can_approve_a_return_while_the_other_replica_is_down() {
 
     assert!(site.sync("").contains("or add --approve 1"));
     assert!(site.sync("--approve 1").contains("enable user1"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_replica_that_lags_does_not_lift_the_hold_of_a_user_whom_an_admin_has_disabled_too() {
+    let (site, mut current) = synced().await;
+    site.cluster.succeed(&words("disable user1"));
+    current.user(1).is_disabled = true;
+    site.controllers[0].serve(&current);
+    site.sync("");
+    site.controllers[0].state().is_down = true;
+
+    let said = site.sync("");
+
+    assert!(
+        said.contains("rejected user1: its new access waits"),
+        "{said:?}"
+    );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_unreadable_entry_keeps_its_values_and_a_duplicate_one_still_disables() {
+    let (site, mut domain) = synced().await;
+    domain.user(1).set("mail", "ana@example.org");
+    domain.user(2).set("mail", "ana@example.org");
+    site.publish(&domain);
+    site.sync("");
+    let mut entries = domain.to_entries();
+    domain.user(3).is_disabled = true;
+    domain.user(3).unit += 1;
+    let has_name =
+        |entry: &LdapSearchResultEntry, name: &str| entry.attributes[1].vals == [name.as_bytes()];
+    entries.extend(
+        domain
+            .to_entries()
+            .into_iter()
+            .filter(|entry| has_name(entry, "user3")),
+    );
+    for entry in entries.iter_mut().filter(|entry| has_name(entry, "user1")) {
+        entry
+            .attributes
+            .retain(|attribute| attribute.atype != "sAMAccountName");
+    }
+    site.controllers[0].state().entries = entries;
+
+    let said = site.sync("");
+
+    let facts = site.facts().await;
+    assert_eq!(
+        [1, 2, 3].map(|user| facts.is_enabled(user)),
+        [false, true, false],
+        "{said:?}"
+    );
+    assert_eq!(facts.get(1, "mail"), ["ana@example.org"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_migration_warns_once_about_ssh_keys_of_unknown_origin() {
+    let site = Site::start(Kind::Migration).await;
+    let mut domain = Domain::default();
+    let user = domain.hire("ana");
+    domain.user(user).set("ssh_public_key", &ssh_key(user));
+    site.publish(&domain);
+    site.sync("");
+    // An account that was last migrated by version 0.5.
+    site.cluster
+        .succeed(&words("modify ana --clear source_attributes"));
+    domain.user(user).values.clear();
+    site.publish(&domain);
+
+    let has_warning = [(); 2].map(|()| site.sync("").contains("has SSH keys that their entry"));
+
+    assert_eq!(has_warning, [true, false]);
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -1,5 +1,5 @@
 //! Writes the record of a sync without the values that the server refuses. The plan leaves out the
-//! conflicts that it can see; only the server knows former usernames and POSIX numbers.
+//! conflicts that it can see; only the server knows reserved usernames and deleted objects.
 
 use quorid_formats::{
     account::{ParsedAccount, left_out},
@@ -13,6 +13,7 @@ use crate::{
 };
 
 const USERNAME: &str = "login_name";
+const ALIAS: &str = "login_alias";
 
 impl AccountImporter {
     pub(super) async fn update_partially(
@@ -28,19 +29,27 @@ impl AccountImporter {
                 Ok(result) => break result,
                 Err(error) => error,
             };
-            let Some(refused) = RefusedValue::from_error(&error) else {
+            let Some(mut refused) = RefusedValue::from_error(&error) else {
                 return Err(error);
             };
+            // A username must not be another user's alias.
+            if refused.attribute == ALIAS
+                && refused
+                    .remove_from(&self.schema, &mut line.attributes.clone())
+                    .is_none()
+            {
+                refused.attribute = USERNAME.to_owned();
+            }
             let why = refused.explain(&self.client, &writer.deleted).await;
             let Some(value) = self.leave_out(writer, line, &refused).await? else {
                 return Err(naming_holder(error, &refused, &username, &why));
             };
-            let release = (refused.attribute, refused.holder.unwrap_or_default());
-            if self.client.is_dry_run() && self.released.contains(&release) {
-                line.deferred.push(release.0.clone());
-                assumed.push(release.0);
+            if refused.is_assumed(&self.client, &self.released) {
+                line.deferred.push(refused.attribute.clone());
+                assumed.push(refused.attribute);
             } else {
-                line.left_out.push(left_out(&release.0, &value, why));
+                line.left_out
+                    .push(left_out(&refused.attribute, &value, why));
                 writer.retry_next_time(line);
             }
         };

@@ -4,19 +4,20 @@
 //! ranking that does not depend on the order of the records. The others are written without it.
 
 use std::{
-    collections::{BTreeMap, BTreeSet, HashMap},
+    collections::{BTreeMap, HashMap},
     mem::replace,
 };
 
 use quorid_api::{Account, Attribute, AttributeEdit};
 use quorid_directory::{AttributeSyntax, FeatureLevel, LOGIN_NAME, SchemaAttribute, is_posix_name};
 use quorid_formats::{
-    account::{POSIX_NUMBER_NAME, ParsedAccount, left_out},
+    account::{BY_EMPLOYEE_NUMBER, POSIX_NUMBER_NAME, ParsedAccount, left_out},
     entries::normal_name,
 };
 
 use super::{
-    Mode, Planner, interim_name, plan::Absence, planner::Action, status, withdrawals::Withdrawals,
+    Mode, Planner, groups::Numbers, interim_name, plan::Absence, planner::Action, status,
+    withdrawals::Withdrawals,
 };
 use crate::{
     import::{
@@ -29,27 +30,36 @@ use crate::{
 
 pub(super) const NO_POSIX_NAME: &str = "the name is not a valid POSIX name";
 
+/// The rows that want the username of an account, each with the index of that account.
+pub(super) type Swaps = BTreeMap<usize, usize>;
+
 /// A unique value as a hash. A collision only leaves a value out.
 pub(super) fn claim_key(row: &SchemaAttribute, value: &str) -> Option<u64> {
     Some(content_hash((row.number, value_key(row, value)?)))
 }
 
 impl Planner {
-    /// Leaves out what the records cannot have, and releases the values that pass to another user.
-    pub(super) fn resolve_conflicts(&mut self, absence: &Absence, withdrawals: &mut Withdrawals) {
+    /// Leaves out what the records cannot have, and releases the values that pass to another user,
+    /// except for usernames.
+    pub(super) fn resolve_conflicts(
+        &mut self,
+        absence: &Absence,
+        withdrawals: &mut Withdrawals,
+    ) -> Swaps {
         // A realm has no records in memory, and resolves its conflicts itself.
         if self.writer.source.mode == Mode::Realm {
-            return;
+            return Swaps::new();
         }
-        self.assign_usernames(withdrawals);
+        let swaps = self.assign_usernames();
+        if self.writer.source.mode == Mode::Sync {
+            self.refer_to_holders();
+        }
         for row in 0..self.rows.len() {
             self.complete_record(row);
         }
-        let winners = self.assign_values(absence, withdrawals);
-        let rows = &self.rows;
-        self.groups.assign_numbers(&self.writer.schema, |key| {
-            winners.get(&key).map(|row| rows[*row].name.as_str())
-        });
+        let numbers = self.groups.numbers(&self.writer);
+        let taken = self.assign_values(numbers, absence, withdrawals);
+        self.groups.assign_numbers(taken);
         for row in &mut self.rows {
             if let (Some(index), Some(_)) = (row.account, row.record())
                 && let Action::Write(record) = replace(&mut row.action, Action::Skip)
@@ -58,9 +68,24 @@ impl Planner {
                 row.action = Action::for_change(*record, &diff);
             }
         }
+        swaps
     }
 
-    fn assign_usernames(&mut self, withdrawals: &mut Withdrawals) {
+    /// Makes a username in a file's references mean the row that keeps or gets it, if there is one.
+    fn refer_to_holders(&mut self) {
+        for (index, row) in self.rows.iter().enumerate() {
+            let name = row.name.as_str();
+            if let Some(target) = self.names.get_mut(name)
+                && (row.is_accepted()
+                    || row.account.is_some()
+                        && row.account.as_ref() == self.snapshot.by_name.get(name))
+            {
+                *target = index;
+            }
+        }
+    }
+
+    fn assign_usernames(&mut self) -> Swaps {
         let mut claims = BTreeMap::<_, Vec<_>>::new();
         for (index, row) in self.rows.iter().enumerate() {
             let holder = self.snapshot.by_name.get(row.name.as_str()).copied();
@@ -69,8 +94,7 @@ impl Planner {
                 claims.entry(key).or_default().push(index);
             }
         }
-        // The rows that want the username of an account, each with that account.
-        let mut takeovers = BTreeMap::new();
+        let mut takeovers = Swaps::new();
         for mut rows in claims.into_values() {
             if rows.len() > 1 {
                 rows.sort_by_cached_key(|row| self.rank_for_username(*row));
@@ -83,21 +107,34 @@ impl Planner {
                 takeovers.insert(rows[0], holder);
             }
         }
+        let mut swaps = Swaps::new();
         for (&row, &holder) in &takeovers {
-            let name = self.rows[row].name.clone();
+            let why = belongs_to(&self.rows[row].name);
             if !self.is_swap(&takeovers, row) {
-                self.keep_username(row, &belongs_to(&name));
+                self.keep_username(row, &why);
             } else if self.writer.source.adopts {
+                swaps.insert(row, holder);
+            } else {
+                let why = format!(
+                    "{why}, and apps may know them by it; to swap usernames, sync once with --adopt"
+                );
+                self.keep_username(row, &why);
+            }
+        }
+        swaps
+    }
+
+    /// Releases the usernames of those swaps of which no row has been rejected since.
+    pub(super) fn release_usernames(&mut self, swaps: &Swaps, withdrawals: &mut Withdrawals) {
+        for (&row, &holder) in swaps {
+            let name = self.rows[row].name.clone();
+            if self.is_swap(swaps, row) {
                 let id = self.snapshot.entries[holder].id;
                 let attribute = self.writer.schema.name(LOGIN_NAME).name;
                 let edit = AttributeEdit::replace(&attribute, [interim_name(&id.to_string())]);
                 withdrawals.release(self, holder, edit).username = Some(name);
             } else {
-                let why = format!(
-                    "{}, and apps may know them by it; to swap usernames, sync once with --adopt",
-                    belongs_to(&name)
-                );
-                self.keep_username(row, &why);
+                self.keep_username(row, &belongs_to(&name));
             }
         }
     }
@@ -148,8 +185,9 @@ impl Planner {
     }
 
     /// Whether the username that a row wants comes free in a circle of renames.
-    fn is_swap(&self, takeovers: &BTreeMap<usize, usize>, start: usize) -> bool {
-        let next = |row: &usize| self.row_of[*takeovers.get(row)?];
+    fn is_swap(&self, takeovers: &Swaps, start: usize) -> bool {
+        let is_written = |row: &usize| self.rows[*row].record().is_some();
+        let next = |row: &usize| self.row_of[*takeovers.get(row)?].filter(is_written);
         let chain = std::iter::successors(next(&start), next);
         chain.take(takeovers.len()).any(|row| row == start)
     }
@@ -191,6 +229,12 @@ impl Planner {
     /// Makes references mean the users of the source, whoever has their usernames in Quorid.
     fn follow_references(&self, attribute: &mut Attribute, messages: &mut Vec<String>) {
         attribute.values.retain_mut(|value| {
+            let key = value
+                .strip_prefix(BY_EMPLOYEE_NUMBER)
+                .map(str::to_ascii_lowercase);
+            if let Some(&index) = key.and_then(|key| self.snapshot.by_key.get(key.as_str())) {
+                *value = self.snapshot.entries[index].id.to_string();
+            }
             let Some(&target) = self.names.get(normal_name(value).as_str()) else {
                 return true;
             };
@@ -206,12 +250,14 @@ impl Planner {
         });
     }
 
-    /// Returns the row that gets each unique value of the changed records.
+    /// Decides on the unique values of the changed records. Returns why groups cannot have certain
+    /// POSIX numbers.
     fn assign_values(
         &mut self,
+        numbers: Numbers,
         absence: &Absence,
         withdrawals: &mut Withdrawals,
-    ) -> HashMap<u64, usize> {
+    ) -> HashMap<u64, String> {
         let mut claims = Vec::new();
         for (index, row) in self.rows.iter().enumerate() {
             let attributes = row.record().map_or(&[][..], |record| &record.attributes);
@@ -227,41 +273,45 @@ impl Planner {
         for &(key, row) in &claims {
             winners.entry(key).or_insert(row);
         }
-        // The values that stay with their accounts, each with the account's index.
-        let mut kept = HashMap::new();
-        for index in (0..self.snapshot.entries.len()).filter(|_| !claims.is_empty()) {
+        let is_wanted = |key: &u64| winners.contains_key(key) || numbers.wanted.contains(key);
+        // The wanted values that stay with their accounts, each with the indexes of these. Two
+        // accounts can have spellings of one value.
+        let mut kept = HashMap::<_, Vec<_>>::new();
+        let has_claims = !claims.is_empty() || !numbers.wanted.is_empty();
+        for index in (0..self.snapshot.entries.len()).filter(|_| has_claims) {
             let account = self.snapshot.account(index);
-            for (key, attribute, value) in self.unique_values(&account.attributes) {
-                if !winners.contains_key(&key) {
-                    continue;
-                }
+            let wanted = self
+                .unique_values(&account.attributes)
+                .filter(|(key, ..)| is_wanted(key));
+            for (key, attribute, value) in wanted {
                 if self.gives_up(index, &account, attribute, key, absence) {
                     let edit = AttributeEdit::remove(&attribute.name, [value.to_owned()]);
                     withdrawals.release(self, index, edit);
                 } else {
-                    kept.entry(key).or_insert_with(BTreeSet::new).insert(index);
+                    kept.entry(key).or_default().push(index);
                 }
             }
         }
-        winners.retain(|key, _| !kept.contains_key(key));
+        let why_taken = |planner: &Self, key: u64| match (kept.get(&key), numbers.kept.get(&key)) {
+            (Some(holders), _) => Some(belongs_to(&planner.final_name(holders[0]))),
+            (None, Some(why)) => Some(why.clone()),
+            (None, None) => Some(belongs_to(&planner.rows[*winners.get(&key)?].name)),
+        };
         for (key, row) in claims {
-            let holder = match (kept.get(&key), winners.get(&key)) {
-                (Some(holders), _)
-                    if self.rows[row]
-                        .account
-                        .is_some_and(|own| holders.contains(&own)) =>
-                {
-                    continue;
-                }
-                (Some(holders), _) => {
-                    self.final_name(*holders.first().expect("a holder was added"))
-                }
-                (None, Some(&winner)) if winner != row => self.rows[winner].name.clone(),
-                (None, _) => continue,
+            let has_it = match kept.get(&key) {
+                Some(holders) => self.rows[row]
+                    .account
+                    .is_some_and(|own| holders.contains(&own)),
+                None => winners[&key] == row && !numbers.kept.contains_key(&key),
             };
-            self.leave_out(row, key, &belongs_to(&holder));
+            if !has_it && let Some(why) = why_taken(self, key) {
+                self.leave_out(row, key, &why);
+            }
         }
-        winners
+        let wanted = numbers.wanted.iter();
+        wanted
+            .filter_map(|key| Some((*key, why_taken(self, *key)?)))
+            .collect()
     }
 
     /// The optional unique values among these attributes, each with its key and its attribute.
@@ -288,12 +338,13 @@ impl Planner {
         key: u64,
         absence: &Absence,
     ) -> bool {
-        if attribute.never_reused {
-            return false;
-        }
         let Some(row) = self.row_of[index] else {
             let owned = self.writer.owned(&account.attributes).unwrap_or_default();
-            return self.is_missing(absence, index) && owned.contains(&&*attribute.name);
+            // A leaver's POSIX number may still own files.
+            return self.is_missing(absence, index)
+                && !self.unreadable.contains(&index)
+                && owned.contains(&&*attribute.name)
+                && !attribute.never_reused;
         };
         let (Action::Write(record) | Action::Restrict(Some(record), _)) = &self.rows[row].action
         else {

@@ -4,14 +4,40 @@ use std::io::BufRead;
 
 use quorid_directory::{MemberRule, Schema};
 use quorid_formats::{
-    account::ParsedAccount, columns::AccountField, lines::AccountImportFileReader,
+    account::ParsedAccount,
+    columns::{AccountField, ImportColumnRules},
+    lines::{AccountImportFileReader, ImportLineParser as _},
 };
 
-use super::{EMPLOYEE_NUMBER, Planner, status::EXPIRES};
+use super::{
+    EMPLOYEE_NUMBER, Planner,
+    members::{Joiner, Members},
+    status::{EXPIRES, End},
+};
 use crate::{Error, Result, names::values};
 
 /// Attributes that an empty field does not remove, because they identify or restrict a user.
 const KEPT: [&str; 3] = [EMPLOYEE_NUMBER, "external_id", "valid_from"];
+const UNTERMINATED: &str = "it would rename its user or extend their access, but the file ends without a line \
+     break and may be cut off; if it is complete, add one";
+
+/// What the last field of a file decides.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum CutField {
+    /// Whose row it is, or whether they can log in.
+    Access,
+    Groups,
+}
+
+impl CutField {
+    fn of(field: AccountField<'_>) -> Option<Self> {
+        let is_key = ["login_name", EMPLOYEE_NUMBER].contains(&field.name());
+        if is_key || ImportColumnRules::limits_logins(field) {
+            return Some(Self::Access);
+        }
+        (field == AccountField::Groups).then_some(Self::Groups)
+    }
+}
 
 impl Planner {
     /// Adds all rows of a file. Fails if the file is empty or cut off.
@@ -32,11 +58,13 @@ impl Planner {
                 field.name()
             }
         }));
-        for line in reader {
+        while let Some(line) = reader.next() {
             let mut line = line.map_err(|error| Error::input(error.to_string()))?;
             if let Ok(record) = &mut line.content {
                 clear_empty(&self.writer.schema, record, &columns);
             }
+            let cut = reader.unterminated.and_then(CutField::of);
+            self.unterminated = cut.map(|field| (self.rows.len(), field));
             self.add(line);
         }
         if self.rows.is_empty() {
@@ -44,7 +72,48 @@ impl Planner {
                 "the file lists no users: did the export fail?",
             ));
         }
+        self.distrust_last_values();
         Ok(())
+    }
+
+    /// Keeps a row whose last field may be cut off from renaming its user or letting them in.
+    fn distrust_last_values(&mut self) {
+        let Some((last, CutField::Access)) = self.unterminated else {
+            return;
+        };
+        let row = &self.rows[last];
+        let (Some(index), Some(record)) = (row.account, row.record()) else {
+            return;
+        };
+        let (account, after) = self.before_and_after(index, record);
+        if row.name != account.login_name
+            || End::of(&after) > End::of(&account.attributes)
+            || self.gains.get(&last).is_some_and(|gain| gain.is_enabled)
+        {
+            self.rows[last].restrict(UNTERMINATED.to_owned());
+        }
+    }
+
+    /// Keeps the user of such a row from joining a group whose name starts that of another.
+    pub(super) fn distrust_last_groups(&mut self, members: &Members) {
+        let Some((last, CutField::Groups)) = self.unterminated else {
+            return;
+        };
+        let is_last = |joiner: &Joiner| matches!(joiner, Joiner::Row(row) if *row == last);
+        let mut joined = members
+            .changes
+            .iter()
+            .filter(|change| change.joiners.iter().any(is_last));
+        let groups = &self.groups.list;
+        let is_ambiguous = joined.any(|change| {
+            let name = &groups[change.group].name;
+            groups
+                .iter()
+                .any(|other| other.name != *name && other.name.starts_with(name))
+        });
+        if is_ambiguous && self.rows[last].account.is_some() {
+            self.rows[last].restrict(UNTERMINATED.to_owned());
+        }
     }
 }
 

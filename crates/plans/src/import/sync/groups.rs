@@ -2,32 +2,24 @@
 //! LDAP server. `members` sets their members.
 
 mod naming;
+mod numbers;
 mod save;
 
 use std::collections::{BTreeSet, HashMap};
 
 use quorid_api::{Attribute, Group};
-use quorid_directory::{
-    EXTERNAL_ID, FeatureLevel, MANAGED_BY, POSIX_NUMBER, SOURCE_ID, Schema, is_posix_name,
-};
+use quorid_directory::{EXTERNAL_ID, MANAGED_BY, MEMBER_RULE, SOURCE_ID};
 use quorid_formats::{
     FilePosition,
     account::{POSIX_NUMBER_NAME, ParsedAccount, left_out},
     entries::{IgnoredLdifItemCounts, LdifGroup, LdifRemainder, Namesakes, normal_name},
 };
 
-use super::{
-    Mode, Planner,
-    conflicts::{NO_POSIX_NAME, claim_key},
-    group_key,
-    ownership::keep_valid,
-};
+pub(super) use self::numbers::Numbers;
+use super::{Mode, Planner, group_key, ownership::keep_valid, text};
 use crate::{
     Error, ErrorKind,
-    import::{
-        refusal::{belongs_to, belongs_to_group, remove_values},
-        report::Imported,
-    },
+    import::{refusal::remove_values, report::Imported},
     names::values,
 };
 
@@ -66,8 +58,11 @@ pub(super) struct PlannedGroup {
     pub(super) entry: Option<Entry>,
 }
 
-/// A group at an LDAP server, and what becomes of it.
+/// A group at the source, and what becomes of it.
+#[derive(Default)]
 pub(super) struct Entry {
+    /// Whether the source lists all its members. Otherwise only records name it.
+    pub(super) is_complete: bool,
     position: FilePosition,
     /// The immutable ID; empty without one.
     pub(super) key: String,
@@ -77,6 +72,8 @@ pub(super) struct Entry {
     /// Indexes of the members that only the directory has.
     pub(super) accounts: BTreeSet<usize>,
     is_adopted: bool,
+    /// Whether the group gives up its POSIX number, which another object may get.
+    releases_number: bool,
     left_out: Vec<String>,
     rejections: Vec<Error>,
     /// `None` until the group is saved.
@@ -122,13 +119,12 @@ impl Groups {
         self.namesakes.handle(position.line, username)
     }
 
-    /// Returns the groups of a record. Afterward, the record names those that have no entry.
-    pub(super) fn assign(&mut self, handle: &str, record: &mut ParsedAccount) -> Box<[usize]> {
+    /// Returns the groups of a record.
+    pub(super) fn assign(&mut self, handle: &str, record: &ParsedAccount) -> Box<[usize]> {
         let mut groups: Vec<_> = record.groups.iter().map(|name| self.index(name)).collect();
         if let Some(memberships) = self.memberships.get_mut(handle) {
             memberships.has_record = true;
             groups.extend(&memberships.groups);
-            record.groups = self.without_entry(&groups);
         }
         groups.into()
     }
@@ -138,13 +134,6 @@ impl Groups {
         if let Some(memberships) = self.memberships.get_mut(username) {
             memberships.has_record = true;
         }
-    }
-
-    /// The names of those groups that the importer creates and fills.
-    pub(super) fn without_entry(&self, groups: &[usize]) -> Vec<String> {
-        let groups = groups.iter().map(|index| &self.list[*index]);
-        let groups = groups.filter(|group| group.entry.is_none());
-        groups.map(|group| group.name.clone()).collect()
     }
 
     fn index(&mut self, name: &str) -> usize {
@@ -160,45 +149,6 @@ impl Groups {
         });
         self.by_spelling.insert(name.to_owned(), index);
         index
-    }
-
-    /// Leaves out the POSIX numbers that a group cannot have. Users and groups share one range, and
-    /// `user` returns the user who gets a number.
-    pub(super) fn assign_numbers<'a>(
-        &mut self,
-        schema: &Schema,
-        user: impl Fn(u64) -> Option<&'a str>,
-    ) {
-        let row = schema.by_number(POSIX_NUMBER).expect("it is built in");
-        let key = |attributes: &[Attribute]| claim_key(row, values(attributes, &row.name).first()?);
-        let mut holders = HashMap::new();
-        for group in &self.list {
-            let number = group
-                .stored
-                .as_ref()
-                .and_then(|stored| key(&stored.attributes));
-            holders.extend(number.map(|number| (number, group.name.clone())));
-        }
-        let mut groups: Vec<_> = self.list.iter_mut().collect();
-        groups.sort_by(|a, b| a.name.cmp(&b.name));
-        for PlannedGroup { name, entry, .. } in groups {
-            let Some(entry) = entry else { continue };
-            let Some(number) = key(&entry.attributes) else {
-                continue;
-            };
-            let why = match (holders.get(&number), user(number)) {
-                _ if !is_posix_name(name, FeatureLevel::SUPPORTED) => NO_POSIX_NAME.to_owned(),
-                (Some(holder), _) if holder == name => continue,
-                (Some(holder), _) => belongs_to_group(holder),
-                (None, Some(user)) => belongs_to(user),
-                (None, None) => {
-                    holders.insert(number, name.clone());
-                    continue;
-                }
-            };
-            let number = remove_values(&mut entry.attributes, &row.name, |_| true).concat();
-            entry.left_out.push(left_out(&row.name, &number, why));
-        }
     }
 }
 
@@ -307,15 +257,52 @@ impl Planner {
             attributes.push(attribute(EXTERNAL_ID, ids));
         }
         Entry {
+            is_complete: true,
             position: group.position,
             key: group.key.clone(),
             attributes,
-            groups: BTreeSet::new(),
-            accounts: BTreeSet::new(),
-            is_adopted: false,
             left_out,
-            rejections: Vec::new(),
-            result: None,
+            ..Entry::default()
+        }
+    }
+
+    /// Gives an entry to the groups that only accepted records name. A file claims these groups, so
+    /// that a later one without them still empties them.
+    pub(super) fn add_named_groups(&mut self) {
+        let (schema, source) = (&self.writer.schema, &self.writer.source);
+        for row in self
+            .rows
+            .iter_mut()
+            .filter(|row| row.is_accepted() && source.mode != Mode::Realm)
+        {
+            for &index in &row.groups {
+                let group = &mut self.groups.list[index];
+                if group.entry.is_some() {
+                    continue;
+                }
+                // `staff, sales` may be one group or two, so no such group is created.
+                if group.stored.is_none() && group.name.contains(',') {
+                    let why = "there is no such group; separate multiple groups with semicolons, or create it first";
+                    row.action.leave_out(left_out("groups", &group.name, why));
+                    continue;
+                }
+                let stored = group
+                    .stored
+                    .as_ref()
+                    .map_or(&[][..], |stored| &stored.attributes);
+                let is_free = [MANAGED_BY, MEMBER_RULE]
+                    .iter()
+                    .all(|number| text(schema, stored, *number).is_empty());
+                let claim = (source.mode == Mode::Sync && is_free).then(|| Attribute {
+                    name: schema.name(MANAGED_BY).name.into_owned(),
+                    values: vec![source.id.clone()],
+                });
+                group.entry = Some(Entry {
+                    position: row.position,
+                    attributes: claim.into_iter().collect(),
+                    ..Entry::default()
+                });
+            }
         }
     }
 

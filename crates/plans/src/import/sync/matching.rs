@@ -102,7 +102,7 @@ pub(super) fn find(
         let key_name = source.key_name();
         return Err(format!(
             "the account `{name}` has a different {key_name}; if that user has left, rename the account and run \
-             `quorid free-name {name}`"
+             `quorid free-name {name}`; if the source has both users, rename one of them there"
         ));
     }
     // It would keep that source's groups, and that source could no longer disable it.

@@ -1,5 +1,4 @@
-//! The memberships that a sync changes. The importer adds the rows of a file to their groups; every
-//! other change of members is here.
+//! The memberships that a sync changes.
 
 mod send;
 
@@ -15,14 +14,12 @@ use quorid_api::{
 use quorid_directory::{MANAGED_BY, MEMBER_RULE, Schema};
 use uuid::Uuid;
 
-use super::{Mode, Planner, group_key, plan::Absence, text};
+use super::{Mode, Planner, plan::Absence, text};
 use crate::Result;
 
 #[derive(Default)]
 pub(super) struct Members {
     pub(super) changes: Vec<GroupChange>,
-    /// Keys of the groups that the accepted rows of a file name.
-    named: HashSet<String>,
     /// The rows that join their groups before new attributes take them out of a dynamic one.
     movers: HashSet<usize>,
 }
@@ -88,7 +85,6 @@ impl Members {
         }
         let groups = &planner.groups.list;
         let mut missing: Vec<_> = groups.iter().map(|_| Missing::default()).collect();
-        let mut is_named = vec![false; groups.len()];
         for (number, row) in planner
             .rows
             .iter()
@@ -99,10 +95,7 @@ impl Members {
                 && row.account.is_some_and(|index| movers.contains_key(&index));
             members.movers.extend(is_mover.then_some(number));
             for &group in &row.groups {
-                is_named[group] = true;
-                if is_mover || groups[group].entry.is_some() {
-                    missing[group].rows.insert(number);
-                }
+                missing[group].rows.insert(number);
             }
         }
         let ids = groups.iter().enumerate();
@@ -117,18 +110,11 @@ impl Members {
         let mut additions = Vec::new();
         for (index, mut missing) in missing.into_iter().enumerate() {
             let group = &groups[index];
-            let is_claimed = is_named[index] && planner.writer.source.mode == Mode::Sync;
-            members
-                .named
-                .extend(is_claimed.then(|| group_key(&group.name)));
             if let Some(entry) = &group.entry {
                 missing.accounts.clone_from(&entry.accounts);
                 missing.groups.clone_from(&entry.groups);
             }
-            let Some(mut change) = comparison
-                .group(client, index, is_claimed, &mut missing)
-                .await?
-            else {
+            let Some(mut change) = comparison.group(client, index, &mut missing).await? else {
                 continue;
             };
             let accounts = missing
@@ -172,7 +158,6 @@ impl Comparison<'_> {
         &mut self,
         client: &Client,
         index: usize,
-        is_claimed: bool,
         missing: &mut Missing,
     ) -> Result<Option<GroupChange>> {
         let planner = self.planner;
@@ -190,13 +175,15 @@ impl Comparison<'_> {
         };
         let owner = text(schema, &stored.attributes, MANAGED_BY);
         let is_owned = match source.mode {
-            Mode::Sync => owner == source.id || owner.is_empty() && is_claimed,
+            Mode::Sync => owner == source.id || owner.is_empty() && group.entry.is_some(),
             Mode::Live => owner == source.id || group.entry.is_some(),
             Mode::Migration | Mode::Realm => false,
         };
-        let is_mirrored = planner.deletes_missing && group.entry.is_some();
+        let is_mirrored =
+            planner.deletes_missing && group.entry.as_ref().is_some_and(|entry| entry.is_complete);
         let may_have_origin = !owner.is_empty() || source.mode == Mode::Migration;
-        if has_rule(schema, stored) || !is_owned && !may_have_origin && missing.rows.is_empty() {
+        let may_remove = !has_rule(schema, stored) && (is_owned || may_have_origin);
+        if !may_remove && group.entry.is_none() {
             return Ok(None);
         }
         change.is_final = is_owned || is_mirrored;
@@ -224,12 +211,12 @@ impl Comparison<'_> {
                 None if source.mode == Mode::Migration => true,
                 None => planner.is_missing(self.absence, account),
             };
-            let may_remove = if is_owned {
+            let is_removable = if is_owned {
                 member.end_time.is_none()
             } else {
                 is_mirrored || has_origin
             };
-            if !is_wanted && is_unlisted && may_remove {
+            if !is_wanted && is_unlisted && may_remove && is_removable {
                 change.leavers.push(Leaver {
                     member: MemberName::Account(AccountName::meant_by(&member.id)),
                     is_loss: !planner.deletes_missing && (is_owned || member.origins.len() == 1),

@@ -138,7 +138,7 @@ impl Writer {
             Some(_) | None => &record.cleared,
         };
         if owned.as_ref() == Some(&provided) {
-            return AccountDiff::clearing(&self.schema, account, record, stated);
+            return AccountDiff::exact(&self.schema, account, record, stated);
         }
         let mut cleared = stated.to_vec();
         for name in owned.into_iter().flatten() {
@@ -147,7 +147,7 @@ impl Writer {
                 cleared.push(name.to_owned());
             }
         }
-        let mut diff = AccountDiff::clearing(&self.schema, account, record, &cleared);
+        let mut diff = AccountDiff::exact(&self.schema, account, record, &cleared);
         if cleared.iter().any(|name| name == FULL_NAME) {
             diff.real_name =
                 Some(record.new_real_name()).filter(|name| !is_real_name(account, name));

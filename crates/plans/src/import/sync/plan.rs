@@ -37,7 +37,7 @@ pub struct Plan {
     pub(super) losses: BTreeMap<String, Loss>,
     pub(super) exits: Vec<Exit>,
     pub(super) gains: BTreeMap<usize, Gain>,
-    pub(super) warnings: BTreeMap<usize, String>,
+    pub(super) warnings: BTreeSet<(usize, String)>,
     pub(super) returning: Vec<Returning>,
     /// Number of users who may lose access or regain a role.
     pub(super) approved: usize,
@@ -68,9 +68,10 @@ impl Plan {
         self.excess.is_some()
     }
 
-    /// The entries whose gains wait until another replica agrees.
+    /// The entries whose gains wait until another replica agrees, and for nothing else.
     pub(crate) fn doubts(&self) -> Vec<Doubt> {
-        let doubts = self.waiting.iter().flat_map(|regain| &regain.doubts);
+        let waiting = self.waiting.iter().filter(|_| !self.needs_approval());
+        let doubts = waiting.flat_map(|regain| &regain.doubts);
         doubts.cloned().collect()
     }
 }
@@ -142,11 +143,13 @@ impl Planner {
         self.check_replaced_keys()?;
         let absence = self.absence();
         self.match_other_members();
-        self.resolve_conflicts(&absence, &mut withdrawals);
+        let swaps = self.resolve_conflicts(&absence, &mut withdrawals);
         self.withdraw_unrecorded(client, &mut withdrawals).await?;
         let rules = self.rules()?;
         let mut left = self.compare_rules(&rules);
+        self.add_named_groups();
         let mut members = Members::compare(&mut self, client, &absence, &left).await?;
+        self.distrust_last_groups(&members);
         let mut exits = self.exits(&absence);
 
         let regains = self.regains(&rules, &members);
@@ -158,6 +161,7 @@ impl Planner {
         for regain in &waiting {
             self.hold_back(regain, &mut members);
         }
+        self.release_usernames(&swaps, &mut withdrawals);
         self.restrict_rejected(&rules, &mut left, &mut withdrawals);
         let movers = left.keys().copied().collect();
         self.mark(&passed, movers, &mut exits, &mut members, &mut withdrawals);
@@ -165,7 +169,8 @@ impl Planner {
         let losses = self.losses(&exits, &members, &left);
         let excess = self.check_threshold(&losses, &mut exits, approved).err();
         self.gains.retain(|row, _| self.rows[*row].is_accepted());
-        self.warnings.retain(|row, _| self.rows[*row].is_accepted());
+        self.warnings
+            .retain(|(row, _)| self.rows[*row].is_accepted());
         let left = left.into_iter().filter_map(|(index, groups)| {
             let row = self.row_of[index].filter(|row| self.rows[*row].record().is_some())?;
             Some((row, self.snapshot.account(index).login_name, groups))

@@ -1,6 +1,6 @@
 //! Compares the records of a source with the directory, one at a time.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 
 use futures_util::TryStreamExt as _;
 use quorid_api::{Account, Read};
@@ -15,6 +15,7 @@ use uuid::Uuid;
 
 use super::{
     Mode, Replica, Source, Writer,
+    file::CutField,
     groups::Groups,
     matching::{self, Match, SERVICE_ROW},
     privileges::Privileges,
@@ -49,12 +50,16 @@ pub struct Planner {
     pub(super) names: HashMap<Box<str>, usize>,
     /// The first row with each key that is new to the directory.
     new_keys: HashMap<String, usize>,
+    /// The accounts whose LDAP entries could not be parsed.
+    pub(super) unreadable: HashSet<usize>,
+    /// The last row of a file without a final line break, and the field that may be cut off.
+    pub(super) unterminated: Option<(usize, CutField)>,
     /// Explicit terminations by row. They apply even if the row is rejected.
     pub(super) terminations: BTreeMap<usize, Status>,
     /// Users who are enabled or adopted, by row.
     pub(super) gains: BTreeMap<usize, Gain>,
     /// Why a user keeps less access than the record grants, by row.
-    pub(super) warnings: BTreeMap<usize, String>,
+    pub(super) warnings: BTreeSet<(usize, String)>,
 }
 
 /// A record after matching.
@@ -100,6 +105,15 @@ impl Action {
             Self::Keep(record.left_out)
         } else {
             Self::Write(Box::new(record))
+        }
+    }
+
+    /// Adds the message about a value that an accepted record is written without.
+    pub(super) fn leave_out(&mut self, message: String) {
+        if let Self::Keep(messages) = self {
+            messages.push(message);
+        } else if let Self::Write(record) = self {
+            record.left_out.push(message);
         }
     }
 }
@@ -187,9 +201,11 @@ impl Planner {
             deletes_missing: false,
             names: HashMap::new(),
             new_keys: HashMap::new(),
+            unreadable: HashSet::new(),
+            unterminated: None,
             terminations: BTreeMap::new(),
             gains: BTreeMap::new(),
-            warnings: BTreeMap::new(),
+            warnings: BTreeSet::new(),
         }
     }
 
@@ -215,6 +231,9 @@ impl Planner {
                 .unwrap_or_else(Action::Reject),
             Err(bad) => {
                 self.groups.forget_member(&normal_name(&bad.login_name));
+                let key = format!("{}:{}", self.writer.source.key_prefix(), bad.source_id);
+                let account = self.snapshot.by_key.get(&*key.to_ascii_lowercase());
+                self.unreadable.extend(account);
                 row.name = bad.login_name;
                 Action::Unreadable(bad.message)
             }
@@ -229,7 +248,7 @@ impl Planner {
         let is_service_row = mode != Mode::Migration && record.is_new_service();
         self.writer.prepare(&mut record);
         let handle = self.groups.handle(row.position, &row.name);
-        row.groups = self.groups.assign(&handle, &mut record);
+        row.groups = self.groups.assign(&handle, &record);
         self.has_groups |= !record.groups.is_empty();
         if mode.is_ldap() {
             self.names.insert(handle.into(), self.rows.len());
@@ -370,24 +389,30 @@ impl Planner {
         ))
     }
 
-    /// Ties the current row to its account, and notes its termination. Two rows of one user, as of
-    /// a rehire, are both rejected, and terminate the user only if both say so.
+    /// Ties the current row to its account, and notes its termination. Two rows of one user are
+    /// both rejected. In a file, as of a rehire, they terminate the user only if both say so. An LDAP
+    /// server returns an entry twice if it changes during the read, and either copy may be the newer.
     fn register(&mut self, found: &Match, status: &Status) -> Result<(), String> {
         let current = self.rows.len();
         let restriction = status.restriction(&self.writer.schema);
         let earlier = *self.row_of[found.index].get_or_insert(current);
-        if earlier != current {
-            if restriction.is_none() {
+        if earlier != current && !self.writer.source.mode.is_ldap() {
+            if restriction.is_none() && self.unterminated != Some((current, CutField::Access)) {
                 self.terminations.remove(&earlier);
             }
-            return Err(self.reject_duplicate(earlier, "user"));
-        }
-        if let Some(restriction) = restriction
+        } else if let Some(restriction) = restriction
+            && self
+                .rows
+                .get(earlier)
+                .is_none_or(|row| row.account.is_some())
             && self.is_loss(&found.account, &restriction)
         {
-            self.terminations.insert(current, restriction);
+            self.terminations.insert(earlier, restriction);
         }
-        Ok(())
+        if earlier == current {
+            return Ok(());
+        }
+        Err(self.reject_duplicate(earlier, "user"))
     }
 
     /// Whether a restriction disables an account, or locks out one that can log in.
@@ -462,7 +487,7 @@ impl Planner {
             self.gains.insert(current, gain);
         }
         if let Some(warning) = status.shortfall(schema, &after) {
-            self.warnings.insert(current, warning);
+            self.warnings.insert((current, warning));
         }
         Ok(Action::for_change(record, &diff))
     }

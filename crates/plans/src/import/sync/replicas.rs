@@ -13,7 +13,7 @@ use std::{
 };
 
 use quorid_api::{Attribute, AttributeEdit};
-use quorid_directory::{SOURCE_REVOCATIONS, Time};
+use quorid_directory::{HOLDS, SOURCE_REVOCATIONS, Time};
 use quorid_runtime::seams::{Clock as _, SystemClock};
 
 use super::{
@@ -161,7 +161,14 @@ impl Planner {
     /// Whether the first attributes give access that the second ones do not, apart from groups.
     fn has_more(&self, first: &[Attribute], second: &[Attribute]) -> bool {
         let lost = lost_values(&self.writer.schema, first, second);
+        let holds = self.writer.schema.name(HOLDS).name;
+        let is_held = |object| {
+            values(object, &holds)
+                .iter()
+                .any(|hold| hold == self.writer.origin())
+        };
         End::of(first) > End::of(second)
+            || !is_held(first) && is_held(second)
             || lost
                 .iter()
                 .any(|(row, _)| grants_access(row) && self.writer.is_optional(&row.name))

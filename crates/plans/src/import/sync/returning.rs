@@ -50,7 +50,7 @@ impl Plan {
             self.writer.held_back.insert(user.id.clone());
             let warning =
                 "the user has a role, and stays locked out until you approve their return";
-            self.warnings.insert(user.row, warning.to_owned());
+            self.warnings.insert((user.row, warning.to_owned()));
             self.gains.entry(user.row).or_default().is_enabled = false;
         }
         self.gains.retain(|_, gain| *gain != Gain::default());

@@ -10,7 +10,6 @@ use quorid_formats::{account::ParsedAccount, lines::InvalidImportLine, without_h
 use super::{
     Mode, Plan, Writer,
     deletions::Deletions,
-    groups::Groups,
     plan::Exit,
     planner::{Action, Row},
     set,
@@ -91,26 +90,18 @@ impl Plan {
         } else {
             Deletions::default()
         };
-        self.groups.save(import, &self.writer).await?;
+        let released = &mut self.withdrawals.released;
+        self.groups.save(import, &self.writer, released).await?;
         self.add_movers(import).await?;
-        for change in &self.members.changes {
-            let group = &self.groups.list[change.group];
-            if group.entry.is_none() && (!change.joiners.is_empty() || !change.leavers.is_empty()) {
-                report.changes_members(&group.name);
-            }
-        }
         let failure = refusal
             .or(self.bad_row(client.is_dry_run()))
             .or(held_back)
             .or(self.waiting_error());
         self.announce(report);
         let importer = self.importer(import);
-        let tasks = Tasks {
-            rows: self.rows.iter_mut(),
-            groups: &self.groups,
-        };
+        let tasks = self.rows.iter_mut().filter_map(task).map(Ok);
         let rejected = import
-            .run_by(importer, stream::iter(tasks.map(Ok)), None, report)
+            .run_by(importer, stream::iter(tasks), None, report)
             .await?;
         for (row, name, groups) in take(&mut self.left) {
             if rejected.contains(&self.rows[row].position)
@@ -120,7 +111,6 @@ impl Plan {
             }
         }
         let refusal = self.change_members(import, &rejected, report).await?;
-        self.adopt_groups(client).await?;
         self.groups.report(report)?;
         deletions.run(client, report).await?;
         Ok(refusal.or(failure))
@@ -308,33 +298,23 @@ impl Plan {
     }
 }
 
-/// The rows as the importer takes them. That of an unchanged user has only what the report needs.
-struct Tasks<'a> {
-    rows: std::slice::IterMut<'a, Row>,
-    groups: &'a Groups,
-}
-
-impl Iterator for Tasks<'_> {
-    type Item = Task;
-
-    fn next(&mut self) -> Option<Task> {
-        loop {
-            let row = self.rows.next()?;
-            let known = matches!(row.action, Action::Keep(_)).then_some(Effect::Unchanged);
-            let content = match replace(&mut row.action, Action::Reread) {
-                Action::Keep(left_out) => Ok(ParsedAccount {
-                    login_name: row.name.clone(),
-                    groups: self.groups.without_entry(&row.groups),
-                    left_out,
-                    ..ParsedAccount::default()
-                }),
-                Action::Write(record) => Ok(*record),
-                Action::Reject(why) | Action::Restrict(_, why) | Action::Unreadable(why) => {
-                    Err(InvalidImportLine::invalid(&row.name, why))
-                }
-                Action::Reread | Action::Skip => continue,
-            };
-            return Some(Task::new(row.position, content, known));
+/// Takes the record out of a row. That of an unchanged user has only what the report needs.
+fn task(row: &mut Row) -> Option<Task> {
+    let known = matches!(row.action, Action::Keep(_)).then_some(Effect::Unchanged);
+    let content = match replace(&mut row.action, Action::Reread) {
+        Action::Keep(left_out) => Ok(ParsedAccount {
+            login_name: row.name.clone(),
+            left_out,
+            ..ParsedAccount::default()
+        }),
+        Action::Write(record) => Ok(ParsedAccount {
+            groups: Vec::new(),
+            ..*record
+        }),
+        Action::Reject(why) | Action::Restrict(_, why) | Action::Unreadable(why) => {
+            Err(InvalidImportLine::invalid(&row.name, why))
         }
-    }
+        Action::Reread | Action::Skip => return None,
+    };
+    Some(Task::new(row.position, content, known))
 }

@@ -1,7 +1,7 @@
 //! The values that accounts lose before any record is written: those that pass to another user, and
 //! those that a rejected record no longer has.
 
-use std::collections::{BTreeMap, BTreeSet, HashSet};
+use std::collections::{BTreeMap, BTreeSet};
 
 use futures_util::{StreamExt as _, stream};
 use quorid_api::{AccountName, Attribute, AttributeEdit, Client, HistoryOf, Read, UpdateAccount};
@@ -17,6 +17,7 @@ use crate::{
     import::{
         Import,
         difference::value_key,
+        refusal::Released,
         report::{Recorder, Report},
     },
     names::values,
@@ -25,13 +26,13 @@ use crate::{
 
 /// Number of an account's latest changes in which its former values are looked for.
 const HISTORY_MAX: u32 = 1000;
+const SSH_KEY: &str = "ssh_public_key";
 
 /// The changes, by the index of their account in the snapshot.
 #[derive(Default)]
 pub(super) struct Withdrawals {
     accounts: BTreeMap<usize, Withdrawal>,
-    /// The unique attributes of which another user gets a value, each with the account's id.
-    pub(super) released: HashSet<(String, String)>,
+    pub(super) released: Released,
 }
 
 pub(super) struct Withdrawal {
@@ -169,18 +170,19 @@ impl Planner {
     }
 
     /// Finds the values that a live source wrote before its accounts had `source_attributes`, and
-    /// that it no longer has. Only the history shows who wrote them.
+    /// that it no longer has. Only the history shows who wrote them, and never for a migration.
+    /// SSH keys of unknown origin get a warning.
     pub(super) async fn withdraw_unrecorded(
-        &self,
+        &mut self,
         client: &Client,
         withdrawals: &mut Withdrawals,
     ) -> Result {
         let writer = &self.writer;
-        if writer.source.mode != Mode::Live || !writer.has_records {
+        if !writer.source.mode.is_ldap() || !writer.has_records {
             return Ok(());
         }
         let author = format!("operator source:{}", writer.source.key_prefix());
-        for row in &self.rows {
+        for (number, row) in self.rows.iter().enumerate() {
             let (Some(index), Some(record)) = (row.account, row.record()) else {
                 continue;
             };
@@ -198,20 +200,27 @@ impl Planner {
             if others.is_empty() {
                 continue;
             }
-            let object = HistoryOf::Account(AccountName::meant_by(&account.id));
-            let history = client
-                .list_history(&object, HISTORY_MAX, "", Read::Linearizable)
-                .await?;
-            let own = history
-                .changes
-                .iter()
-                .filter(|change| change.actor == author);
-            let written: Vec<_> = own.flat_map(|change| &change.attributes).collect();
+            let mut history = Vec::new();
+            if writer.source.mode == Mode::Live {
+                let object = HistoryOf::Account(AccountName::meant_by(&account.id));
+                let page = client.list_history(&object, HISTORY_MAX, "", Read::Linearizable);
+                history = page.await?.changes;
+            }
             for Attribute { name, mut values } in others {
-                values.retain(|value| {
-                    let mut changes = written.iter();
-                    changes.any(|change| change.attribute == name && change.after.contains(value))
-                });
+                let authors = |value: &String| {
+                    let changes = history.iter().filter(|change| {
+                        let mut edits = change.attributes.iter();
+                        edits.any(|edit| edit.attribute == name && edit.after.contains(value))
+                    });
+                    Vec::from_iter(changes.map(|change| &change.actor))
+                };
+                if name == SSH_KEY && values.iter().any(|value| authors(value).is_empty()) {
+                    self.warnings.insert((number, format!(
+                        "the user has SSH keys that their entry does not have; if an earlier sync added them, use \
+                         `quorid modify --clear {SSH_KEY}`"
+                    )));
+                }
+                values.retain(|value| authors(value).contains(&&author));
                 if !values.is_empty() {
                     withdrawals.add(self, index, AttributeEdit::remove(&name, values));
                 }
@@ -259,10 +268,14 @@ impl Plan {
         let mut change = UpdateAccount::of(AccountName::Id(withdrawal.id));
         for edit in withdrawal.edits.iter().cloned() {
             if edit.attribute == schema.name(LOGIN_NAME).name {
-                change.login_name = edit.values.into_iter().next();
+                // A preview cannot complete a swap, and goes on using the old username.
+                change.login_name = edit.values.into_iter().find(|_| !client.is_dry_run());
             } else {
                 change.edits.push(edit);
             }
+        }
+        if change.login_name.is_none() && change.edits.is_empty() {
+            return Ok(());
         }
         let change = self.closed_rules.check(client, schema, change).await?;
         client.update_account(change).await?;

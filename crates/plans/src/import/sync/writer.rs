@@ -63,10 +63,8 @@ impl Writer {
     }
 
     /// The origin of the memberships that the source adds; empty for none.
-    pub(in crate::import) fn origin(&self) -> &str {
-        let mark = self.mark.as_deref();
-        mark.filter(|_| self.source.mode != Mode::Realm)
-            .unwrap_or_default()
+    pub(super) fn origin(&self) -> &str {
+        self.mark.as_deref().unwrap_or_default()
     }
 
     /// Adds the source's claim to a record, and drops invalid values and what only the source

@@ -1,18 +1,18 @@
-//! Creates and updates the groups of LDAP entries, and reports them. This changes nobody's access.
+//! Creates and updates the groups of a source, and reports them. This changes nobody's access.
 
-use std::{collections::HashSet, mem::take};
+use std::mem::take;
 
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use quorid_api::{Attribute, AttributeEdit, Client, Group, GroupName, NewGroup, UpdateGroup};
-use quorid_formats::account::left_out;
+use quorid_formats::account::{POSIX_NUMBER_NAME, left_out};
 
 use super::{Entry, Groups, PlannedGroup};
 use crate::{
-    Result,
+    Error, Result,
     import::{
         Import,
         difference::is_stored,
-        refusal::RefusedValue,
+        refusal::{RefusedValue, Released},
         report::{Effect, GROUP, Gain, Imported, Recorder, Rejection, Report},
         sync::{Writer, group_key, interim_name},
     },
@@ -22,30 +22,46 @@ use crate::{
 const NAME: &str = "group_name";
 
 impl Groups {
+    /// Adds the names and numbers that groups give up to `released`.
     pub(in crate::import::sync) async fn save(
         &mut self,
         import: &Import,
         writer: &Writer,
+        released: &mut Released,
     ) -> Result {
-        let client = &import.client;
-        // The groups whose old name passes to another one.
-        let mut vacating = HashSet::new();
-        for (index, group) in self.list.iter().enumerate() {
-            if let Some(stored) = &group.stored
-                && self
-                    .by_key
-                    .get(&group_key(&stored.group_name))
-                    .is_some_and(|next| *next != index)
-            {
-                let edit = AttributeEdit::replace(NAME, [interim_name(&stored.id)]);
-                client.update_group(change(stored, vec![edit])).await?;
-                vacating.insert(stored.id.clone());
+        for (index, group) in self.list.iter_mut().enumerate() {
+            let (Some(stored), Some(entry)) = (&mut group.stored, &group.entry) else {
+                continue;
+            };
+            let mut edits = Vec::new();
+            if entry.releases_number {
+                edits.push(AttributeEdit::clear(POSIX_NUMBER_NAME));
+            }
+            let successor = self.by_key.get(&group_key(&stored.group_name));
+            if successor.is_some_and(|successor| *successor != index) {
+                stored.group_name = interim_name(&stored.id);
+                edits.push(AttributeEdit::replace(NAME, [stored.group_name.clone()]));
+            }
+            released.extend(
+                edits
+                    .iter()
+                    .map(|edit| (edit.attribute.clone(), stored.id.clone())),
+            );
+            if !edits.is_empty() {
+                let result = import.client.update_group(change(stored, edits)).await;
+                match result.map_err(Error::from) {
+                    Ok(_) => {}
+                    Err(error) if error.rejects_one_line(import.rejects_denied) => {
+                        group.refuse(error)
+                    }
+                    Err(error) => return Err(error),
+                }
             }
         }
         let saves: Vec<_> = self
             .list
             .iter_mut()
-            .map(|group| group.save(import, writer, &vacating))
+            .map(|group| group.save(import, writer, released))
             .collect();
         stream::iter(saves)
             .buffered(import.in_flight)
@@ -57,11 +73,12 @@ impl Groups {
         &mut self,
         report: &mut Recorder<R>,
     ) -> Result<(), R::Error> {
-        let Some(passed_over) = self.passed_over.take() else {
-            return Ok(());
-        };
-        report.begin_groups();
-        report.pass_over(passed_over);
+        if self.passed_over.is_some() || self.list.iter().any(|group| group.entry.is_some()) {
+            report.begin_groups();
+        }
+        if let Some(passed_over) = self.passed_over.take() {
+            report.pass_over(passed_over);
+        }
         self.rejected.sort_by_key(|(position, ..)| position.line);
         for (position, name, why) in take(&mut self.rejected) {
             report.rejected(position, Rejection::invalid(&format!("{GROUP}{name}"), why))?;
@@ -101,12 +118,7 @@ impl Groups {
 
 impl PlannedGroup {
     /// Writes the group without the values that the server refuses.
-    async fn save(
-        &mut self,
-        import: &Import,
-        writer: &Writer,
-        vacating: &HashSet<String>,
-    ) -> Result {
+    async fn save(&mut self, import: &Import, writer: &Writer, released: &Released) -> Result {
         let client = &import.client;
         let Some(entry) = &mut self.entry else {
             return Ok(());
@@ -123,6 +135,12 @@ impl PlannedGroup {
                 Err(error) => return Err(error),
             };
             let refused = RefusedValue::from_error(&error);
+            if refused
+                .as_ref()
+                .is_some_and(|refused| refused.is_assumed(client, released))
+            {
+                break edits;
+            }
             let value = match (&refused, &self.stored) {
                 (Some(refused), _) if refused.attribute != NAME => {
                     let is_optional = writer.is_optional(&refused.attribute);
@@ -130,14 +148,6 @@ impl PlannedGroup {
                         .then(|| refused.remove_from(&writer.schema, &mut entry.attributes))
                         .flatten()
                 }
-                // Nor has a dry run renamed the group that gives up this name.
-                (
-                    Some(RefusedValue {
-                        holder: Some(holder),
-                        ..
-                    }),
-                    _,
-                ) if client.is_dry_run() && vacating.contains(holder) => break edits,
                 (Some(_), Some(stored)) if stored.group_name != self.name => {
                     Some(std::mem::replace(&mut self.name, stored.group_name.clone()))
                 }
@@ -191,10 +201,11 @@ impl Entry {
                 .iter()
                 .map(|attribute| attribute.name.as_str()),
         );
-        let owned = writer.owned(present);
+        let owned = writer.owned(present).filter(|_| self.is_complete);
+        let owned = owned.unwrap_or_default();
         let ownership = writer
             .ownership(present, &provided)
-            .filter(|_| owned.as_ref() != Some(&provided));
+            .filter(|_| owned != provided);
         for attribute in self.attributes.iter().chain(&ownership) {
             if !is_stored(&writer.schema, present, referenced, attribute) {
                 edits.push(AttributeEdit::replace(
@@ -203,7 +214,7 @@ impl Entry {
                 ));
             }
         }
-        let gone = owned.into_iter().flatten();
+        let gone = owned.into_iter();
         let gone =
             gone.filter(|name| !provided.contains(name) && !values(present, name).is_empty());
         edits.extend(gone.map(AttributeEdit::clear));

@@ -4,18 +4,17 @@ use std::collections::HashSet;
 
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use quorid_api::{
-    AccountName, AttributeEdit, Client, GroupName, MemberChanges, MemberName, Read, UpdateGroup,
+    AccountName, AttributeEdit, Client, GroupName, MemberChanges, MemberName, UpdateGroup,
 };
-use quorid_directory::MANAGED_BY;
 use quorid_formats::FilePosition;
 
-use super::{GroupChange, Joiner, has_rule};
+use super::{GroupChange, Joiner};
 use crate::{
     Error, Result,
     import::{
         Import,
         report::{Recorder, Report},
-        sync::{Plan, group_key, set, text},
+        sync::Plan,
     },
     members::change_members_as,
 };
@@ -59,15 +58,26 @@ impl Plan {
             Joiner::Account(_) => true,
             Joiner::Group(_) => false,
         };
+        let mut refusal = None;
+        for change in &self.members.changes {
+            let group = &self.groups.list[change.group];
+            if let (Some(mark), Some(id)) = (&change.mark, &group.id) {
+                match client
+                    .update_group(edit_of(id, mark.clone()))
+                    .await
+                    .map_err(Error::from)
+                {
+                    Err(error) if !error.rejects_one_line(true) => return Err(error),
+                    result => refusal = refusal.or(result.err()),
+                }
+            }
+        }
         let is_group = |joiner: &Joiner| matches!(joiner, Joiner::Group(inner) if self.groups.list[*inner].is_saved());
         // Users leave last, so that a mover keeps an app that both groups grant. Groups leave before
         // they join, or a nesting that was turned around would be a cycle.
         let mut steps: [Vec<_>; 4] = Default::default();
         for change in &self.members.changes {
             let group = &self.groups.list[change.group];
-            if let (Some(mark), Some(id)) = (&change.mark, &group.id) {
-                client.update_group(edit_of(id, mark.clone())).await?;
-            }
             if group.entry.is_some() && group.is_saved() {
                 steps[0].push(self.additions(change, is_account, client));
                 steps[2].push(self.additions(change, is_group, client));
@@ -75,7 +85,6 @@ impl Plan {
             steps[1].push(removals(change, false, self.deletes_missing));
             steps[3].push(removals(change, true, self.deletes_missing));
         }
-        let mut refusal = None;
         for (requests, is_nesting) in steps.into_iter().zip([false, true, true, false]) {
             let results = self.send_requests(import, &requests).await?;
             for (request, mut refused) in requests.into_iter().zip(results) {
@@ -199,32 +208,12 @@ impl Plan {
                 .map_err(Error::from)
             {
                 Ok(()) => {}
-                Err(error) if !error.concerns_one_object() => return Err(error),
+                Err(error) if !error.rejects_one_line(true) => return Err(error),
                 Err(error) if batch.len() == 1 => refused.push((batch.start, error)),
                 Err(_) => batches.extend(batch.rev().map(|index| index..index + 1)),
             }
         }
         Ok(refused)
-    }
-
-    /// Claims the groups that the rows of a file name, so that a later file still empties them.
-    pub(in crate::import::sync) async fn adopt_groups(&self, client: &Client) -> Result {
-        let named = &self.members.named;
-        if named.is_empty() {
-            return Ok(());
-        }
-        let schema = &self.writer.schema;
-        let groups: Vec<_> = client.groups(Read::Linearizable).try_collect().await?;
-        for group in groups {
-            if text(schema, &group.attributes, MANAGED_BY).is_empty()
-                && !has_rule(schema, &group)
-                && named.contains(&group_key(&group.group_name))
-            {
-                let claim = set(schema, MANAGED_BY, &self.writer.source.id);
-                client.update_group(edit_of(&group.id, claim)).await?;
-            }
-        }
-        Ok(())
     }
 }
 

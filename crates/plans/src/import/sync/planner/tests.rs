@@ -28,7 +28,7 @@ fn writer(mode: Mode) -> Writer {
         has_records: false,
         deleted: HashMap::new(),
         mark: Some(id.to_owned()),
-        held_back: std::collections::HashSet::new(),
+        held_back: HashSet::new(),
     }
 }
 
@@ -363,7 +363,7 @@ fn a_user_who_stays_locked_out_gets_a_warning() {
         let ana = format!("ana {HR} {restriction}");
         let planner = plan(writer(Mode::Sync), &[&ana], &[record]);
         assert_eq!(decision(&planner), "keep");
-        let warning = planner.warnings.get(&0);
+        let warning = planner.warnings.first().map(|(_, text)| text);
         assert_eq!(warning.is_some(), expected.is_some(), "{record}");
         assert!(
             warning

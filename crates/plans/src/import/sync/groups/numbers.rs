@@ -1,0 +1,101 @@
+//! The POSIX numbers of groups. They share one range with those of users, who come first.
+
+use std::collections::{HashMap, HashSet};
+
+use quorid_api::Attribute;
+use quorid_directory::{FeatureLevel, POSIX_NUMBER, Schema, is_posix_name};
+use quorid_formats::account::{POSIX_NUMBER_NAME, left_out};
+
+use super::{Entry, Groups, PlannedGroup};
+use crate::{
+    import::{
+        refusal::{belongs_to_group, remove_values},
+        sync::{
+            Writer,
+            conflicts::{NO_POSIX_NAME, claim_key},
+        },
+    },
+    names::values,
+};
+
+/// POSIX numbers, by their [`claim_key`].
+#[derive(Default)]
+pub(in crate::import::sync) struct Numbers {
+    /// The numbers that stay with their groups, each with the reason why nobody else gets it.
+    pub(in crate::import::sync) kept: HashMap<u64, String>,
+    /// The numbers that groups want, and do not have yet.
+    pub(in crate::import::sync) wanted: HashSet<u64>,
+}
+
+impl Groups {
+    /// Finds out which numbers the groups keep, release and want.
+    pub(in crate::import::sync) fn numbers(&mut self, writer: &Writer) -> Numbers {
+        let mut numbers = Numbers::default();
+        for PlannedGroup {
+            name,
+            stored,
+            entry,
+            ..
+        } in &mut self.list
+        {
+            let stored = stored.as_ref().map_or(&[][..], |group| &group.attributes);
+            let mut present = key(stored);
+            if let Some(entry) = entry {
+                if !is_posix_name(name, FeatureLevel::SUPPORTED) {
+                    entry.leave_out_number(NO_POSIX_NAME);
+                }
+                let wanted = key(&entry.attributes);
+                let is_owned = writer
+                    .owned(stored)
+                    .unwrap_or_default()
+                    .contains(&POSIX_NUMBER_NAME);
+                if wanted != present && (wanted.is_some() || is_owned) {
+                    entry.releases_number = present.take().is_some();
+                    numbers.wanted.extend(wanted);
+                }
+            }
+            numbers
+                .kept
+                .extend(present.map(|number| (number, belongs_to_group(name))));
+        }
+        numbers
+    }
+
+    /// Gives the groups the new numbers that they want. `taken` has those that others have after the
+    /// run, each with the reason.
+    pub(in crate::import::sync) fn assign_numbers(&mut self, mut taken: HashMap<u64, String>) {
+        let mut groups: Vec<_> = self.list.iter_mut().collect();
+        groups.sort_by(|a, b| a.name.cmp(&b.name));
+        for PlannedGroup {
+            name,
+            stored,
+            entry,
+            ..
+        } in groups
+        {
+            if let Some(entry) = entry
+                && let Some(number) = key(&entry.attributes)
+                && stored.as_ref().and_then(|group| key(&group.attributes)) != Some(number)
+            {
+                match taken.get(&number) {
+                    Some(why) => entry.leave_out_number(why),
+                    None => drop(taken.insert(number, belongs_to_group(name))),
+                }
+            }
+        }
+    }
+}
+
+impl Entry {
+    fn leave_out_number(&mut self, why: &str) {
+        for number in remove_values(&mut self.attributes, POSIX_NUMBER_NAME, |_| true) {
+            self.left_out
+                .push(left_out(POSIX_NUMBER_NAME, &number, why));
+        }
+    }
+}
+
+fn key(attributes: &[Attribute]) -> Option<u64> {
+    let row = Schema::builtin().by_number(POSIX_NUMBER)?;
+    claim_key(row, values(attributes, POSIX_NUMBER_NAME).first()?)
+}
