@@ -27,7 +27,7 @@ STORAGE_CUTS ?= 1000
 # Seed of `make long-tests` and `make flips`. It is random, unless it is given to repeat a run.
 SEED := $(shell od -An -N4 -tu4 /dev/urandom | tr -d ' ')
 LONG := PROPTEST_RNG_SEED=$(SEED) QUORID_TEST_SEED=$(SEED) QUORID_TEST_KILLS=20 QUORID_TEST_FLIPS=12 \
-	QUORID_TEST_OLD_PASSWORDS=30 QUORID_TEST_TRIES=100
+	QUORID_TEST_OLD_PASSWORDS=30 QUORID_TEST_TRIES=100 QUORID_TEST_SYNCS=12
 # Duration of each fuzz target, in seconds.
 FUZZ_SECONDS ?= 1800
 

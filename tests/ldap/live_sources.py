@@ -73,6 +73,9 @@ class LossyReplica(socketserver.ThreadingTCPServer):
         self.url = f"ldaps://127.0.0.1:{self.server_address[1]}"
         threading.Thread(target=self.serve_forever, daemon=True).start()
 
+    def drops_answer_to(self, data: bytes) -> bool:
+        return self.password in data
+
 
 class _LossyConnection(socketserver.BaseRequestHandler):
     server: LossyReplica
@@ -94,7 +97,7 @@ class _LossyConnection(socketserver.BaseRequestHandler):
                     data = ready.recv(65536)
                     if not data or (ready is upstream and is_dropping):
                         return
-                    is_dropping |= self.server.password in data
+                    is_dropping |= self.server.drops_answer_to(data)
                     (upstream if ready is client else client).sendall(data)
 
 

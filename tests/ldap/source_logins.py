@@ -184,7 +184,7 @@ def step_up(site: Site) -> None:
     page = desk.open(f"{cluster.issuer}/console/accounts/{site.user('ana')['id']}").text
     desk.open(cluster.issuer + found(r'href="([^"]*)"[^>]*>MFA confirmation link', page))
     expect("the help desk cannot set a password", desk.page.has_form("new-password"), False)
-    path = found(r"https://[^/]+(/console/[\w/-]+/\w{30,}[\w-]*)", submit(desk))
+    path = found(r"https://[^/]+(/console/[\w/-]+/[\w-]{30,})", submit(desk))
 
     ana.open(cluster.issuer + path)
     ana.submit("code")
