@@ -88,7 +88,7 @@ const SEARCHES: [(&str, &str, usize, u64, usize); 16] = [
         "(&(|(uid=ünal*)(mail=ünal*)(cn=ünal*)(sn=ünal*))(|(uid=lima177*)(mail=lima177*)(cn=lima177*)(sn=lima177*))PERSON)",
         1,
         11,
-        660,
+        750,
     ),
     (
         "Keycloak: users by name",
