@@ -113,7 +113,7 @@ pub trait ImportLineParser: Clone {
     fn of_json(&self, text: &[u8]) -> serde_json::Result<Result<Self::Line, InvalidImportLine>>;
 }
 
-/// What happens to a line without a name, with the message for the user.
+/// The decision on a line without a name, with the message for the user.
 pub enum Verdict {
     /// The line is imported, with a warning.
     Warn(String),

@@ -25,7 +25,7 @@ struct Site {
     controllers: [Controller; 2],
 }
 
-/// What a sync has printed, as JSON.
+/// The JSON output of a sync.
 #[derive(Debug, PartialEq)]
 struct Said {
     code: Option<i32>,

@@ -1,4 +1,4 @@
-//! What a cluster knows of a domain, without ids, so that two clusters can be compared.
+//! The copy of a domain in a cluster, without ids, so that two clusters can be compared.
 
 use std::collections::{BTreeSet, HashMap};
 

@@ -27,7 +27,7 @@ pub(super) enum Comparison {
     CaseAndSigma,
     /// Case, Unicode forms and insignificant spaces (RFC 4518).
     Ldap,
-    /// What LDAP ignores, accents and punctuation.
+    /// Accents, punctuation, and all differences that LDAP ignores.
     Loose,
 }
 

@@ -265,7 +265,7 @@ impl Planner {
         }
         let rank = |row: usize| {
             let row = &self.rows[row];
-            // Of `jsmith` and `adm-jsmith`, the shorter name is usually the everyday account.
+            // The shorter name is usually the everyday account: `jsmith`, not `adm-jsmith`.
             (row.has_left, row.name.len(), &row.name)
         };
         claims.sort_unstable_by(|a, b| a.0.cmp(&b.0).then_with(|| rank(a.1).cmp(&rank(b.1))));

@@ -21,7 +21,7 @@ const KEPT: [&str; 3] = [EMPLOYEE_NUMBER, "external_id", "valid_from"];
 const UNTERMINATED: &str = "it would rename its user or extend their access, but the file ends without a line \
      break and may be cut off; if it is complete, add one";
 
-/// What the last field of a file decides.
+/// The role of a last field that may be cut off.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum CutField {
     /// Whose row it is, or whether they can log in.

@@ -97,7 +97,7 @@ impl Rules {
     }
 }
 
-/// What it means that an account has no row.
+/// The meaning of an account without a row.
 pub(super) enum Absence {
     /// Its user has left, unless a bad row names the account. These are the indexes of those.
     Departure(HashSet<usize>),
