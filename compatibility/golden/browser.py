@@ -128,13 +128,6 @@ class Browser:
         page = self.submit(page, "/console/factors/totp", code=totp(seed, self.cluster.now()))
         return {"seed": seed, "recovery": page.shown().split("\n")}
 
-    def add_passkey(self, passkey: Passkey) -> None:
-        path = "/console/factors/passkey"
-        page = self.request(path)
-        page = self.submit(page, path, label=passkey.algorithm, passkey=passkey.attestation(page.form(path)[1]))
-        if page.status >= 400:
-            raise Failed(f"the passkey of {passkey.algorithm} is refused")
-
     def authorize(self, path: str) -> str:
         """The query with which the browser returns to the app."""
         page = self.follow(path)
@@ -201,9 +194,3 @@ class Browser:
         return self.request(
             "/forward-auth?app=wiki", headers={"X-Original-URL": f"https://wiki.example.org{path}"}, cookies=cookies
         )
-
-    def open_behind_proxy(self) -> Fields:
-        cookies: Fields = {}
-        query = self.authorize(self.ask_as_proxy("/page", cookies).next())
-        self.ask_as_proxy(f"/.quorid/callback?{query}", cookies)
-        return {name: it for name, it in cookies.items() if it}

@@ -16,16 +16,15 @@ from cluster import TIMEOUT_S, Cluster
 from testkit import totp
 
 DAY_S = 86_400
-HASHED = "Initial pw ü1"
-HASHES = {
-    "h.sha256crypt": ("$5$saltsaltsaltsalt$WXUfF5QByANNbQY83G/Fr2YDGL2EQMjkMd9bsvDXZ1.", HASHED),
-    "h.yescrypt": ("{CRYPT}$y$j75$saltsaltsaltsalt.abcd/$WckqPaOA2Plh7TdrGswyRSr8EIhIYlmt.PtAnCv7WZ1", HASHED),
-    "h.phpass": ("$P$61BoG7QaJoc.mQDEJKh6.ogXldcYrc/", HASHED),
-    "h.wordpress": ("$wp$2y$04$abcdefghijklmnopqrstuuDbd.DMYirlPNotUKCYRGupGlkIBLbua", HASHED),
-    "h.django": ("bcrypt_sha256$$2b$04$abcdefghijklmnopqrstuucEzIBOnmxrCwavd76qgO88qZrrI50Fu", HASHED),
-    "h.drupal": ("$S$C33783772bRXEx1aCsvY.dqgaaSu76XmVlKrW9Qu8IQlvxHlmzLf", "hashcat"),
-    # This one logs in while the data is made, which replaces its hash.
-    "h.replaced": ("{SSHA}yNaOGW68ARIlHlGbjhB1nr3Q4ubw8fLz9PX29w==", HASHED),
+# Passwords of the users whose hashes were imported. A login has replaced the hash of `h.replaced`.
+IMPORTED = {
+    "h.sha256crypt": "Initial pw ü1",
+    "h.yescrypt": "Initial pw ü1",
+    "h.phpass": "Initial pw ü1",
+    "h.wordpress": "Initial pw ü1",
+    "h.django": "Initial pw ü1",
+    "h.drupal": "hashcat",
+    "h.replaced": "Initial pw ü1",
 }
 
 
@@ -189,7 +188,7 @@ def apps(cluster: Cluster) -> None:
 def others(cluster: Cluster) -> None:
     """Passwords, tokens, links and settings."""
     kept, note, item = cluster.kept, cluster.note, cluster.item
-    for name, (_, password) in HASHES.items():
+    for name, password in IMPORTED.items():
         cluster.items[f"password of {name}"] = cluster.run("check-password", name, f"--password={password}").returncode
     item("locked account", "check-password", "gus", f"--password={PASSWORD}", run_keys=READ)
     cluster.write("password", PASSWORD)
