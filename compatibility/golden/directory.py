@@ -133,13 +133,13 @@ def commands(cluster: Cluster) -> None:
     item("modify", "modify", "noa", "noa.levi", "--add", "phone=112", "--clear", "mail")
     item("an old etag", "modify", "noa.levi", "--set", "title=CEO", "--etag", noa["etag"])
     item("password-link", "password-link", "noa.levi")
-    item("password-link --new-operator", "password-link", "--new-operator")
+    item("password-link --new-operator", "password-link", "--new-admin")
     item("free-name", "free-name", "noa")
     item("delete", "delete", "noa.levi")
     item("purge", "purge", "noa.levi", "--yes")
     item("lookup of nobody", "lookup", "noa.levi")
 
-    item("schema add", "schema", "add", "shoe_size", "--multi", "2", "--index")
+    item("schema add", "schema", "create", "shoe_size", "--multi", "2", "--index")
     item("group create", "group", "create", "night shift", "--set", "description=Until six")
     item("group add", "group", "add", "night shift", "ana", "--group", "developers")
     item("group show", "group", "show", "night shift")
@@ -181,12 +181,12 @@ def cluster_commands(cluster: Cluster) -> None:
     item("cluster leader", "cluster", "leader", run_keys=EVERY_KEY)
     item("cluster settings", "cluster", "settings", "--set", "lockout=10m")
     item("cluster settings --reset", "cluster", "settings", "--reset", "lockout")
-    item("cluster revoke", "cluster", "revoke", "operator", "gone", "--yes")
+    item("cluster revoke", "cluster", "revoke", "admin", "gone", "--yes")
     item("cluster transfer", "cluster", "transfer", run_keys=EVERY_KEY)
     item("health", "health", "--config", "s1.toml")
 
     client = ("--client-dir", "invited")
-    with cluster.invitation("operator invite", "operator", "invite", "ben") as token:
+    with cluster.invitation("operator invite", "admin", "invite", "ben") as token:
         item("join as an operator", "join", token, *client, run_keys=EVERY_KEY)
 
     client_port, peer_port = cluster.reserve_port(), cluster.reserve_port()
@@ -221,7 +221,7 @@ def local_commands(cluster: Cluster) -> None:
     item = cluster.change
     item("cert ca", "cert", "ca", "--out", "authority")
     item("cert server", "cert", "server", "s9", "--host", "s9.example.org", "--ca", "authority")
-    item("cert operator", "cert", "operator", "ben", "--ca", "authority")
+    item("cert operator", "cert", "admin", "ben", "--ca", "authority")
     item("cert show", "cert", "show", "authority/s9.crt", run_keys=EVERY_KEY)
     place = ("--dir", "s9.etc", "--data-dir", "s9", "--client-dir", "s9.client")
     item("init", "init", "s9", "--host", "127.0.0.1", *place, "--no-start", run_keys=EVERY_KEY)

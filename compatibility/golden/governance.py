@@ -108,8 +108,8 @@ class Site(Items):
         self.note("access on the first day", self.report, f"--app payroll --at {day}")
         self.note("changes of access", self.report, f"--app payroll --since {day}")
         self.note("last opened", self.report, "bob --app wiki")
-        self.note("features that wiki lacks", lambda: self.json("delivery show wiki")[0]["lacks"])
-        self.note("dormant", self.json, "account dormant")
+        self.note("features that wiki lacks", lambda: self.json("provisioning show wiki")[0]["lacks"])
+        self.note("dormant", self.json, "user inactive")
         for part in ("receipt", "by_hand"):
             self.note(f"{part} of eve", self.receipt, part)
 
@@ -165,21 +165,21 @@ class Site(Items):
     def secrets(self) -> None:
         """Each peer accepts only its secret, which was stored before a rekey."""
         peers = self.peers
-        self.note("mail settings", self.json, "mail show")
-        self.note("backup settings", lambda: self.json("backups show")[0]["settings"])
+        self.note("mail settings", self.json, "email show")
+        self.note("backup settings", lambda: self.json("backup show")[0]["settings"])
         self.json("create ida Ida --set mail=ida@example.org")
         exit_code = self.exit_code("invitation send ida")
         self.note_settled(
             "invitation", lambda: [exit_code, ["Welcome aboard." in text for text in peers.emails["ida"]]]
         )
         for name in ("wiki", "audit"):
-            self.json(f"delivery resume {name}")
+            self.json(f"provisioning resume {name}")
         self.note("bob leaves", self.exit_code, "disable bob --wait")
         self.note_settled("receivers", receivers, self.cluster)
         self.note_settled("at wiki", peers.at_app, "wiki")
         self.note("webhook", lambda: list(peers.webhooks.values())[-1]["signed by"])
         before = peers.backups()
-        self.json("backups now")
+        self.json("backup now")
         wait_for(lambda: peers.backups() != before, "a backup in the bucket")
         (self.cluster.directory / "next.backup").write_bytes(peers.backups()[-1])
         self.note("next backup", self.exit_code, "backup verify next.backup --identity backup-key.txt")
@@ -192,7 +192,7 @@ class Site(Items):
         return sorted(rows, key=lambda row: (row["account"]["login_name"], row.get("revision")))
 
     def receipt(self, part: str) -> Json:
-        rows = json.loads(self.cluster.run("delivery", "receipt", "eve").stdout)[part]
+        rows = json.loads(self.cluster.run("provisioning", "status", "eve").stdout)[part]
         return {row["app"]: [task_status(row), row["ticked_by"], row["tick_time"]] for row in rows}
 
     def requests(self, user: str) -> Json:

@@ -74,7 +74,7 @@ def encrypted_backup(cluster: Cluster) -> None:
         alone(cluster, at, "s1", *restore)
         cluster.note(f"{at}receivers", receivers, cluster)
         item_without(cluster, f"{at}invitations", ["invitation", "list"], "update_time", "reason")
-        cluster.json("delivery", "resume", "hr")
+        cluster.json("provisioning", "resume", "hr")
         deliveries(cluster, peers, at)
         for section in (saml, providers, keycloak, site):
             section(cluster, at)
@@ -139,14 +139,14 @@ def contents(cluster: Cluster) -> None:
     for name in ("pia", "dan", "cleo", "kurt"):
         item(f"links of {name}", ["provider", "links", name], "revision")
     for name in ("bob", "ines", "ivo", "kai", "kim"):
-        item(f"factors of {name}", ["factor", "list", name], "revision")
+        item(f"factors of {name}", ["mfa", "list", name], "revision")
     item("invitations", ["invitation", "list"], "update_time", "reason")
     for name in ("hr", "idle"):
-        steps = cluster.json("delivery", "plan", name)
+        steps = cluster.json("provisioning", "plan", name)
         cluster.items[f"plan of {name}"] = sorted([step["action"], step["name"]] for step in steps)
     states = {"hr": "held", "idle": "paused", "audit": "failing", "gone": "paused"}
     note_settled(cluster, "receivers", lambda: wait_for_receivers(cluster, **states))
-    note("cursor of audit", lambda: cluster.json("delivery", "show", "audit")[0]["cursor"])
+    note("cursor of audit", lambda: cluster.json("provisioning", "show", "audit")[0]["cursor"])
     note("discovery", lambda: Client(cluster).request("/.well-known/openid-configuration").json())
     note("icon", Client(cluster, cookies=cluster.kept["session"]).icons)
     note("language of the server", language, cluster, "/console/login", {})
@@ -200,16 +200,16 @@ def machines(cluster: Cluster, at: str) -> None:
 def deliveries(cluster: Cluster, peers: Peers, at: str) -> None:
     """The receivers are back, and get what they lack and no more."""
     note = partial(note_settled, cluster)
-    cluster.json("delivery", "resume", "audit")
+    cluster.json("provisioning", "resume", "audit")
     # Resuming a receiver that runs would interrupt its requests, and this app cannot find what they have created.
     if receivers(cluster)["wiki"]["state"] == "paused":
-        cluster.json("delivery", "resume", "wiki")
+        cluster.json("provisioning", "resume", "wiki")
     note(
         f"{at}receivers that are back", lambda: wait_for_receivers(cluster, wiki="current", hr="held", audit="current")
     )
 
     def failures() -> list[str]:
-        return sorted({failure["name"] for failure in cluster.json("delivery", "show", "wiki")[0]["failures"]})
+        return sorted({failure["name"] for failure in cluster.json("provisioning", "show", "wiki")[0]["failures"]})
 
     # Whoever has failed while the app was down stays listed until the next attempt.
     note(f"{at}failures of wiki", failures)
@@ -218,15 +218,15 @@ def deliveries(cluster: Cluster, peers: Peers, at: str) -> None:
     note(f"{at}at idle while paused", peers.at_app, "idle")
     note(f"{at}first webhooks", lambda: list(peers.webhooks.values())[:4])
 
-    cluster.json("delivery", "approve", "hr", str(HELD))
-    cluster.json("delivery", "resume", "idle")
+    cluster.json("provisioning", "approve", "hr", str(HELD))
+    cluster.json("provisioning", "resume", "idle")
     wait_for(lambda: len(peers.at_app("hr")["inactive"]) == HELD, "the approved removals")
     note(f"{at}receivers at the end", lambda: wait_for_receivers(cluster, hr="current", idle="current"))
     note(f"{at}at hr", peers.at_app, "hr")
     note(f"{at}at idle", peers.at_app, "idle")
 
     def receipt() -> dict[str, str]:
-        rows = json.loads(cluster.run("delivery", "receipt", "eve").stdout)["receipt"]
+        rows = json.loads(cluster.run("provisioning", "status", "eve").stdout)["receipt"]
         return {row["app"]: task_status(row) for row in rows if row["protocol"] == "scim"}
 
     # After a restore, an app confirms nothing until its lists are read.
@@ -331,7 +331,7 @@ def members(cluster: Cluster, group: str) -> list[str]:
 
 def receivers(cluster: Cluster) -> dict[str, Json]:
     keys = ("protocol", "address", "state", "accounts", "failed", "held")
-    return {row["app"]: {key: row[key] for key in keys} for row in cluster.json("delivery", "list")}
+    return {row["app"]: {key: row[key] for key in keys} for row in cluster.json("provisioning", "list")}
 
 
 def wait_for_receivers(cluster: Cluster, **states: str) -> dict[str, Json]:

@@ -129,9 +129,9 @@ def contents(cluster: Cluster) -> None:
     for name in ("gitea", "kubelogin", "wiki", "notes", "payroll", "unused"):
         item(f"app {name}", "app", "show", name, run_keys=READ)
     for name in ("ana", "bob", "cleo", "dan"):
-        item(f"factors of {name}", "factor", "list", name, run_keys=READ)
+        item(f"factors of {name}", "mfa", "list", name, run_keys=READ)
     item("tokens of dan", "token", "list", "dan")
-    item("requirements", "factor", "require", "--group", "finance", "--dry-run", run_keys=READ)
+    item("requirements", "mfa", "require", "--group", "finance", "--dry-run", run_keys=READ)
     browser = Browser(cluster)
     cluster.note("discovery", lambda: browser.request("/.well-known/openid-configuration").json())
     cluster.note("logo", lambda: browser.request("/login/logo").text)
