@@ -89,7 +89,7 @@ pub use engine::{
     },
     impact::Impact,
     level::FeatureLevel,
-    rejection::Rejection,
+    rejection::{Rejection, RejectionClass},
     view::{CLAIMED_ATTRIBUTES, HistoryRecordSummary, ObjectView, StateView},
 };
 pub use groups::{

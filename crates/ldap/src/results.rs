@@ -4,7 +4,9 @@ use ldap3_proto::{
     control::LdapControl,
     proto::{LdapResult, LdapResultCode},
 };
-use quorid_directory::{GROUP_NAME, LOGIN_NAME, Rejection, WeakPasswordReason};
+use quorid_directory::{
+    GROUP_NAME, LOGIN_NAME, Rejection, RejectionClass as Class, WeakPasswordReason,
+};
 use quorid_passwords::PasswordHashingError;
 use quorid_runtime::access::AccessDenied;
 use quorid_service::{ServerUnavailable, ServiceError};
@@ -185,48 +187,23 @@ fn policy(error: &ServiceError) -> Option<PolicyError> {
 }
 
 fn rejected(rejection: &Rejection) -> LdapResultCode {
-    match rejection {
-        Rejection::ValueTaken { attribute, .. }
-            if [LOGIN_NAME, GROUP_NAME].contains(&attribute.number) =>
-        {
-            LdapResultCode::EntryAlreadyExists
-        }
-        Rejection::ValueTaken { .. }
-        | Rejection::ReferenceInvalid { .. }
-        | Rejection::GroupCycle { .. } => LdapResultCode::ConstraintViolation,
-        Rejection::SchemaViolation { .. } | Rejection::WrongKind { .. } => {
-            LdapResultCode::ObjectClassViolation
-        }
-        Rejection::NotPermitted { .. }
-        | Rejection::AppNotOpen { .. }
-        | Rejection::Provider(_)
-        | Rejection::Delegation(_)
-        | Rejection::SecondFactorNeeded { .. }
-        | Rejection::FreshLoginNeeded { .. }
-        | Rejection::FactorRefused { .. }
-        | Rejection::CodesLocked { .. }
-        | Rejection::OutOfScope { .. } => LdapResultCode::InsufficentAccessRights,
-        Rejection::NotFound { .. } | Rejection::NotDeleted { .. } => LdapResultCode::NoSuchObject,
-        Rejection::LimitExceeded { .. } => LdapResultCode::AdminLimitExceeded,
-        Rejection::PasswordNeeded { .. }
-        | Rejection::PasswordChanged { .. }
-        | Rejection::TokenEnded { .. } => LdapResultCode::InvalidCredentials,
-        Rejection::VersionMismatch { .. }
-        | Rejection::ChangedSince { .. }
-        | Rejection::MembersNotSettled { .. }
-        | Rejection::StagingFailed { .. } => LdapResultCode::Busy,
-        Rejection::NoChange { .. }
-        | Rejection::NotReversible { .. }
-        | Rejection::AttributeExists { .. }
-        | Rejection::TokenNotFound { .. }
-        | Rejection::NotReserved { .. }
-        | Rejection::FeatureLevel { .. }
-        | Rejection::LevelTooLow { .. }
-        | Rejection::RequestExpired { .. }
-        | Rejection::TimedRequestExpired { .. }
-        | Rejection::TimedRequestFromFuture { .. }
-        | Rejection::RequestReused { .. }
-        | Rejection::RequestFromFuture { .. } => LdapResultCode::UnwillingToPerform,
+    // These two attributes are part of an entry's DN.
+    if let Rejection::ValueTaken { attribute, .. } = rejection
+        && [LOGIN_NAME, GROUP_NAME].contains(&attribute.number)
+    {
+        return LdapResultCode::EntryAlreadyExists;
+    }
+    match (rejection, rejection.class()) {
+        (Rejection::LimitExceeded { .. }, _) => LdapResultCode::AdminLimitExceeded,
+        // A token is not an LDAP entry.
+        (Rejection::TokenNotFound { .. }, _) => LdapResultCode::UnwillingToPerform,
+        (_, Class::Duplicate | Class::Constraint) => LdapResultCode::ConstraintViolation,
+        (_, Class::Schema) => LdapResultCode::ObjectClassViolation,
+        (_, Class::Unauthenticated) => LdapResultCode::InvalidCredentials,
+        (_, Class::Forbidden) => LdapResultCode::InsufficentAccessRights,
+        (_, Class::NotFound) => LdapResultCode::NoSuchObject,
+        (_, Class::Conflict | Class::Busy) => LdapResultCode::Busy,
+        (_, Class::Precondition) => LdapResultCode::UnwillingToPerform,
     }
 }
 

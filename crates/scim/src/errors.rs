@@ -7,7 +7,7 @@ use axum::{
     response::{IntoResponse, Response},
 };
 use http::{HeaderValue, StatusCode, header};
-use quorid_directory::Rejection;
+use quorid_directory::{Rejection, RejectionClass as Class};
 use quorid_frontend::http_status;
 use quorid_passwords::PasswordHashingError;
 use quorid_runtime::access::AccessDenied;
@@ -164,7 +164,10 @@ impl IntoResponse for ScimError {
                 headers.append(header::WWW_AUTHENTICATE, HeaderValue::from_static(scheme));
             }
         }
-        if let Some(allow) = self.allow.and_then(|it| HeaderValue::from_str(&it).ok()) {
+        if let Some(allow) = self
+            .allow
+            .and_then(|methods| HeaderValue::from_str(&methods).ok())
+        {
             headers.insert(header::ALLOW, allow);
         }
         if let Some(wait) = self.retry_after {
@@ -231,48 +234,21 @@ impl From<ServiceError> for ScimError {
 }
 
 fn rejected(rejection: &Rejection, detail: String) -> ScimError {
-    match rejection {
-        Rejection::ValueTaken { .. } => ScimError {
+    // The request is valid, and works once the feature level is raised.
+    if let Rejection::FeatureLevel { .. } = rejection {
+        return ScimError::new(StatusCode::NOT_IMPLEMENTED, detail);
+    }
+    match rejection.class() {
+        Class::Duplicate => ScimError {
             kind: Some("uniqueness"),
             ..ScimError::new(StatusCode::CONFLICT, detail)
         },
-        Rejection::SchemaViolation { .. }
-        | Rejection::ReferenceInvalid { .. }
-        | Rejection::GroupCycle { .. }
-        | Rejection::WrongKind { .. }
-        | Rejection::LimitExceeded { .. } => ScimError::invalid_value(detail),
-        Rejection::NotPermitted { .. }
-        | Rejection::AppNotOpen { .. }
-        | Rejection::Provider(_)
-        | Rejection::Delegation(_)
-        | Rejection::SecondFactorNeeded { .. }
-        | Rejection::FreshLoginNeeded { .. }
-        | Rejection::FactorRefused { .. }
-        | Rejection::CodesLocked { .. }
-        | Rejection::OutOfScope { .. } => ScimError::new(StatusCode::FORBIDDEN, detail),
-        Rejection::NotFound { .. }
-        | Rejection::NotDeleted { .. }
-        | Rejection::TokenNotFound { .. } => ScimError::new(StatusCode::NOT_FOUND, detail),
-        Rejection::PasswordNeeded { .. }
-        | Rejection::PasswordChanged { .. }
-        | Rejection::TokenEnded { .. } => ScimError::new(StatusCode::UNAUTHORIZED, detail),
-        Rejection::VersionMismatch { .. } | Rejection::ChangedSince { .. } => {
-            ScimError::version_mismatch()
-        }
-        Rejection::MembersNotSettled { .. } | Rejection::StagingFailed { .. } => {
-            ScimError::retry_later(StatusCode::SERVICE_UNAVAILABLE, SOON, detail)
-        }
-        // The feature level of the directory is too low for the requested change. An operator can raise the level.
-        Rejection::FeatureLevel { .. } => ScimError::new(StatusCode::NOT_IMPLEMENTED, detail),
-        Rejection::NoChange { .. }
-        | Rejection::NotReversible { .. }
-        | Rejection::AttributeExists { .. }
-        | Rejection::NotReserved { .. }
-        | Rejection::LevelTooLow { .. }
-        | Rejection::RequestExpired { .. }
-        | Rejection::TimedRequestExpired { .. }
-        | Rejection::TimedRequestFromFuture { .. }
-        | Rejection::RequestReused { .. }
-        | Rejection::RequestFromFuture { .. } => ScimError::new(StatusCode::BAD_REQUEST, detail),
+        Class::Schema | Class::Constraint => ScimError::invalid_value(detail),
+        Class::Unauthenticated => ScimError::new(StatusCode::UNAUTHORIZED, detail),
+        Class::Forbidden => ScimError::new(StatusCode::FORBIDDEN, detail),
+        Class::NotFound => ScimError::new(StatusCode::NOT_FOUND, detail),
+        Class::Conflict => ScimError::version_mismatch(),
+        Class::Busy => ScimError::retry_later(StatusCode::SERVICE_UNAVAILABLE, SOON, detail),
+        Class::Precondition => ScimError::new(StatusCode::BAD_REQUEST, detail),
     }
 }

@@ -373,10 +373,75 @@ pub enum Rejection {
     },
 }
 
+/// Category of a [`Rejection`], from which LDAP, SCIM and the web console choose their status.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum RejectionClass {
+    /// Another object has a value that must be unique.
+    Duplicate,
+    /// The change does not match the schema or the kind of the object.
+    Schema,
+    /// The change violates a constraint between objects, or a limit.
+    Constraint,
+    /// The caller's credentials are missing or no longer valid.
+    Unauthenticated,
+    /// The caller is not allowed to do this.
+    Forbidden,
+    /// The object or token does not exist.
+    NotFound,
+    /// The object has changed since the revision that the request is based on.
+    Conflict,
+    /// A large membership change is in the way. A retry may succeed.
+    Busy,
+    /// Another precondition fails, such as one on the feature level, the history or the request ID.
+    Precondition,
+}
+
 impl Rejection {
-    /// Whether a retry of the rejected request could succeed, because the client lacked a right, the directory lacked a
-    /// feature level, or a staged change was in the way. The outcome of such a request is not stored, so that a retry is
-    /// executed.
+    /// Returns the category of this rejection.
+    #[must_use]
+    pub fn class(&self) -> RejectionClass {
+        match self {
+            Self::ValueTaken { .. } => RejectionClass::Duplicate,
+            Self::SchemaViolation { .. } | Self::WrongKind { .. } => RejectionClass::Schema,
+            Self::ReferenceInvalid { .. }
+            | Self::GroupCycle { .. }
+            | Self::LimitExceeded { .. } => RejectionClass::Constraint,
+            Self::PasswordNeeded { .. }
+            | Self::PasswordChanged { .. }
+            | Self::TokenEnded { .. } => RejectionClass::Unauthenticated,
+            Self::NotPermitted { .. }
+            | Self::OutOfScope { .. }
+            | Self::AppNotOpen { .. }
+            | Self::SecondFactorNeeded { .. }
+            | Self::FreshLoginNeeded { .. }
+            | Self::FactorRefused { .. }
+            | Self::CodesLocked { .. }
+            | Self::Provider(_)
+            | Self::Delegation(_) => RejectionClass::Forbidden,
+            Self::NotFound { .. } | Self::NotDeleted { .. } | Self::TokenNotFound { .. } => {
+                RejectionClass::NotFound
+            }
+            Self::VersionMismatch { .. } | Self::ChangedSince { .. } => RejectionClass::Conflict,
+            Self::MembersNotSettled { .. } | Self::StagingFailed { .. } => RejectionClass::Busy,
+            Self::AttributeExists { .. }
+            | Self::NotReserved { .. }
+            | Self::NoChange { .. }
+            | Self::NotReversible { .. }
+            | Self::FeatureLevel { .. }
+            | Self::LevelTooLow { .. }
+            | Self::RequestExpired { .. }
+            | Self::TimedRequestExpired { .. }
+            | Self::RequestReused { .. }
+            | Self::RequestFromFuture { .. }
+            | Self::TimedRequestFromFuture { .. } => RejectionClass::Precondition,
+        }
+    }
+
+    /// Whether a retry of the rejected request could succeed, because the client lacked a right,
+    /// the directory lacked a feature level, or a staged change was in the way. The outcome of such
+    /// a request is not stored, so that a retry is executed.
+    ///
+    /// Independent of [`Self::class`], so that changing a class cannot affect log replay.
     pub(crate) fn may_succeed_later(&self) -> bool {
         match self {
             Self::PasswordNeeded { .. }

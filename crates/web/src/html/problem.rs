@@ -4,7 +4,9 @@ use std::{fmt::Display, time::Duration};
 
 use http::StatusCode;
 use quorid_api::{Code, Reason, Rejected};
-use quorid_directory::{Rejection, WeakPasswordReason, delegation, providers::Refusal};
+use quorid_directory::{
+    Rejection, RejectionClass as Class, WeakPasswordReason, delegation, providers::Refusal,
+};
 use quorid_languages::Language;
 use quorid_passwords::PasswordHashingError;
 use quorid_plans::ErrorKind;
@@ -286,43 +288,15 @@ pub(crate) fn status(error: &ServiceError) -> StatusCode {
 }
 
 fn rejected(rejection: &Rejection) -> StatusCode {
-    match rejection {
-        Rejection::NotPermitted { .. }
-        | Rejection::OutOfScope { .. }
-        | Rejection::AppNotOpen { .. }
-        | Rejection::Provider(_)
-        | Rejection::Delegation(_)
-        | Rejection::SecondFactorNeeded { .. }
-        | Rejection::FreshLoginNeeded { .. }
-        | Rejection::FactorRefused { .. }
-        | Rejection::PasswordNeeded { .. }
-        | Rejection::PasswordChanged { .. }
-        | Rejection::TokenEnded { .. } => StatusCode::FORBIDDEN,
-        Rejection::CodesLocked { .. } => StatusCode::TOO_MANY_REQUESTS,
-        Rejection::NotFound { .. }
-        | Rejection::NotDeleted { .. }
-        | Rejection::NotReserved { .. }
-        | Rejection::TokenNotFound { .. } => StatusCode::NOT_FOUND,
-        Rejection::VersionMismatch { .. }
-        | Rejection::ChangedSince { .. }
-        | Rejection::MembersNotSettled { .. }
-        | Rejection::StagingFailed { .. }
-        | Rejection::ValueTaken { .. } => StatusCode::CONFLICT,
-        Rejection::SchemaViolation { .. }
-        | Rejection::ReferenceInvalid { .. }
-        | Rejection::NoChange { .. }
-        | Rejection::NotReversible { .. }
-        | Rejection::AttributeExists { .. }
-        | Rejection::WrongKind { .. }
-        | Rejection::GroupCycle { .. }
-        | Rejection::LimitExceeded { .. }
-        | Rejection::FeatureLevel { .. }
-        | Rejection::LevelTooLow { .. }
-        | Rejection::RequestExpired { .. }
-        | Rejection::TimedRequestExpired { .. }
-        | Rejection::TimedRequestFromFuture { .. }
-        | Rejection::RequestReused { .. }
-        | Rejection::RequestFromFuture { .. } => StatusCode::UNPROCESSABLE_ENTITY,
+    match (rejection, rejection.class()) {
+        (Rejection::CodesLocked { .. }, _) => StatusCode::TOO_MANY_REQUESTS,
+        (Rejection::NotReserved { .. }, _) => StatusCode::NOT_FOUND,
+        (_, Class::Unauthenticated | Class::Forbidden) => StatusCode::FORBIDDEN,
+        (_, Class::NotFound) => StatusCode::NOT_FOUND,
+        (_, Class::Duplicate | Class::Conflict | Class::Busy) => StatusCode::CONFLICT,
+        (_, Class::Schema | Class::Constraint | Class::Precondition) => {
+            StatusCode::UNPROCESSABLE_ENTITY
+        }
     }
 }
 
