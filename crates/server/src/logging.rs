@@ -25,28 +25,6 @@ const LIBRARIES: &str = "warn,rustls=error,openraft=error,openraft::raft=off,\
 /// passwords.
 const NO_PASSWORDS: &str = "ldap3_proto=off";
 
-/// Log targets of version 0.2 below `quorid_server`, each with today's target.
-const MOVED: [(&str, &str); 18] = [
-    ("::audit", "quorid_runtime::audit"),
-    ("::frontend", "quorid_frontend"),
-    ("::frontend::console", "quorid_web::console"),
-    ("::frontend::grpc", "quorid_grpc"),
-    ("::frontend::ldap", "quorid_ldap"),
-    ("::frontend::scim", "quorid_scim"),
-    ("::frontend::sso", "quorid_web::sso"),
-    ("::logout_notices", "quorid_outbound::logout_notices"),
-    ("::mail", "quorid_outbound::mail"),
-    ("::metrics", "quorid_frontend::metrics"),
-    ("::node", "quorid_node"),
-    ("::passwords", "quorid_passwords"),
-    ("::ports", "quorid_net::ports"),
-    ("::seams", "quorid_runtime::seams"),
-    ("::service", "quorid_service"),
-    ("::state", "quorid_state"),
-    ("::tls", "quorid_net::tls"),
-    ("::traces", "quorid_runtime::traces"),
-];
-
 /// Starts logging. The environment variable `QUORID_LOG`, or else `RUST_LOG`, sets the log filter
 /// in the syntax of `tracing`. If neither is set, `verbose` adds debug messages of this program.
 pub fn start(format: LogMessageFormat, verbose: bool) -> anyhow::Result<()> {
@@ -80,7 +58,7 @@ pub fn start(format: LogMessageFormat, verbose: bool) -> anyhow::Result<()> {
 fn filter(variable: impl Fn(&str) -> Option<String>, verbose: bool) -> anyhow::Result<EnvFilter> {
     for name in ["QUORID_LOG", "RUST_LOG"] {
         if let Some(directives) = variable(name) {
-            let filter = EnvFilter::try_new(with_moved_targets(&directives)).map_err(|error| {
+            let filter = EnvFilter::try_new(&directives).map_err(|error| {
                 anyhow::anyhow!(
                     "{name} is `{directives}`: {error}; use a value such as quorid=debug,warn"
                 )
@@ -92,44 +70,9 @@ fn filter(variable: impl Fn(&str) -> Option<String>, verbose: bool) -> anyhow::R
     Ok(EnvFilter::new(format!("{LIBRARIES},quorid={own}")))
 }
 
-/// Repeats each directive for `quorid_server` or a former module of it for the crates that have this code today.
-fn with_moved_targets(directives: &str) -> String {
-    let mut added = Vec::new();
-    for directive in directives.split(',') {
-        let Some(rest) = directive.strip_prefix("quorid_server") else {
-            continue;
-        };
-        let (module, level) = rest.split_at(rest.find(['=', '[']).unwrap_or(rest.len()));
-        for (old, new) in MOVED {
-            let inner = module.strip_prefix(old);
-            if let Some(inner) = inner.or(old.starts_with(module).then_some("")) {
-                added.push((module.len(), format!("{new}{inner}{level},")));
-            }
-        }
-    }
-    // Of two directives for one target the later one counts, so the more specific ones come last.
-    added.sort_by_key(|(length, _)| *length);
-    added.into_iter().map(|(_, it)| it).collect::<String>() + directives
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn filters_for_the_former_modules_of_the_server_keep_working() {
-        let old = "quorid_server::node=trace,quorid_server=debug,quorid_server::frontend::ldap::search=off";
-        let filter = filter(|_| Some(old.to_owned()), false).unwrap().to_string();
-        let directives: Vec<_> = filter.split(',').collect();
-        for new in [
-            "quorid_node=trace",
-            "quorid_ldap=debug",
-            "quorid_ldap::search=off",
-            "quorid_server=debug",
-        ] {
-            assert!(directives.contains(&new), "{new} in {filter}");
-        }
-    }
 
     #[test]
     fn quorid_log_wins_over_rust_log_and_both_over_the_flag() {
@@ -145,7 +88,9 @@ mod tests {
         };
         let text = |filter: EnvFilter| {
             let text = filter.to_string();
-            let directives = text.split(',').filter(|it| *it != NO_PASSWORDS);
+            let directives = text
+                .split(',')
+                .filter(|directive| *directive != NO_PASSWORDS);
             assert_eq!(directives.clone().count() + 1, text.split(',').count());
             directives.collect::<Vec<_>>().join(",")
         };
