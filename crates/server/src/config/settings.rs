@@ -136,7 +136,6 @@ settings! {
         #[arg(
             long,
             with_env(),
-            visible_alias = "initial-server",
             value_name = "NAME=PEER_ADDRESS,CLIENT_ADDRESS",
             value_delimiter = ';'
         )]
@@ -308,13 +307,13 @@ settings! {
     /// Settings in table `tls` of the configuration file: certificates.
     pub struct TlsConfigSection {
         /// The cluster's CA certificate (PEM)
-        #[arg(long, in_table("tls"), alias = "ca", value_name = "FILE")]
+        #[arg(long, in_table("tls"), value_name = "FILE")]
         pub ca: Option<PathBuf>,
         /// This server's certificate (PEM)
-        #[arg(long, in_table("tls"), alias = "cert", value_name = "FILE")]
+        #[arg(long, in_table("tls"), value_name = "FILE")]
         pub cert: Option<PathBuf>,
         /// Private key for this server's certificate (PEM)
-        #[arg(long, in_table("tls"), alias = "key", value_name = "FILE")]
+        #[arg(long, in_table("tls"), value_name = "FILE")]
         pub key: Option<PathBuf>,
         /// Publicly trusted certificate, including intermediate certificates (PEM). Served to
         /// browsers that connect to one of its hostnames [default: none]
@@ -353,13 +352,7 @@ settings! {
         /// Networks where many users log in from the same IP address, such as proxies and web apps.
         /// Failed logins from these networks are not counted by IP address alone; repeat the flag,
         /// or separate with commas [default: none]
-        #[arg(
-            long,
-            in_table("password"),
-            visible_alias = "password-shared-network",
-            value_name = "ADDRESS/BITS",
-            value_delimiter = ','
-        )]
+        #[arg(long, in_table("password"), value_name = "ADDRESS/BITS", value_delimiter = ',')]
         pub shared_networks: Option<Vec<String>>,
     }
 }
@@ -470,13 +463,7 @@ settings! {
         pub keep: Option<u32>,
         /// Public keys (age recipients) to encrypt backups with; repeat the flag, or separate with
         /// commas
-        #[arg(
-            long,
-            in_table("backup"),
-            visible_alias = "backup-recipient",
-            value_name = "AGE1...",
-            value_delimiter = ','
-        )]
+        #[arg(long, in_table("backup"), value_name = "AGE1...", value_delimiter = ',')]
         pub recipients: Option<Vec<String>>,
     }
 }
