@@ -9,7 +9,7 @@ mod memory;
 pub mod proxy;
 mod settings;
 
-use std::path::PathBuf;
+use std::{path::PathBuf, time::Duration};
 
 use quorid_api::proto::SharedFallback;
 use quorid_directory::FeatureLevel;
@@ -35,7 +35,8 @@ use serde::Deserialize;
 use self::{
     checks::{
         advertised, backup, check_initial_servers, check_timing, console_address, http, language,
-        ldap, mail, missing, of, parse_all, password, server_threads, tls, traces, within,
+        ldap, mail, missing, of, parse_all, password, raise_level_after, server_threads, tls,
+        traces, within,
     },
     proxy::ProxyVariables,
     settings::MergeableSettingsLayer as _,
@@ -105,7 +106,7 @@ pub struct ValidatedServerConfig {
     /// it.
     pub supports: FeatureLevel,
     /// Time after which a SCIM object is sent again, if a late request may have changed it. Only simulations shorten it.
-    pub delivery_repeat: std::time::Duration,
+    pub delivery_repeat: Duration,
     pub tls: ServerTlsFilePaths,
     pub certificate_warning_days: u64,
     pub access: AccessMode,
@@ -127,6 +128,7 @@ pub struct ValidatedServerConfig {
     pub language: Language,
     pub timing: Timing,
     pub shutdown_delay_ms: u64,
+    pub raise_level_after: Duration,
     pub checkpoint_interval_ms: u64,
     pub checkpoint_bytes: u64,
     pub log_keep_entries: u64,
@@ -179,18 +181,18 @@ impl ValidatedServerConfig {
     #[must_use]
     pub fn shared(&self) -> ClusterWideSettings {
         let ldap = self.ldap.as_ref();
-        let addresses = ldap.into_iter().flat_map(|it| &it.listen);
+        let addresses = ldap.into_iter().flat_map(|ldap| &ldap.listen);
         let port = |address: &String| address.rsplit_once(':')?.1.parse().ok();
         ClusterWideSettings {
             access: self.access,
             self_rename: self.self_rename,
             timing: self.timing,
-            ldap_base: ldap.map_or_else(String::new, |it| it.tree.to_string()),
+            ldap_base: ldap.map_or_else(String::new, |ldap| ldap.tree.to_string()),
             ldap_ports: addresses.filter_map(port).collect(),
             password_length_min: self.password.length_min,
             client_listen: self.client_listen.clone(),
             peer_listen: self.peer_listen.clone(),
-            ldap_listen: ldap.map_or_else(Vec::new, |it| it.listen.clone()),
+            ldap_listen: ldap.map_or_else(Vec::new, |ldap| ldap.listen.clone()),
             http: self.http.clone(),
             has_load_balancer: self.shutdown_delay_ms > 0 || !self.proxy_protocol_from.is_empty(),
             url: self.url.as_ref().map(ToString::to_string),
@@ -326,6 +328,7 @@ impl ValidatedServerConfig {
             url,
             timing,
             shutdown_delay_ms: bounded!(shutdown_delay_ms, 0, 0..=60_000),
+            raise_level_after: raise_level_after(settings.raise_level_after.as_deref())?,
             checkpoint_interval_ms: bounded!(checkpoint_interval_ms, 1000, 10..=60_000),
             checkpoint_bytes: bounded!(checkpoint_bytes, 16 * MEBIBYTE, MEBIBYTE / 16..=GIBIBYTE),
             log_keep_entries: bounded!(log_keep_entries, 200_000, 0..=1_000_000_000),

@@ -1,6 +1,9 @@
 //! Validation of a server's settings, each for itself and in combination with others.
 
-use std::{collections::BTreeSet, fmt::Display, ops::RangeInclusive, path::PathBuf, str::FromStr};
+use std::{
+    collections::BTreeSet, fmt::Display, ops::RangeInclusive, path::PathBuf, str::FromStr,
+    time::Duration,
+};
 
 use quorid_directory::{BackupSchedule, SiteMail};
 use quorid_languages::Language;
@@ -27,6 +30,11 @@ const LOOPBACK: [&str; 2] = ["127.0.0.0/8", "::1"];
 const THREADS_PRESET_MAX: u64 = 8;
 /// Maximum value of the setting `server_threads`.
 const THREADS_MAX: u64 = 64;
+
+/// Default value of the setting `raise_level_after`.
+const RAISE_LEVEL_AFTER: Duration = Duration::from_hours(24);
+/// Maximum value of the setting `raise_level_after`.
+const RAISE_LEVEL_AFTER_MAX: Duration = Duration::from_hours(3_650 * 24);
 
 pub(super) fn missing(key: &'static str) -> ServerConfigError {
     let flag = key.replace(['_', '.'], "-");
@@ -217,13 +225,29 @@ pub(super) fn server_threads(given: Option<u64>) -> Result<usize, ServerConfigEr
     Ok(usize::try_from(threads).unwrap_or(1))
 }
 
+/// Returns how long a server runs before the feature level may rise automatically.
+pub(super) fn raise_level_after(given: Option<&str>) -> Result<Duration, ServerConfigError> {
+    const KEY: &str = "raise_level_after";
+    let Some(text) = given else {
+        return Ok(RAISE_LEVEL_AFTER);
+    };
+    let Ok(duration) = humantime::parse_duration(text) else {
+        let why = format!("`{text}` is not a duration; use a value such as 30m, 12h or 7d");
+        return Err(invalid(KEY, why));
+    };
+    if duration > RAISE_LEVEL_AFTER_MAX {
+        return Err(invalid(KEY, format!("`{text}` is more than 3650d")));
+    }
+    Ok(duration)
+}
+
 /// Parses each value of a setting that is a list. A missing setting is an empty list.
 pub(super) fn parse_all<T: FromStr<Err: Display>>(
     key: &'static str,
     given: &Option<Vec<String>>,
 ) -> Result<Vec<T>, ServerConfigError> {
     let given = given.iter().flatten();
-    given.map(|it| it.parse().map_err(of(key))).collect()
+    given.map(|text| text.parse().map_err(of(key))).collect()
 }
 
 pub(super) fn tls(flags: TlsConfigSection) -> Result<ServerTlsFilePaths, ServerConfigError> {
@@ -270,7 +294,7 @@ pub(super) fn http(
 pub(super) fn ldap(
     flags: LdapConfigSection,
 ) -> Result<Option<LdapListenerSettings>, ServerConfigError> {
-    let Some(listen) = flags.listen.filter(|it| !it.is_empty()) else {
+    let Some(listen) = flags.listen.filter(|listen| !listen.is_empty()) else {
         return Ok(None);
     };
     for address in &listen {
@@ -356,11 +380,13 @@ pub(super) fn language(tag: Option<String>) -> Result<Language, ServerConfigErro
     let Some(tag) = tag else {
         return Ok(Language::default());
     };
-    Language::all().find(|it| it.tag() == tag).ok_or_else(|| {
-        let tags: Vec<_> = Language::all().map(Language::tag).collect();
-        let why = format!("`{tag}` is not one of {}", tags.join(", "));
-        invalid("language", why)
-    })
+    Language::all()
+        .find(|language| language.tag() == tag)
+        .ok_or_else(|| {
+            let tags: Vec<_> = Language::all().map(Language::tag).collect();
+            let why = format!("`{tag}` is not one of {}", tags.join(", "));
+            invalid("language", why)
+        })
 }
 
 /// Validates the settings for passwords of a server that may use `memory_bytes` of memory in all.

@@ -5,6 +5,8 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use quorid_plans::settings::span;
+
 use super::{FallbackConfigSection, LogMessageFormat, ValidatedServerConfig, proxy};
 
 /// Prints the listed settings as TOML lines, with each field's name as the key.
@@ -44,6 +46,8 @@ impl fmt::Display for ValidatedServerConfig {
         }
         lines!(f, self.timing => heartbeat_ms, election_min_ms, election_max_ms);
         lines!(f, self => shutdown_delay_ms);
+        let raise_level_after = span(self.raise_level_after.as_millis() as u64);
+        writeln!(f, "raise_level_after = {}", quoted(raise_level_after))?;
         lines!(f, self => checkpoint_interval_ms, checkpoint_bytes);
         lines!(f, self => log_keep_entries, snapshot_after_entries);
         lines!(f, self => disk_reserve_bytes, connections_max);

@@ -194,6 +194,7 @@ mod tests {
             election_min_ms = 2
             election_max_ms = 3
             shutdown_delay_ms = 3
+            raise_level_after = "7d"
             checkpoint_interval_ms = 4
             checkpoint_bytes = 5
             log_keep_entries = 6

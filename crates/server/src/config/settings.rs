@@ -195,6 +195,10 @@ settings! {
         /// How long to keep serving clients after SIGTERM while /readyz fails, in ms [default: 0]
         #[arg(long, with_env(), value_name = "MS")]
         pub shutdown_delay_ms: Option<u64>,
+        /// How long this server runs before the cluster may raise its feature level automatically.
+        /// Until then, you can roll back an upgrade [default: 1d]
+        #[arg(long, with_env(), value_name = "DURATION")]
+        pub raise_level_after: Option<String>,
         /// Maximum time between checkpoints while data is changing, in ms [default: 1000]
         #[arg(long, with_env(), value_name = "MS")]
         pub checkpoint_interval_ms: Option<u64>,

@@ -73,6 +73,7 @@ fn missing_settings_have_the_documented_default() {
     assert!(!config.join && !config.form_alone);
     assert_eq!(config.access, AccessMode::Closed);
     assert_eq!(config.timing, RaftTimingPreset::Lan.timing());
+    assert_eq!(config.raise_level_after, Duration::from_hours(24));
     assert_eq!(config.checkpoint_interval_ms, 1000);
     assert_eq!(config.password.memory_kib, 19_456);
     assert_eq!(config.warnings, Vec::<String>::new());
@@ -126,6 +127,7 @@ fn the_printed_settings_can_be_loaded_again() {
         "--access=open",
         "--timing=wan",
         "--form-alone",
+        "--raise-level-after=36h",
         "--audit-log=syslog",
         "--trace-collector=http://127.0.0.1:4318",
         "--trace-one-in=7",
@@ -177,7 +179,7 @@ fn a_joining_server_needs_its_addresses_and_no_initial_servers() {
 fn errors_name_the_key_and_the_reason() {
     let eight: String = (1..=8).map(|n| format!("n{n}=h{n}:2,h{n}:1;")).collect();
     let eight = format!("--initial-servers={}", eight.trim_end_matches(';'));
-    let table: [(&[&str], &str); 27] = [
+    let table: [(&[&str], &str); 29] = [
         (
             &["--language=en-XA"],
             "`language`: `en-XA` is not one of en, de, es, fr, pt",
@@ -220,6 +222,14 @@ fn errors_name_the_key_and_the_reason() {
             "contradicts `10.0.0.1:7401` in initial_servers",
         ),
         (&["--checkpoint-interval-ms=1"], "between 10 and 60000"),
+        (
+            &["--raise-level-after=7"],
+            "`raise_level_after`: `7` is not a duration",
+        ),
+        (
+            &["--raise-level-after=3651d"],
+            "`raise_level_after`: `3651d` is more than 3650d",
+        ),
         (&["--password-memory-kib=1"], "`password.memory_kib`"),
         (&["--password-length-min=65"], "`password.length_min`"),
         (
