@@ -87,9 +87,8 @@ hosts-demo: build ## Run the demonstration on three hosts made of namespaces, wi
 docker-demo: ## Run the demonstration in three containers (needs Docker and Docker Compose)
 	deploy/docker/demo.sh
 
-surface: build ## Record what is new in the public interface: compatibility/surface (needs Python 3.11)
+surface: ## Record what is new in the public interface: compatibility/surface
 	UPDATE_SURFACE=1 $(TEST) --lib --test commands surface
-	UPDATE_SURFACE=1 QUORID=$(TARGET_DIR)/debug/quorid python3 tests/python/library.py tests/test_surface.py
 
 reference: ## Write the generated pages and tables of the manual: commands, presets, settings, attributes, metrics
 	UPDATE_REFERENCE=1 $(TEST) --lib tests::reference::

@@ -2,6 +2,7 @@
 //! `make reference` writes the pages.
 
 mod commands;
+mod config_keys;
 mod presets;
 mod remedies;
 mod tables;

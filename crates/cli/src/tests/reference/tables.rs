@@ -9,9 +9,8 @@ use quorid_directory::{
 };
 use quorid_frontend::metrics::Metrics;
 use quorid_plans::settings::span;
-use quorid_test_support::snapshot::recorded;
 
-use super::{assert_current, code_list, inline, page, path, table};
+use super::{assert_current, code_list, config_keys, inline, page, path, table};
 use Cell::{Fact, Prose};
 
 const BEGIN: &str = "<!-- `make reference` writes this table, and keeps its explanations. -->\n\n";
@@ -25,11 +24,7 @@ enum Cell {
 
 #[test]
 fn the_table_of_the_configuration_is_current() {
-    let facts = recorded("settings.txt");
-    let keys = facts
-        .iter()
-        .filter_map(|fact| fact.strip_prefix("quorid.toml "));
-    let keys = Vec::from_iter(keys.filter(|key| !key.contains(' ')));
+    let keys = config_keys::all();
     let cli = crate::command();
     let serve = cli.find_subcommand("serve").expect("a command");
     let rows = Vec::from_iter(serve.get_arguments().filter_map(|arg| {
