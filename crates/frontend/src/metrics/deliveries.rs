@@ -1,7 +1,9 @@
 //! Metrics of the receivers of deliveries.
 
-use prometheus::{IntGaugeVec, Opts};
+use prometheus::IntGaugeVec;
 use quorid_service::provisioning::Status;
+
+use super::registry::{Registry, Sampled as _};
 
 /// Name, help and value of a gauge.
 type Gauge = (&'static str, &'static str, fn(&Status) -> u64);
@@ -11,17 +13,17 @@ const GAUGES: [Gauge; 6] = [
         "quorid_delivery_lag_seconds",
         "Age of the oldest change not yet sent to a SCIM target or webhook, or how long requests \
          to it have been failing",
-        |it| it.lag_ms / 1_000,
+        |status| status.lag_ms / 1_000,
     ),
     (
         "quorid_delivery_failed_objects",
         "Users, groups and memberships that a SCIM target has not accepted",
-        |it| it.failed,
+        |status| status.failed,
     ),
     (
         "quorid_delivery_held_deactivations",
         "Deactivations awaiting admin approval",
-        |it| it.progress.held,
+        |status| status.progress.held,
     ),
     (
         "quorid_delivery_held_creations",
@@ -36,7 +38,7 @@ const GAUGES: [Gauge; 6] = [
     (
         "quorid_delivery_stopped",
         "1 if a SCIM target or webhook is paused, disabled or has no secret",
-        |it| it.state.is_stopped().into(),
+        |status| status.state.is_stopped().into(),
     ),
 ];
 
@@ -44,26 +46,17 @@ const GAUGES: [Gauge; 6] = [
 pub(super) struct Deliveries([IntGaugeVec; GAUGES.len()]);
 
 impl Deliveries {
-    pub(super) fn new(
-        register: impl Fn(Result<IntGaugeVec, prometheus::Error>) -> IntGaugeVec,
-    ) -> Self {
-        Self(GAUGES.map(|(name, help, _)| {
-            register(IntGaugeVec::new(
-                Opts::new(name, help),
-                &["app", "protocol"],
-            ))
-        }))
+    pub(super) fn new(registry: &mut Registry) -> Self {
+        Self(GAUGES.map(|(name, help, _)| registry.add(name, help, &["app", "protocol"])))
     }
 
     /// Replaces all values, so that a removed receiver has none.
     pub(super) fn set(&self, receivers: &[Status]) {
         for (gauge, (_, _, value)) in self.0.iter().zip(GAUGES) {
             gauge.reset();
-            for it in receivers {
-                let labels = [it.app.as_str(), it.id.protocol.as_str()];
-                gauge
-                    .with_label_values(&labels)
-                    .set(i64::try_from(value(it)).unwrap_or(i64::MAX));
+            for status in receivers {
+                let labels = [status.app.as_str(), status.id.protocol.as_str()];
+                gauge.with_label_values(&labels).update(value(status));
             }
         }
     }

@@ -168,9 +168,9 @@ impl LastHourServerStatistics {
             .map(|leader| leader.server.name.clone());
         let mut reigns = self.reigns.lock();
         let known = reigns.back();
-        if known
-            .is_some_and(|it| it.leader == leader && (leader.is_none() || it.term == cluster.term))
-        {
+        if known.is_some_and(|last| {
+            last.leader == leader && (leader.is_none() || last.term == cluster.term)
+        }) {
             return;
         }
         if reigns.len() == ELECTIONS {

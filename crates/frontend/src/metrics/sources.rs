@@ -1,74 +1,61 @@
 //! Metrics of the sources of users.
 
-use prometheus::{IntGaugeVec, Opts};
+use prometheus::IntGaugeVec;
 use quorid_directory::{SyncSource, Time};
 
+use super::registry::{Registry, Sampled as _};
+
+/// Name, help and value of a gauge. The value is that at the given time.
+type Gauge = (&'static str, &'static str, fn(&SyncSource, Time) -> u64);
+
+const GAUGES: [Gauge; 3] = [
+    (
+        "quorid_source_last_success_timestamp_seconds",
+        "When a source last finished a successful sync (Unix time); 0 if it never has",
+        |source, _| source.last_success.unwrap_or_default().0 / 1_000,
+    ),
+    (
+        "quorid_source_overdue",
+        "1 if a source is not paused and has not synced successfully for two sync intervals plus \
+         five minutes",
+        |source, now| source.is_overdue(now).into(),
+    ),
+    (
+        "quorid_source_failing",
+        "1 if the last sync of a source failed",
+        |source, _| source.failure().is_some().into(),
+    ),
+];
+
 #[derive(Debug)]
-pub(super) struct Sources {
-    last_success: IntGaugeVec,
-    overdue: IntGaugeVec,
-    failing: IntGaugeVec,
-}
+pub(super) struct Sources([IntGaugeVec; GAUGES.len()]);
 
 impl Sources {
-    pub(super) fn new(
-        register: impl Fn(Result<IntGaugeVec, prometheus::Error>) -> IntGaugeVec,
-    ) -> Self {
-        let gauge = |name, help| register(IntGaugeVec::new(Opts::new(name, help), &["source"]));
-        Self {
-            last_success: gauge(
-                "quorid_source_last_success_timestamp_seconds",
-                "When a source last finished a successful sync (Unix time); 0 if it never has",
-            ),
-            overdue: gauge(
-                "quorid_source_overdue",
-                "1 if a source is not paused and has not synced successfully for two sync \
-                 intervals plus five minutes",
-            ),
-            failing: gauge(
-                "quorid_source_failing",
-                "1 if the last sync of a source failed",
-            ),
-        }
+    pub(super) fn new(registry: &mut Registry) -> Self {
+        Self(GAUGES.map(|(name, help, _)| registry.add(name, help, &["source"])))
     }
 
     /// Replaces all values, so that a removed source has none.
     pub(super) fn set(&self, sources: &[SyncSource], now: Time) {
-        for gauge in [&self.last_success, &self.overdue, &self.failing] {
+        for (gauge, (_, _, value)) in self.0.iter().zip(GAUGES) {
             gauge.reset();
-        }
-        for source in sources {
-            let set = |gauge: &IntGaugeVec, value: i64| {
-                gauge
-                    .with_label_values(&[source.settings.name.as_str()])
-                    .set(value);
-            };
-            let seconds = source.last_success.unwrap_or_default().0 / 1_000;
-            set(
-                &self.last_success,
-                i64::try_from(seconds).unwrap_or(i64::MAX),
-            );
-            set(&self.overdue, source.is_overdue(now).into());
-            set(&self.failing, source.failure().is_some().into());
+            for source in sources {
+                let labels = [source.settings.name.as_str()];
+                gauge.with_label_values(&labels).update(value(source, now));
+            }
         }
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use prometheus::TextEncoder;
-
     use super::*;
     use crate::metrics::Metrics;
 
     #[test]
     fn a_source_has_series_until_it_is_removed() {
         let metrics = Metrics::new();
-        let text = || {
-            TextEncoder::new()
-                .encode_to_string(&metrics.registry.gather())
-                .unwrap()
-        };
+        let text = || metrics.registry.text();
         let mut source = SyncSource::default();
         source.settings.name = "hr".to_owned();
         source.last_success = Some(Time(7_000));
