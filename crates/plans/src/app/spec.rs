@@ -62,11 +62,7 @@ pub struct AppSpec {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub logout_uris: Vec<String>,
     /// Back-channel logout URL, where the app is notified that a user's session has ended
-    #[arg(
-        long = "backchannel-logout",
-        alias = "logout-notice",
-        value_name = "URL"
-    )]
+    #[arg(long = "backchannel-logout", value_name = "URL")]
     pub logout_notice_address: Option<String>,
     /// Group whose members have access to the app; may be repeated. A new app needs this option
     /// or --everybody

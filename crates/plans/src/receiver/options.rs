@@ -31,14 +31,14 @@ pub struct ScimOptions {
     #[arg(long)]
     pub no_groups: bool,
     /// Never use this SCIM feature, such as patch or member_filter; may be repeated
-    #[arg(long = "unsupported", alias = "lacks", value_name = "FEATURE")]
+    #[arg(long = "unsupported", value_name = "FEATURE")]
     pub lacks: Vec<String>,
     /// Also require approval before creating many users at once, using the same threshold as for
     /// deactivations
-    #[arg(long = "limit-creations", alias = "brake-creation")]
+    #[arg(long = "limit-creations")]
     pub brake_creation: bool,
     /// Get access tokens from this OAuth token URL; the secret is then the client secret
-    #[arg(long = "token-url", alias = "token-address", value_name = "URL")]
+    #[arg(long = "token-url", value_name = "URL")]
     pub token_address: Option<String>,
     /// OAuth client ID for --token-url
     #[arg(long, value_name = "ID")]
