@@ -30,7 +30,7 @@ use crate::{
         validate_request::Request as Change,
     },
     report::Draft,
-    request_id::{WithLateId, new_request_id, new_timed_request_id},
+    request_id::{WithLateId, new_request_id},
     retries::{CallRoutingAndRetryPolicy, CallTargetServers, FailedCallTries, RetryingRpcSender},
     rpc::{AnyRequest, SHORT_PAGE, UnaryRpcRequest, WriteRpcRequest},
     session::RevisionsSeenByClient,
@@ -120,8 +120,7 @@ impl Client {
     /// Lets servers answer [`Read::Linearizable`] by their read leases, for this client and all its clones.
     ///
     /// Such a read still sees every acknowledged change, but may lack the latest logins. Two reads may disagree about a
-    /// change that is not acknowledged yet. With [`ClientConfig::any_server`], it need not go to the leader. Servers before
-    /// version 0.4 refuse it.
+    /// change that is not acknowledged yet. With [`ClientConfig::any_server`], it need not go to the leader.
     pub fn use_read_leases(&self) {
         self.inner.uses_read_leases.store(true, Ordering::Relaxed);
     }
@@ -138,7 +137,7 @@ impl Client {
     /// groups are only validated by the server: they fail as the change itself would, or return the
     /// object as it would be after the change, without an etag, and without the id of a new object.
     /// A reset of second factors is validated too. All other changes fail with the code
-    /// [`Unimplemented`](crate::Code::Unimplemented), and so do all changes at a server of version 0.1.
+    /// [`Unimplemented`](crate::Code::Unimplemented).
     pub fn dry_run(&self) -> Self {
         Self {
             dry_run: true,
@@ -451,28 +450,22 @@ impl Client {
         let request = ValidateRequest {
             request: Some(change),
         };
-        match self.read(Read::Linearizable, request).await {
-            Ok(ValidateResponse { result }) => result
-                .and_then(R::validated)
-                .ok_or_else(|| unimplemented("the server validated a different type of change")),
-            Err(Error::Rejected(why)) if why.code == Code::Unimplemented => Err(unimplemented(
-                "this server runs an older version that cannot validate changes; upgrade it first",
-            )),
-            Err(error) => Err(error),
-        }
+        let ValidateResponse { result } = self.read(Read::Linearizable, request).await?;
+        result
+            .and_then(R::validated)
+            .ok_or_else(|| unimplemented("the server validated a different type of change"))
     }
 
     /// Creates a new request id for a request that a server refused only because of its id. `None`
     /// if the refusal had another reason.
     fn replacement_id(&self, refused: &Rejected) -> Option<Uuid> {
-        if refused.has_wrong_revision() {
-            // The revision in the request id was too old, or too high because the directory was
-            // restored from a backup. The error contains the directory's present revision.
-            let seen = refused.directory_revision();
-            return Some(new_request_id(seen.unwrap_or(self.session_revision())));
+        if !refused.has_wrong_revision() {
+            return None;
         }
-        // Servers of version 0.1.0 accept only request ids that begin with the client's time.
-        (refused.reason == Reason::InvalidRequestId).then(new_timed_request_id)
+        // The revision in the request id was too old, or too high because the directory was
+        // restored from a backup. The error contains the directory's present revision.
+        let seen = refused.directory_revision();
+        Some(new_request_id(seen.unwrap_or(self.session_revision())))
     }
 
     pub(crate) fn plan(&self, target: CallTargetServers, write: bool) -> CallRoutingAndRetryPolicy {
@@ -608,7 +601,7 @@ fn clear_text(password: Option<Password>) -> String {
 }
 
 /// Creates an `Unimplemented` error, for example for a change that a dry run cannot validate.
-pub(crate) fn unimplemented(problem: &str) -> Error {
+fn unimplemented(problem: &str) -> Error {
     Error::Rejected(Rejected {
         code: Code::Unimplemented,
         reason: Reason::Unstated,

@@ -127,9 +127,6 @@ struct Http2ConnectionSettings {
     /// The request stream that all calls on this connection share. Opened at its first use, and
     /// again after it has ended.
     exchange: Mutex<Option<Arc<ClientRequestStream>>>,
-    /// Whether the server supports request streams. Not set before the server's first response on
-    /// one.
-    has_exchange: OnceLock<bool>,
 }
 
 /// Data and errors that the client received on a TLS connection. They show whether the server
@@ -148,17 +145,6 @@ impl Http2Connection {
     /// Whether the connection is closed, so that every request on it will fail.
     pub(crate) fn is_closed(&self) -> bool {
         self.requests.is_closed()
-    }
-
-    /// Whether the server supports request streams; servers of version 0.1.0 do not. `None` if
-    /// unknown.
-    pub(crate) fn supports_streams(&self) -> Option<bool> {
-        self.fixed.has_exchange.get().copied()
-    }
-
-    /// Records whether the server supports request streams.
-    pub(crate) fn note_stream_support(&self, exists: bool) {
-        self.fixed.has_exchange.get_or_init(|| exists);
     }
 
     /// Returns the request stream of this connection, and opens it if necessary.
@@ -272,7 +258,6 @@ impl ServerDialer {
                 authorization: self.authorization.clone(),
                 tls,
                 exchange: Mutex::default(),
-                has_exchange: OnceLock::new(),
             }),
         })
     }

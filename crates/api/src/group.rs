@@ -232,7 +232,7 @@ impl Client {
     }
 
     /// Creates a group together with its members, and returns it with its id. If a member is refused, no group is
-    /// created, except by servers of version 0.1.
+    /// created.
     pub async fn create_group_with_members(
         &self,
         group: NewGroup,
@@ -248,12 +248,7 @@ impl Client {
             assign_posix_number: group.assign_posix_number,
             members: names(&members),
         };
-        let created = self.write(request).await?;
-        let members = MemberChanges {
-            add: members,
-            ..MemberChanges::default()
-        };
-        self.change_members_if_ignored(created, members).await
+        self.write(request).await
     }
 
     /// Changes a group's attributes and returns the group after the change.
@@ -263,7 +258,6 @@ impl Client {
     }
 
     /// Changes attributes and members of a group, and returns its new state. If a part is refused, nothing is changed.
-    /// Below feature level 7, changed attributes stay if the members are refused.
     pub async fn update_group_with_members(
         &self,
         change: UpdateGroup,
@@ -288,29 +282,7 @@ impl Client {
             add_members: names(&members.add),
             remove_members: names(&members.remove),
         };
-        let changed = self.write(request).await?;
-        self.change_members_if_ignored(changed, members).await
-    }
-
-    /// Servers of version 0.1 ignore the members in a request that changes a group's attributes. If `answer` shows that
-    /// this happened, changes the members by a second request.
-    async fn change_members_if_ignored(
-        &self,
-        answer: Group,
-        members: MemberChanges,
-    ) -> Result<Group, Error> {
-        let MemberChanges { add, remove } = members;
-        if answer.members_changed || self.is_dry_run() || (add.is_empty() && remove.is_empty()) {
-            return Ok(answer);
-        }
-        self.change_members(ChangeMembers {
-            group: GroupName::meant_by(&answer.id),
-            etag: None,
-            add,
-            remove,
-            request_id: None,
-        })
-        .await
+        self.write(request).await
     }
 
     /// Adds members to a group and removes others: either all of these changes are made, or none.
@@ -320,7 +292,7 @@ impl Client {
     }
 
     /// Like [`change_members`](Self::change_members), for a source such as `import:hr`: a removed
-    /// member stays if anybody else has added it too. Needs feature level 15, unless `source` is empty.
+    /// member stays if anybody else has added it too.
     pub async fn change_members_as(
         &self,
         source: &str,

@@ -54,7 +54,6 @@ mod connect;
 mod connection;
 mod deleted;
 mod delivery;
-mod deprecated;
 mod dormancy;
 mod endpoint;
 mod error;
@@ -102,8 +101,6 @@ pub use changes::{ChangesBatch, HistoryOf, Since};
 pub use client::Client;
 pub use config::{ClientConfig, OnDelay};
 pub use connect::{BoxedIo, Connector, Io, TcpConnector, connect_tcp, race_addresses};
-#[allow(deprecated, reason = "for programs that still use these names")]
-pub use deprecated::{TlsFiles, TlsSettings};
 pub use endpoint::Endpoint;
 pub use error::{Error, FailedTry, InvalidServer, Obstacle, Rejected, Unavailable};
 pub use group::{

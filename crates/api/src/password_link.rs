@@ -64,8 +64,8 @@ impl Client {
 
     /// Creates the account of a new operator, and a link to a page on which that person enters a
     /// login name, real name and password. Only for operators. The account becomes a member of the
-    /// group `operators`, which is created if necessary. From feature level 12 on, the servers
-    /// delete the account if the link expires unused.
+    /// group `operators`, which is created if necessary. The servers delete the account if the link
+    /// expires unused.
     pub async fn create_operator_link(
         &self,
         lifetime: Option<Duration>,

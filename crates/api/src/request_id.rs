@@ -1,9 +1,6 @@
 //! Request ids, by which a cluster recognises the retries of a change.
 
-use std::{
-    sync::OnceLock,
-    time::{SystemTime, UNIX_EPOCH},
-};
+use std::sync::OnceLock;
 
 use futures_util::future::BoxFuture;
 use tokio::time::Instant;
@@ -62,12 +59,4 @@ pub(crate) fn new_request_id(seen: u64) -> Uuid {
     let first = ((seen >> 12) << 16) | (seen & 0xfff);
     let whole = (u128::from(first) << 64) | u128::from(rand::random::<u64>());
     uuid::Builder::from_custom_bytes(whole.to_be_bytes()).into_uuid()
-}
-
-/// Creates a request id for servers of version 0.1.0: a UUID of version 7, which begins with the
-/// time.
-pub(crate) fn new_timed_request_id() -> Uuid {
-    let now = SystemTime::now().duration_since(UNIX_EPOCH);
-    let ms = now.map_or(0, |now| now.as_millis() as u64);
-    uuid::Builder::from_unix_timestamp_millis(ms, &rand::random()).into_uuid()
 }

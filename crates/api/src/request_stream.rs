@@ -82,17 +82,8 @@ impl ClientRequestStream {
         let outgoing = OutgoingRequestStream(Arc::clone(&shared));
         let hearing = Arc::clone(&shared);
         tokio::spawn(async move {
-            let opened = RequestsClient::new(via.clone()).exchange(outgoing).await;
-            match &opened {
-                Ok(_) => via.note_stream_support(true),
-                Err(status) if status.code() == Code::Unimplemented => {
-                    via.note_stream_support(false)
-                }
-                Err(_) => {}
-            }
-            // The task that receives responses must not keep the connection open for as long as the
-            // request stream exists.
-            drop(via);
+            // The client is dropped here, so that this task does not keep the connection open.
+            let opened = RequestsClient::new(via).exchange(outgoing).await;
             let ended = match opened {
                 Ok(answers) => hearing.hear(answers.into_inner()).await,
                 Err(status) => status,

@@ -133,11 +133,6 @@ pub(crate) trait MultiplexableRpcRequest: UnaryRpcRequest {
     /// Whether this request and its response are short enough for the request stream.
     fn fits_stream(&self) -> bool;
 
-    /// Name of the feature that this request uses and that servers of the first released version do
-    /// not have; `None` if it uses no such feature. These servers would ignore the feature without
-    /// an error.
-    fn newer_feature(&self) -> Option<&'static str>;
-
     fn on_stream(self) -> Asked;
 
     /// Extracts the response to this type of request; `None` if it has another type.
@@ -151,32 +146,22 @@ pub(crate) trait MultiplexableRpcRequest: UnaryRpcRequest {
     ) -> impl Future<Output = RpcResponseWithRevision<Self::Answer>> + Send;
 }
 
-/// Sends a request on the request stream of the connection, or as a separate call if the server
-/// does not support request streams.
+/// Sends a request on the request stream of the connection, or as a separate call if it does
+/// not fit.
 async fn send_on_stream<R: MultiplexableRpcRequest>(
     request: R,
     via: Http2Connection,
     until: Instant,
 ) -> RpcResponseWithRevision<R::Answer> {
-    let supports_streams = via.supports_streams();
-    if supports_streams == Some(false) {
-        return call_first_version(request, via, until).await;
-    }
     if !request.fits_stream() {
         return request.call(via, until).await;
     }
-    let for_call = supports_streams.is_none().then(|| request.clone());
     let heard = match via.request_stream().ask(request.on_stream(), until).await {
         Ok(heard) => heard,
         Err(failure) => {
-            return match for_call {
-                Some(request) if via.supports_streams() == Some(false) => {
-                    call_first_version(request, via, until).await
-                }
-                Some(_) | None => RpcResponseWithRevision {
-                    revision: None,
-                    result: Err(failure),
-                },
+            return RpcResponseWithRevision {
+                revision: None,
+                result: Err(failure),
             };
         }
     };
@@ -190,26 +175,6 @@ async fn send_on_stream<R: MultiplexableRpcRequest>(
             }
             Err(status) => Err(status.into()),
         },
-    }
-}
-
-/// Sends a request to a server without request streams. Only the first released version has none.
-/// Fails if the request uses a feature that this version would ignore.
-async fn call_first_version<R: MultiplexableRpcRequest>(
-    request: R,
-    via: Http2Connection,
-    until: Instant,
-) -> RpcResponseWithRevision<R::Answer> {
-    let Some(feature) = request.newer_feature() else {
-        return request.call(via, until).await;
-    };
-    let problem = format!(
-        "this server runs an older version that does not support {feature}; \
-        upgrade it first"
-    );
-    RpcResponseWithRevision {
-        revision: None,
-        result: Err(Status::unimplemented(problem).into()),
     }
 }
 
@@ -263,7 +228,7 @@ macro_rules! rpcs {
 
 /// Defines API calls that use the request stream if `fits_stream` returns true for the request.
 macro_rules! exchanged {
-    ($($client:ident.$method:ident($request:ident) -> $answer:ty: $asked:ident, $answered:ident, $fits_stream:expr, $newer_feature:expr;)*) => {$(
+    ($($client:ident.$method:ident($request:ident) -> $answer:ty: $asked:ident, $answered:ident, $fits_stream:expr;)*) => {$(
         impl UnaryRpcRequest for proto::$request {
             type Answer = $answer;
             const NAME: &'static str = stringify!($method);
@@ -277,11 +242,6 @@ macro_rules! exchanged {
             fn fits_stream(&self) -> bool {
                 let fits: fn(&Self) -> bool = $fits_stream;
                 fits(self) && self.encoded_len() <= STREAM_REQUEST_BYTES_MAX
-            }
-
-            fn newer_feature(&self) -> Option<&'static str> {
-                let newer_feature: fn(&Self) -> Option<&'static str> = $newer_feature;
-                newer_feature(self)
             }
 
             fn on_stream(self) -> Asked {
@@ -313,41 +273,18 @@ fn has_short_page(request: &proto::ListAccountsRequest) -> bool {
     (1..=SHORT_PAGE).contains(&request.page_size)
 }
 
-/// Returns `None`: the request uses no feature that the first released version would ignore. That
-/// version supports requests of this type completely or refuses them.
-fn none<T>(_: &T) -> Option<&'static str> {
-    None
-}
-
-fn newer_in_list(request: &proto::ListAccountsRequest) -> Option<&'static str> {
-    let services = request.kinds() == proto::AccountKinds::Services;
-    (services || !request.filter.is_empty()).then_some("searches and services")
-}
-
-fn newer_in_create(request: &proto::CreateAccountRequest) -> Option<&'static str> {
-    let account = request.account.as_ref();
-    let has_more = account.is_some_and(|it| !it.attributes.is_empty() || !it.kind.is_empty());
-    let newer = has_more || request.assign_posix_number || !request.password_hash.is_empty();
-    newer.then_some("attributes, services and password hashes")
-}
-
-fn newer_in_update(request: &proto::UpdateAccountRequest) -> Option<&'static str> {
-    let newer = !request.edits.is_empty() || !request.new_password_hash.is_empty();
-    newer.then_some("attributes and password hashes")
-}
-
 exchanged! {
-    Accounts.list_accounts(ListAccountsRequest) -> proto::ListAccountsResponse: ListAccounts, Accounts, has_short_page, newer_in_list;
-    Accounts.get_account(GetAccountRequest) -> proto::Account: GetAccount, Account, always, none;
-    Accounts.create_account(CreateAccountRequest) -> proto::Account: CreateAccount, Account, always, newer_in_create;
-    Accounts.update_account(UpdateAccountRequest) -> proto::Account: UpdateAccount, Account, always, newer_in_update;
-    Accounts.delete_account(DeleteAccountRequest) -> (): DeleteAccount, Deleted, always, none;
-    Accounts.check_password(CheckPasswordRequest) -> proto::Account: CheckPassword, Account, always, none;
-    Groups.get_group(GetGroupRequest) -> proto::Group: GetGroup, Group, always, none;
-    Groups.create_group(CreateGroupRequest) -> proto::Group: CreateGroup, Group, always, none;
-    Groups.update_group(UpdateGroupRequest) -> proto::Group: UpdateGroup, Group, always, none;
-    Groups.delete_group(DeleteGroupRequest) -> (): DeleteGroup, Deleted, always, none;
-    Groups.change_members(ChangeMembersRequest) -> proto::Group: ChangeMembers, Group, always, none;
+    Accounts.list_accounts(ListAccountsRequest) -> proto::ListAccountsResponse: ListAccounts, Accounts, has_short_page;
+    Accounts.get_account(GetAccountRequest) -> proto::Account: GetAccount, Account, always;
+    Accounts.create_account(CreateAccountRequest) -> proto::Account: CreateAccount, Account, always;
+    Accounts.update_account(UpdateAccountRequest) -> proto::Account: UpdateAccount, Account, always;
+    Accounts.delete_account(DeleteAccountRequest) -> (): DeleteAccount, Deleted, always;
+    Accounts.check_password(CheckPasswordRequest) -> proto::Account: CheckPassword, Account, always;
+    Groups.get_group(GetGroupRequest) -> proto::Group: GetGroup, Group, always;
+    Groups.create_group(CreateGroupRequest) -> proto::Group: CreateGroup, Group, always;
+    Groups.update_group(UpdateGroupRequest) -> proto::Group: UpdateGroup, Group, always;
+    Groups.delete_group(DeleteGroupRequest) -> (): DeleteGroup, Deleted, always;
+    Groups.change_members(ChangeMembersRequest) -> proto::Group: ChangeMembers, Group, always;
 }
 
 rpcs! {

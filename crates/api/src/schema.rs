@@ -3,7 +3,7 @@
 use uuid::Uuid;
 
 use crate::{
-    Client, Code, Error, Read,
+    Client, Error, Read,
     client::request_id,
     proto::{AddAttributeRequest, AttributeDefinition, ListAttributesRequest},
 };
@@ -19,17 +19,12 @@ pub struct NewAttribute {
 }
 
 impl Client {
-    /// Returns all attributes: the built-in ones and those that operators have added. The list is
-    /// empty if the server is too old to have a schema; its accounts have only names.
+    /// Returns all attributes: the built-in ones and those that operators have added.
     pub async fn list_attributes(&self, read: Read) -> Result<Vec<AttributeDefinition>, Error> {
         let request = ListAttributesRequest {
             read: Some(self.read_options(read)),
         };
-        match self.read(read, request).await {
-            Ok(listed) => Ok(listed.attributes),
-            Err(Error::Rejected(refused)) if refused.code == Code::Unimplemented => Ok(Vec::new()),
-            Err(error) => Err(error),
-        }
+        Ok(self.read(read, request).await?.attributes)
     }
 
     /// Adds an attribute to the schema and returns it with the number that the server assigned.

@@ -7,7 +7,7 @@ use uuid::Uuid;
 
 use crate::{
     AccountName, Client, Error, Read,
-    client::{pages, request_id, unimplemented},
+    client::{pages, request_id},
     proto::{
         CreateTokenRequest, CreateTokenResponse, ListTokensRequest, RevokeTokensRequest, Token,
         revoke_tokens_request::Tokens,
@@ -67,18 +67,7 @@ impl Client {
     /// is the app's service account; the scope has no effect. Only this response contains the text
     /// of the secret. Only for operators.
     pub async fn create_client_secret(&self, new: NewToken) -> Result<CreateTokenResponse, Error> {
-        let created = self.create_token_for(new, CLIENT_SECRET).await?;
-        let token = created.token.clone().unwrap_or_default();
-        if token.purpose == CLIENT_SECRET {
-            return Ok(created);
-        }
-        // A server of an earlier version has created an ordinary login token instead of a client
-        // secret, so revoke that token.
-        self.revoke_tokens(&TokenName::Id(token.id), None).await?;
-        Err(unimplemented(
-            "this server runs an older version that does not support single sign-on; upgrade it \
-             first",
-        ))
+        self.create_token_for(new, CLIENT_SECRET).await
     }
 
     async fn create_token_for(
@@ -131,7 +120,7 @@ impl Client {
     }
 
     /// Streams the grants that have ended, but whose apps may still have a session of their own, like
-    /// [`app_grants`](Self::app_grants). Servers of version 0.2 keep none, and refuse the request as invalid.
+    /// [`app_grants`](Self::app_grants).
     pub fn ended_app_grants(
         &self,
         of: Option<&AccountName>,
@@ -157,11 +146,7 @@ impl Client {
                     read: Some(client.read_options(read)),
                     purpose: purpose.to_owned(),
                 };
-                let mut page = client.read(read, request).await?;
-                // Filter the tokens by purpose here too, because servers of earlier versions ignore
-                // the requested purpose.
-                page.tokens
-                    .retain(|token| purpose.is_empty() || token.purpose == purpose);
+                let page = client.read(read, request).await?;
                 Ok((page.tokens, page.next_page_token))
             }
         })

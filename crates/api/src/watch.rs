@@ -22,7 +22,7 @@ const LEAVE_LEADER_AFTER: Duration = Duration::from_secs(1);
 const LEAVE_LEADER_AGAIN_AFTER: Duration = Duration::from_secs(10);
 /// Bound for the time limit of the first view, which doubles in each round with a timeout.
 const TIMEOUT_MAX: Duration = Duration::from_secs(60);
-/// A server takes a watch without this header for one of a library before 0.4, and may delay its first view.
+/// Servers of version 0.5 may delay the first view of a watch that lacks this header.
 const USER_AGENT: &str = concat!("quorid-rust/", env!("CARGO_PKG_VERSION"));
 
 /// Watches the cluster at one server at a time, and passes the server's views of the cluster to

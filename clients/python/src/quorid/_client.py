@@ -164,8 +164,7 @@ class Client:
 
         Its methods that create, change or delete accounts and groups raise the same errors as the change itself, or
         return the object as it would be, without an etag, and without the id of a new object. `reset_factors` is
-        validated too. Other changes raise `NotImplementedError`. Servers of version 0.1 cannot validate changes and
-        refuse them.
+        validated too. Other changes raise `NotImplementedError`.
         """
         other = copy.copy(self)
         other._calls = dataclasses.replace(self._calls, dry_run=True)
@@ -352,7 +351,7 @@ class Client:
         """Creates a group with its members and returns it with its id.
 
         members: login names or ids of accounts, and groups as `groups/name:staff`. If one is refused, no group is
-        created, except by servers of version 0.1.
+        created.
         """
         request = CreateGroupRequest(
             group=Group(group_name=name, attributes=attributes_of_new(attributes)),
@@ -360,10 +359,7 @@ class Client:
             members=[*map(account_name, listed(members))],
             request_id=request_id,
         )
-        created = await self._calls.write("Groups/CreateGroup", request, Group)
-        if request.members and not created.members_changed:  # A server of version 0.1 ignores members.
-            return await self.change_members(created.name, add=request.members)
-        return created
+        return await self._calls.write("Groups/CreateGroup", request, Group)
 
     async def update_group(
         self,
@@ -380,8 +376,7 @@ class Client:
     ) -> Group:
         """Changes a group; the arguments work as in `update_account`. The attribute `group_name` renames it.
 
-        add_members, remove_members: members as in `create_group`. If a part is refused, nothing is changed. Below
-        feature level 7, changed attributes stay if the members are refused.
+        add_members, remove_members: members as in `create_group`. If a part is refused, nothing is changed.
         """
         changes = edits(attributes, add, remove, assign_posix_number)
         added, removed = [*map(account_name, listed(add_members))], [*map(account_name, listed(remove_members))]
@@ -395,10 +390,7 @@ class Client:
             etag=etag,
             request_id=request_id,
         )
-        changed = await self._calls.write("Groups/UpdateGroup", request, Group)
-        if (added or removed) and not changed.members_changed:  # A server of version 0.1 ignores members.
-            return await self.change_members(changed.name, add=added, remove=removed)
-        return changed
+        return await self._calls.write("Groups/UpdateGroup", request, Group)
 
     async def change_members(
         self,

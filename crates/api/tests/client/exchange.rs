@@ -3,13 +3,10 @@
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use quorid_api::{AccountName, Attribute, Error, NewAccount, Read};
+use quorid_api::{AccountName, Error, NewAccount, Read};
 use tonic::Code;
-use uuid::Uuid;
 
-use crate::fake::{
-    FakeCluster, FakeServerRecordedCall, FakeServerResponseOverride, refusal, within,
-};
+use crate::fake::{FakeCluster, FakeServerResponseOverride, refusal, within};
 
 fn named(name: &str) -> AccountName {
     AccountName::Login(name.to_owned())
@@ -96,47 +93,4 @@ async fn a_request_that_is_too_large_is_sent_as_a_separate_call() {
     };
     assert_eq!(refused.reason.as_str(), "INVALID_MESSAGE");
     assert_eq!((fake.calls().len(), *fake.streams.borrow()), (1, 0));
-}
-
-/// Version 0.1.0 has no request streams and refuses request ids that are UUIDs of version 8.
-#[tokio::test(start_paused = true)]
-async fn a_server_of_version_0_1_0_gets_separate_calls_and_request_ids_that_it_accepts() {
-    let fake = FakeCluster::start();
-    fake.without_streams();
-    let client = fake.client([2]);
-    let unknown_id = refusal(Code::InvalidArgument, "INVALID_REQUEST_ID", &[]);
-    fake.next(2, [FakeServerResponseOverride::Fail(unknown_id)]);
-    let new = NewAccount {
-        login_name: "ana".to_owned(),
-        ..NewAccount::default()
-    };
-    client.create_account(new).await.unwrap();
-    let read = client.get_account(&named("ana"), Read::Linearizable).await;
-    read.unwrap();
-
-    let calls = fake.calls();
-    let called: Vec<_> = calls.iter().map(|seen| seen.call).collect();
-    assert_eq!(called, ["create_account", "create_account", "get_account"]);
-    let version =
-        |seen: &FakeServerRecordedCall| seen.request_id.parse::<Uuid>().unwrap().get_version_num();
-    assert_eq!((version(&calls[0]), version(&calls[1])), (8, 7));
-}
-
-/// A server of the first released version would create the account without the attribute, and
-/// report success.
-#[tokio::test(start_paused = true)]
-async fn what_the_first_released_version_would_ignore_is_refused() {
-    let fake = FakeCluster::start();
-    fake.without_streams();
-    let client = fake.client([2]);
-    let new = NewAccount {
-        login_name: "ana".to_owned(),
-        attributes: vec![Attribute::default()],
-        ..NewAccount::default()
-    };
-    let Err(Error::Rejected(refused)) = client.create_account(new).await else {
-        panic!("the attribute would be lost");
-    };
-    assert_eq!(refused.code, Code::Unimplemented);
-    assert_eq!(fake.calls().len(), 0);
 }

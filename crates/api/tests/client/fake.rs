@@ -49,7 +49,6 @@ struct FakeClusterState {
     black_holes: Vec<String>,
     delays: HashMap<u64, Duration>,
     mute: bool,
-    without_streams: bool,
     outdated: HashMap<u64, ClusterView>,
     next: HashMap<u64, VecDeque<FakeServerResponseOverride>>,
 }
@@ -157,11 +156,6 @@ impl FakeCluster {
     /// Stops all fake servers from answering `WatchCluster`.
     pub(crate) fn mute(&self) {
         self.state().mute = true;
-    }
-
-    /// Makes all fake servers behave like version 0.1.0, which has no request streams.
-    pub(crate) fn without_streams(&self) {
-        self.state().without_streams = true;
     }
 
     /// Makes a fake server answer with this old view of the cluster.
@@ -438,9 +432,6 @@ impl proto::requests_server::Requests for FakeServer {
         &self,
         request: Request<Streaming<proto::ExchangeRequest>>,
     ) -> FakeServerRpcResult<Self::ExchangeStream> {
-        if self.fake.state().without_streams {
-            return Err(Status::unimplemented("no such method"));
-        }
         let (metadata, _, mut requests) = request.into_parts();
         let (answers, answered) = mpsc::unbounded_channel();
         self.fake.streams.send_modify(|count| *count += 1);
