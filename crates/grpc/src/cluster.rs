@@ -1,7 +1,7 @@
 //! gRPC service `quorid.v1.Cluster`: status and membership of the Raft cluster, settings, certificate revocations and
 //! backups.
 
-use std::{pin::Pin, sync::Arc, time::Duration};
+use std::{pin::Pin, sync::Arc};
 
 use futures_util::{Stream, StreamExt as _, stream};
 use quorid_api::proto::{
@@ -12,7 +12,7 @@ use quorid_api::proto::{
     TransferLeadershipRequest, WatchClusterRequest, cluster_server::Cluster, revocation,
 };
 use quorid_directory::{
-    CommonName, DirectorySetting, FeatureLevel, HolderName, Retention, Revision, SettingChange,
+    CommonName, DirectorySetting, FeatureLevel, HolderName, Revision, SettingChange,
     SettingValueUnit, Time,
 };
 use quorid_frontend::servers::view;
@@ -23,8 +23,8 @@ use quorid_net::{
 use quorid_service::{
     AtRevision, ObservedCluster, RevocationTimesByHolder, ServerReplacementRequest, ServiceError,
 };
-use tokio::{sync::watch, time::timeout};
-use tonic::{Request, Response, Status, metadata::MetadataMap};
+use tokio::sync::watch;
+use tonic::{Request, Response, Status};
 
 use super::{
     RequestError, answer, backup,
@@ -57,16 +57,10 @@ grpc_service!(Cluster {
 
     async fn watch_cluster(
         &self,
-        request: Request<WatchClusterRequest>,
+        _request: Request<WatchClusterRequest>,
     ) -> Result<Response<Self::WatchClusterStream>, Status> {
-        let mut cluster = self.0.service.cluster().watch();
-        if needs_head_start(request.metadata(), self.0.service.revision()) {
-            cluster.mark_unchanged();
-            // An election is reported at once.
-            let _elapsed = timeout(HEAD_START, cluster.changed()).await;
-        }
         let watch = WatchClusterStreamState {
-            cluster,
+            cluster: self.0.service.cluster().watch(),
             phase: self.0.phase.clone(),
             last_view: None,
         };
@@ -233,23 +227,8 @@ impl GrpcCall<'_> {
     async fn raise_level(self, request: RaiseLevelRequest) -> GrpcResult<RaiseLevelResponse> {
         let to = (request.level != 0).then_some(FeatureLevel(request.level));
         let raised = self.service.cluster().raise_level(self.caller, to).await?;
-        // The new level may allow another signing algorithm, whose key apps need as soon as they can choose it.
-        self.service
-            .sso()
-            .rotate_signing_keys_or_warn(&self.frontend.threads)
-            .await;
         Ok(raised.map(|level| RaiseLevelResponse { level: level.0 }))
     }
-}
-
-/// Time in which a server answers the first try of a change, before the client gets its first view.
-const HEAD_START: Duration = Duration::from_millis(500);
-
-/// Whether a watch may be that of a Rust library before 0.4 whose first request id has expired. Such a client takes its
-/// first view for an election, abandons the try that it began together with the watch, and may then not replace the id.
-/// Accepting expired ids instead could execute a change twice. Unlike other gRPC libraries, these send no user agent.
-fn needs_head_start(metadata: &MetadataMap, revision: Revision) -> bool {
-    !metadata.contains_key("user-agent") && revision.0 >= Retention::STANDARD.window
 }
 
 /// State of a `WatchCluster` gRPC stream.
@@ -376,18 +355,4 @@ fn optional_field(
         return Ok(None);
     }
     checked_field(field, value, rule).map(Some)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn only_an_old_library_in_an_old_directory_waits_for_its_first_view() {
-        let mut metadata = MetadataMap::new();
-        assert!(!needs_head_start(&metadata, Revision(1_000)));
-        assert!(needs_head_start(&metadata, Revision(262_145)));
-        metadata.insert("user-agent", "grpc-go/1.70".parse().unwrap());
-        assert!(!needs_head_start(&metadata, Revision(262_145)));
-    }
 }

@@ -31,7 +31,7 @@ pub(crate) struct PageTokenFormat<Cursor> {
 
 pub(crate) const ACCOUNTS: PageTokenFormat<AccountCursor> = PageTokenFormat {
     list: 1,
-    // Only a blind search appends a byte, so that older servers can continue all others.
+    // A blind search appends a byte to the id.
     encode: |next| {
         [
             &next.after.as_bytes()[..],
