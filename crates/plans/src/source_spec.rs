@@ -9,7 +9,7 @@ use quorid_api::{
 use quorid_service::secret_fingerprint;
 use serde::{Deserialize, Serialize};
 
-use crate::{Error, Files, Result};
+use crate::{Error, Files, Result, source::filter};
 
 const DAY_MINUTES: u32 = 24 * 60;
 
@@ -61,6 +61,18 @@ impl SourceSpec {
     /// Builds the request that stores this spec. It asks for a test only if the LDAP settings or
     /// the password change, so that a source can be paused while its servers are down.
     pub fn request(&self, stored: Option<&Source>, files: &dyn Files) -> Result<SetSourceRequest> {
+        for text in self.user_filter.iter().chain(&self.group_filter) {
+            filter::reject_quotes(text)?;
+        }
+        self.file_request(stored, files)
+    }
+
+    /// Like [`request`](Self::request), for a file. An export may have filters with quoted values.
+    pub(crate) fn file_request(
+        &self,
+        stored: Option<&Source>,
+        files: &dyn Files,
+    ) -> Result<SetSourceRequest> {
         let before = stored.and_then(|source| source.settings.as_ref());
         let kept = before.filter(|_| self.keeps_omitted);
         let kept = kept.cloned().unwrap_or_default();

@@ -252,7 +252,7 @@ pub(super) fn columns<'a>(
 
 pub(super) fn query(source: &LdapSource) -> Result<Query> {
     let or = |text: &str, default: &str| if text.is_empty() { default } else { text }.to_owned();
-    Query::new(
+    Query::stored(
         Some(source.base.clone()).filter(|base| !base.is_empty()),
         &or(&source.user_filter, USERS),
         &or(&source.group_filter, GROUPS),

@@ -4,12 +4,14 @@ use bytes::BytesMut;
 use ldap3::asn1::{ASNTag as _, write::encode_into};
 use ldap3_proto::{LdapFilter, parse_ldap_filter_str};
 
+use crate::{Error, Result};
+
 /// Maximum nesting of parentheses. The parser of `ldap3` is recursive and has no limit of its own.
 const DEPTH_MAX: usize = 64;
 
 /// Parses a filter in the syntax of RFC 4515. `None` if it is invalid, or if a value is not UTF-8.
 ///
-/// The dialect of `ldap3_proto` is accepted too, because scripts use it: `(cn="Ana Lima")`. It
+/// Stored sources and their exports may use the dialect of `ldap3_proto`: `(cn="Ana Lima")`. It
 /// knows no escapes such as `\20`, and no unquoted value with a space or `=`.
 #[must_use]
 pub fn parse(text: &str) -> Option<LdapFilter> {
@@ -20,6 +22,16 @@ pub fn parse(text: &str) -> Option<LdapFilter> {
     } else {
         dialect.or_else(|| parse_standard(text))
     }
+}
+
+/// Rejects a quoted value in a new filter. Other LDAP clients would search for the quotes too.
+pub(crate) fn reject_quotes(text: &str) -> Result {
+    let mut values = text.split('=').skip(1);
+    if values.any(|value| value.trim_start().starts_with('"')) {
+        let why = format!("`{text}` is not a valid LDAP filter: values are not quoted");
+        return Err(Error::invalid(why).hint(r#"(cn=Ana Lima); in a value, write " as \22"#));
+    }
+    Ok(())
 }
 
 fn parse_standard(text: &str) -> Option<LdapFilter> {
@@ -60,6 +72,19 @@ mod tests {
         ] {
             let expected = LdapFilter::Equality("a".to_owned(), value.to_owned());
             assert_eq!(parse(text), Some(expected), "{text}");
+        }
+    }
+
+    #[test]
+    fn a_new_filter_has_no_quoted_values() {
+        for (text, is_valid) in [
+            ("(a=Ana Lima)", true),
+            (r#"(a=Ana "Ace" Lima)"#, true),
+            (r"(a=\22Ace\22)", true),
+            (r#"(a="Ana Lima")"#, false),
+            (r#"(&(a=b)(c >= "d"))"#, false),
+        ] {
+            assert_eq!(reject_quotes(text).is_ok(), is_valid, "{text}");
         }
     }
 

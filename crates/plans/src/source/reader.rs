@@ -52,6 +52,13 @@ pub struct Entries {
 impl Query {
     /// Parses the filters for users and groups.
     pub fn new(base: Option<String>, users: &str, groups: &str) -> Result<Self> {
+        filter::reject_quotes(users)?;
+        filter::reject_quotes(groups)?;
+        Self::stored(base, users, groups)
+    }
+
+    /// Like [`new`](Self::new), for a stored source, whose filters may have quoted values.
+    pub(super) fn stored(base: Option<String>, users: &str, groups: &str) -> Result<Self> {
         Ok(Self {
             base,
             users: parse_filter(users)?,

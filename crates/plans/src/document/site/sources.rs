@@ -2,7 +2,7 @@
 //! passwords.
 
 use quorid_api::{
-    Client, Code,
+    Client,
     proto::{SetSourceRequest, Source, SourceSettings},
 };
 
@@ -36,7 +36,7 @@ impl Sources {
         if document.source.is_empty() && !is_whole {
             return Ok(sources);
         }
-        let stored = read(client).await?;
+        let stored = client.sources().await?;
         for entry in &document.source {
             let step = step(entry, source_spec::find(&stored, &entry.value.name), files);
             let step = step.map_err(|error| error.after(&entry.place))?;
@@ -79,7 +79,7 @@ impl Sources {
 
     /// Adds the stored sources to a document, without their passwords.
     pub(in crate::document) async fn export(document: &mut Document, client: &Client) -> Result {
-        let specs = configured(read(client).await?).map(SourceSpec::from);
+        let specs = configured(client.sources().await?).map(SourceSpec::from);
         document.source = specs.map(Entry::from).collect();
         Ok(())
     }
@@ -91,7 +91,7 @@ fn step(
     files: &dyn Files,
 ) -> Result<Option<Step>> {
     let spec = &entry.value;
-    let request = spec.request(stored, files)?;
+    let request = spec.file_request(stored, files)?;
     let before = stored.and_then(|source| source.settings.clone());
     let [old, new] = [before, request.settings.clone()]
         .map(|settings| SourceSpec::from(settings.unwrap_or_default()));
@@ -110,14 +110,6 @@ fn step(
         place: entry.place.clone(),
         request: Request::Source(Box::new(request)),
     }))
-}
-
-/// Servers before version 0.5 have no sources.
-async fn read(client: &Client) -> Result<Vec<Source>> {
-    match client.sources().await {
-        Err(quorid_api::Error::Rejected(why)) if why.code == Code::Unimplemented => Ok(Vec::new()),
-        stored => Ok(stored?),
-    }
 }
 
 /// Leaves out file sources with default settings, which every `quorid import --sync` creates.
