@@ -1,16 +1,11 @@
 //! Usernames that their owners chose, at an identity provider or in an open directory. Until an
 //! admin confirms such a name, a file that has it may mean somebody else.
 
-use quorid_api::{Account, Client};
+use quorid_api::Account;
 use quorid_directory::{CONFIRMED_LOGIN_NAME, PROVIDER_ISSUER, PROVIDER_LINK, Schema};
 use quorid_formats::SERVICE;
 
-use crate::{Result, level, names::values};
-
-/// Whether the feature level allows confirming a username. Below it, every name counts.
-pub(crate) async fn is_supported(client: &Client, schema: &Schema) -> Result<bool> {
-    level::supports(client, schema, CONFIRMED_LOGIN_NAME, "sample").await
-}
+use crate::names::values;
 
 pub(crate) fn is_provider(schema: &Schema, account: &Account) -> bool {
     !values(&account.attributes, &schema.name(PROVIDER_ISSUER).name).is_empty()

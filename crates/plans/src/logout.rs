@@ -3,7 +3,7 @@
 use std::{collections::BTreeSet, pin::pin};
 
 use futures_util::StreamExt as _;
-use quorid_api::{Account, AccountName, Client, Error as ApiError, Read, Reason};
+use quorid_api::{Account, AccountName, Client, Read};
 use quorid_directory::{DEFAULT_ID_TOKEN_LIFETIME_MS, token_lifetime_ms};
 use serde::Serialize;
 
@@ -63,11 +63,7 @@ pub async fn connected_apps(name: &AccountName, client: &Client) -> Result<Vec<C
     }
     let mut ended = pin!(client.ended_app_grants(Some(name), Read::Linearizable));
     while let Some(grant) = ended.next().await {
-        match grant {
-            // Servers of version 0.2 keep no ended grants.
-            Err(ApiError::Rejected(it)) if it.reason == Reason::InvalidMessage => break,
-            grant => client_ids.insert(grant?.label),
-        };
+        client_ids.insert(grant?.label);
     }
     if client_ids.is_empty() {
         return Ok(Vec::new());

@@ -46,14 +46,7 @@ impl Stranded {
     pub async fn at(issuer: &str, client: &Client) -> Result<Self> {
         let issuer =
             OidcIssuerUrl::normalize(issuer).map_err(|why| Error::invalid(why.to_string()))?;
-        let present = OidcIssuerUrl::parse(&client.sso().await?.issuer).ok();
-        // A server before version 0.4 names no host.
-        let is_usable = |factor: &SecondFactor| match factor.host.as_str() {
-            "" => present
-                .as_ref()
-                .is_some_and(|present| present.host() == issuer.host()),
-            host => host == issuer.host(),
-        };
+        let is_usable = |factor: &SecondFactor| factor.host == issuer.host();
         let now = SystemClock.now();
         let names = Names::read(client, Read::Linearizable).await?;
         let passkey = SecondFactorKind::Passkey.as_str();
@@ -176,15 +169,11 @@ async fn invitations_elsewhere(host: &str, client: &Client) -> Result<Vec<Accoun
     let sent = client.invitations("sent", Read::Linearizable);
     let mut invitations: Vec<_> = match sent.try_collect().await {
         Ok(invitations) => invitations,
-        // A client may preview a file without the permission to read invitations, and early servers have none.
-        Err(quorid_api::Error::Rejected(why))
-            if matches!(why.code, Code::PermissionDenied | Code::Unimplemented) =>
-        {
-            Vec::new()
-        }
+        // A client may preview a file without the permission to read invitations.
+        Err(quorid_api::Error::Rejected(why)) if why.code == Code::PermissionDenied => Vec::new(),
         Err(error) => return Err(error.into()),
     };
-    // A server before version 0.5 names no host.
+    // Without single sign-on, an invitation has no host.
     invitations.retain(|invitation| {
         invitation.state == "sent" && !["", host].contains(&invitation.host.as_str())
     });

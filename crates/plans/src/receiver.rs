@@ -61,19 +61,12 @@ impl ReceiverSpec {
             [address],
         ));
         if protocol == Protocol::Scim {
-            let stored = client
-                .get_account(&app, Read::Linearizable)
-                .await?
-                .attributes;
             for (number, values) in options {
-                // Even clearing an attribute needs its feature level.
-                if !values.is_empty() {
-                    change
-                        .edits
-                        .push(AttributeEdit::replace(names.of(number), values));
-                } else if !names.values(&stored, number).is_empty() {
-                    change.edits.push(AttributeEdit::clear(names.of(number)));
-                }
+                change.edits.push(if values.is_empty() {
+                    AttributeEdit::clear(names.of(number))
+                } else {
+                    AttributeEdit::replace(names.of(number), values)
+                });
             }
         }
         client.update_account(change).await?;

@@ -6,7 +6,6 @@
 mod access;
 mod attributes;
 mod checks;
-mod client_ids;
 mod draft;
 mod groups;
 mod omitted;
@@ -19,8 +18,8 @@ use std::{
 
 use futures_util::TryStreamExt as _;
 use quorid_api::{
-    Account, AccountName, Attribute, AttributeEdit, ChangeSsoRequest, Client, Error as ApiError,
-    NewAccount, NewToken, Read, Reason, SsoConfiguration, UpdateAccount, UpdateGroup,
+    Account, AccountName, Attribute, AttributeEdit, ChangeSsoRequest, Client, NewAccount, NewToken,
+    Read, Reason, SsoConfiguration, UpdateAccount, UpdateGroup,
 };
 use quorid_directory::{
     access::EVERYBODY,
@@ -183,7 +182,7 @@ impl Plan {
         stored.add_defaults(&mut spec);
         let after = stored.service_after(&spec, &names);
         checks::check(&spec, &to_service(account), &after)?;
-        let mut warnings = saml::complete(&mut spec, stored, &names, client).await?;
+        let mut warnings = saml::complete(&mut spec, stored)?;
         warnings.append(&mut spec.warnings);
         if let [key] = spec.values(SAML_KEY)
             && !values(account, SAML_KEY).contains(key)
@@ -199,7 +198,6 @@ impl Plan {
         {
             provider::find(name, client).await?;
         }
-        client_ids::check(&spec, account, &names, client).await?;
         let redirect_uris = stored.after(&spec, REDIRECT_URI);
         let app = App::parse(&after);
         let kind = app.kind;
@@ -358,15 +356,8 @@ impl Plan {
             )],
             ..UpdateAccount::of(account_name(account))
         };
-        match client.update_account(change).await {
-            // Below feature level 14, the removal of the last group opens the app.
-            Err(ApiError::Rejected(why))
-                if [Reason::FeatureLevel, Reason::UnknownAttribute].contains(&why.reason) =>
-            {
-                Ok(())
-            }
-            changed => Ok(changed.map(drop)?),
-        }
+        client.update_account(change).await?;
+        Ok(())
     }
 
     fn interrupted(&self, failure: Error) -> Error {

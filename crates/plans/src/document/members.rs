@@ -158,9 +158,6 @@ async fn check_confirmed(client: &Client, directory: &Directory, names: Vec<Stri
             found => found?,
         };
         if confirmation::is_missing(schema, &account, &providers) {
-            if !confirmation::is_supported(client, schema).await? {
-                break;
-            }
             return Err(Error::input(confirmation::explain(
                 schema,
                 &account.login_name,

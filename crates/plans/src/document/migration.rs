@@ -51,7 +51,6 @@ pub struct Options {
     /// Whether client secrets below the usual length are kept.
     pub allows_short_secrets: bool,
     /// The cluster's feature level, as far as it matters. A run sets no attribute of a higher one.
-    /// Below 14, it matches by names.
     pub level: FeatureLevel,
     /// The present time.
     pub now: SystemTime,

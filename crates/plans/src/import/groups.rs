@@ -167,9 +167,7 @@ impl<'a> GroupImporter<'a> {
                 .await?;
             return Ok(Vec::new());
         }
-        let (_, refused) = self
-            .put(line, GroupRequest::Update(change), members)
-            .await?;
+        let (_, refused) = self.put(GroupRequest::Update(change), members).await?;
         Ok(refused)
     }
 
@@ -254,7 +252,7 @@ impl<'a> GroupImporter<'a> {
             ..Imported::new(effect, shown(line), fields)
         };
         let asked = members.add.len();
-        let (changed, refused) = self.put(line, request, members).await?;
+        let (changed, refused) = self.put(request, members).await?;
         if refused.len() < asked {
             object.adds("members");
         }
@@ -329,7 +327,6 @@ impl<'a> GroupImporter<'a> {
     /// errors for refused members.
     async fn put(
         &self,
-        line: &ParsedGroup,
         request: GroupRequest,
         members: MemberChanges,
     ) -> Result<(Option<Group>, Vec<Error>)> {
@@ -352,13 +349,7 @@ impl<'a> GroupImporter<'a> {
                 // the request is repeated without members, and then with one member at a time.
                 Err(_) => {
                     if next.changes_attributes() && group.is_none() {
-                        // Read the group again: servers of earlier versions change attributes and
-                        // members in two steps, so the refused request may have changed the
-                        // attributes.
-                        (next, _) = self.request(line, self.find(line).await?.as_ref());
-                        if next.changes_attributes() {
-                            group = Some(self.send(&next, MemberChanges::default()).await?);
-                        }
+                        group = Some(self.send(&next, MemberChanges::default()).await?);
                         next = self.after(next);
                     }
                     for member in parts(part, 0) {

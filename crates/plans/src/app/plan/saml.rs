@@ -1,7 +1,6 @@
-//! The parts of a SAML app that need a newer feature level: strictness, and the indexes, attributes
-//! and logout endpoint of its metadata.
+//! Completes the spec of a SAML app: strictness, and the indexes, attributes and logout endpoint of
+//! its metadata.
 
-use quorid_api::Client;
 use quorid_directory::{AttributeSyntax, OauthSyntax, STANDARD_CLAIMS};
 use quorid_saml::{
     Binding, LogoutEndpoint, RequestedAttribute, SCOPED_ATTRIBUTES, ServiceProvider, usual_value,
@@ -16,28 +15,20 @@ use crate::{
             SAML_LOGOUT_URL, SAML_REQUESTED_ATTRIBUTE, SAML_SCOPE, SAML_STRICT,
         },
         spec::{CheckedSpec, claim_name, distinct, valid},
-        stored::{supports, values},
+        stored::values,
     },
-    names::{Names, is_set},
+    names::is_set,
 };
 
 /// Maximum number of values of `saml_app_key`.
 const KEYS_MAX: usize = 4;
 
 /// Adds these parts to a spec. Returns the warnings of what the app will not get.
-pub(super) async fn complete(
-    spec: &mut CheckedSpec,
-    stored: Stored<'_>,
-    names: &Names,
-    client: &Client,
-) -> Result<Vec<String>> {
+pub(super) fn complete(spec: &mut CheckedSpec, stored: Stored<'_>) -> Result<Vec<String>> {
     // An app that is in use may rely on what it has got so far.
     let is_new =
         spec.requested(SAML_ENTITY).is_some() && values(stored.account, SAML_ENTITY).is_empty();
-    if is_new
-        && spec.requested(SAML_STRICT).is_none()
-        && supports(SAML_STRICT, &spec.name, names, client).await?
-    {
+    if is_new && spec.requested(SAML_STRICT).is_none() {
         spec.set_default(SAML_STRICT, Some("true"));
     }
     let mut warnings = Vec::from_iter(replaced_by_preset(spec, stored));
@@ -50,9 +41,7 @@ pub(super) async fn complete(
             spec.set(attribute, Vec::new());
         }
     }
-    if let Some(logout) = &app.logout
-        && supports(SAML_LOGOUT_POST, &spec.name, names, client).await?
-    {
+    if let Some(logout) = &app.logout {
         warnings.extend(set_logout(spec, logout, &app.signing_keys));
     }
     if is_set(&stored.after(spec, SAML_STRICT)) {

@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 
 use quorid_api::{
-    Client, Code, Password,
-    proto::{BackupSettings, ChangeSiteRequest, MailSettings, SiteSettings},
+    Client, Password,
+    proto::{BackupSettings, ChangeSiteRequest, MailSettings},
 };
 use quorid_service::secret_fingerprint;
 use serde::Serialize;
@@ -32,7 +32,7 @@ pub(in crate::document) async fn mail_and_backups(
     if document.mail.is_none() && document.backups.is_none() && !is_whole {
         return Ok(Vec::new());
     }
-    let stored = read(client).await?;
+    let stored = client.site().await?;
     let mut steps = Vec::new();
     if document.mail.is_some() || is_whole {
         let entry = document.mail.as_ref();
@@ -81,23 +81,13 @@ pub(in crate::document) async fn mail_and_backups(
 
 /// Adds the stored settings to a document, without their secrets.
 pub(in crate::document) async fn export(document: &mut Document, client: &Client) -> Result {
-    let stored = read(client).await?;
+    let stored = client.site().await?;
     document.mail = stored.mail.map(|mail| mail_entry(mail).into());
     let backups = stored
         .backups
         .filter(|backups| *backups != BackupSettings::default());
     document.backups = backups.map(|backups| backups_entry(backups).into());
     Ok(())
-}
-
-/// Servers before version 0.4 have no such settings.
-async fn read(client: &Client) -> Result<SiteSettings> {
-    match client.site().await {
-        Err(quorid_api::Error::Rejected(why)) if why.code == Code::Unimplemented => {
-            Ok(SiteSettings::default())
-        }
-        stored => Ok(stored?),
-    }
 }
 
 fn step(

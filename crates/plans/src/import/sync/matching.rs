@@ -114,8 +114,7 @@ pub(super) fn find(
         ));
     }
     if !snapshot.entries[index].is_claimed
-        && let Some(providers) = &snapshot.providers
-        && confirmation::is_missing(schema, account, providers)
+        && confirmation::is_missing(schema, account, &snapshot.providers)
     {
         return Err(confirmation::explain(schema, name));
     }

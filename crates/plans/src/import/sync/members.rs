@@ -189,11 +189,7 @@ impl Comparison<'_> {
         change.is_final = is_owned || is_mirrored;
         let mut present = pin!(client.members(GroupName::meant_by(&stored.id), Read::Linearizable));
         while let Some(member) = present.try_next().await? {
-            let has_origin = may_have_origin
-                && member
-                    .origins
-                    .iter()
-                    .any(|name| name == planner.writer.origin());
+            let has_origin = may_have_origin && member.origins.contains(&planner.writer.mark);
             if !member.group_name.is_empty() {
                 let leaver = self.nested_group(index, member, missing, is_mirrored || has_origin);
                 change.leavers.extend(leaver);

@@ -90,7 +90,7 @@ impl Writer {
 
     fn own_list<'a>(&self, value: &'a str) -> Option<&'a str> {
         let (source, names) = value.rsplit_once('=')?;
-        (Some(source) == self.mark.as_deref()).then_some(names)
+        (source == self.mark).then_some(names)
     }
 
     /// The sorted names of the optional attributes among these.
@@ -104,11 +104,13 @@ impl Writer {
     /// An object's `source_attributes` after the source has written these attributes. `None` if the
     /// feature level does not have it.
     pub(super) fn ownership(&self, object: &[Attribute], provided: &[&str]) -> Option<Attribute> {
-        let mark = self.mark.as_ref().filter(|_| self.has_records)?;
+        if !self.has_records {
+            return None;
+        }
         let name = self.schema.name(SOURCE_ATTRIBUTES).name.into_owned();
         let others = values(object, &name).iter();
         let others = others.filter(|value| self.own_list(value).is_none());
-        let own = format!("{mark}={}", provided.join(","));
+        let own = format!("{}={}", self.mark, provided.join(","));
         let values = others.take(SOURCES_MAX - 1).cloned().chain([own]).collect();
         Some(Attribute { name, values })
     }

@@ -162,11 +162,7 @@ impl Planner {
     fn has_more(&self, first: &[Attribute], second: &[Attribute]) -> bool {
         let lost = lost_values(&self.writer.schema, first, second);
         let holds = self.writer.schema.name(HOLDS).name;
-        let is_held = |object| {
-            values(object, &holds)
-                .iter()
-                .any(|hold| hold == self.writer.origin())
-        };
+        let is_held = |object| values(object, &holds).contains(&self.writer.mark);
         End::of(first) > End::of(second)
             || !is_held(first) && is_held(second)
             || lost

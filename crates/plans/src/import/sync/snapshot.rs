@@ -36,8 +36,8 @@ pub(super) struct Snapshot {
     pub(super) deleted_names: HashMap<String, String>,
     /// Indexes of the accounts that a Keycloak migration has deleted.
     pub(super) restorable: HashSet<usize>,
-    /// Ids of the identity providers. `None` if the feature level cannot confirm usernames.
-    pub(super) providers: Option<Vec<String>>,
+    /// Ids of the identity providers.
+    pub(super) providers: Vec<String>,
     /// Whether the source has claimed an account before.
     pub(super) has_run: bool,
 }
@@ -63,12 +63,7 @@ type Packed = (
 impl Snapshot {
     pub(super) async fn read(client: &Client, writer: &Writer) -> Result<Self> {
         let Writer { schema, source, .. } = writer;
-        let mut snapshot = Self {
-            providers: confirmation::is_supported(client, schema)
-                .await?
-                .then(Vec::new),
-            ..Self::default()
-        };
+        let mut snapshot = Self::default();
         let mut accounts = pin!(client.accounts(Read::Linearizable));
         while let Some(account) = accounts.try_next().await? {
             snapshot.insert(writer, account);
@@ -106,10 +101,8 @@ impl Snapshot {
         if !subject.is_empty() {
             self.by_subject.insert(subject.into(), index);
         }
-        if let Some(providers) = &mut self.providers
-            && confirmation::is_provider(schema, &account)
-        {
-            providers.push(account.id.clone());
+        if confirmation::is_provider(schema, &account) {
+            self.providers.push(account.id.clone());
         }
         let is_claimed = account.kind != SERVICE && source.has_claimed(schema, &account.attributes);
         self.has_run |= is_claimed;

@@ -1,8 +1,8 @@
 //! Disables and enables users, and sets their end dates. No other module of a sync does.
 //!
 //! **Invariant:** a source lifts only what it has set. It disables a user with its own hold,
-//! and remembers the rest in `migrated_state`. Below the feature level of holds, that memory is
-//! also the only sign of who has set `disabled`.
+//! and remembers the rest in `migrated_state`. For a user who was disabled before holds existed,
+//! that memory is also the only sign of who has set `disabled`.
 
 use std::fmt;
 

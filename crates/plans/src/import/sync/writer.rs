@@ -29,13 +29,11 @@ use crate::{
 pub(in crate::import) struct Writer {
     pub(super) schema: Schema,
     pub(super) source: Source,
-    /// Whether the feature level has `migrated_state`. Without it, a source only restricts.
-    pub(super) has_memory: bool,
     /// Whether the feature level has `source_attributes`, `source_revocations` and
     /// `source_password_time`.
     pub(super) has_records: bool,
-    /// Name of the source in holds and origins, if the feature level has them.
-    pub(super) mark: Option<String>,
+    /// Name of the source in holds and origins.
+    pub(super) mark: String,
     /// Ids of the accounts whose status this run leaves alone, because it awaits approval.
     pub(super) held_back: HashSet<String>,
     /// Usernames of the deleted accounts by id, for messages.
@@ -50,21 +48,13 @@ impl Writer {
             Mode::Migration => format!("migrate:{}", source.id),
         };
         Ok(Self {
-            mark: level::supports(client, schema, HOLDS, &mark)
-                .await?
-                .then_some(mark),
-            has_memory: level::supports(client, schema, MIGRATED_STATE, "absent").await?,
+            mark,
             has_records: level::supports(client, schema, SOURCE_ATTRIBUTES, "sample").await?,
             deleted: HashMap::new(),
             held_back: HashSet::new(),
             schema: schema.clone(),
             source,
         })
-    }
-
-    /// The origin of the memberships that the source adds; empty for none.
-    pub(super) fn origin(&self) -> &str {
-        self.mark.as_deref().unwrap_or_default()
     }
 
     /// Adds the source's claim to a record, and drops invalid values and what only the source
@@ -194,7 +184,7 @@ impl Writer {
         let attributes = &account.attributes;
         let is_claimed = source.has_claimed(schema, attributes);
         let stored = text(schema, attributes, MIGRATED_STATE);
-        let hold = self.mark.as_deref().filter(|_| account.kind != SERVICE);
+        let hold = (account.kind != SERVICE).then_some(self.mark.as_str());
         // `migrated_state` belongs to whoever manages the account.
         let (reads, writes) = match source.mode {
             Mode::Realm => {
@@ -212,7 +202,7 @@ impl Writer {
         if !is_claimed && status.end.is_some() {
             memory.watch_end();
         }
-        if self.has_memory && writes && account.kind != SERVICE && memory.to_string() != stored {
+        if writes && account.kind != SERVICE && memory.to_string() != stored {
             edits.push(memory.edit(schema));
         }
         edits

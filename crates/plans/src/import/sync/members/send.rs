@@ -181,7 +181,7 @@ impl Plan {
         let origin = if request.is_final {
             ""
         } else {
-            self.writer.origin()
+            self.writer.mark.as_str()
         };
         let mut batches: Vec<_> = (0..request.members.len())
             .step_by(BATCH)

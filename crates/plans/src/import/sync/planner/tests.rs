@@ -24,10 +24,9 @@ fn writer(mode: Mode) -> Writer {
             adopts: false,
             skips_inactive: false,
         },
-        has_memory: true,
         has_records: false,
         deleted: HashMap::new(),
-        mark: Some(id.to_owned()),
+        mark: id.to_owned(),
         held_back: HashSet::new(),
     }
 }
@@ -73,10 +72,7 @@ fn record(text: &str) -> ParsedAccount {
 
 /// Plans records against accounts, which get the ids 0, 1 and so on. `?` is an unreadable record.
 fn plan(writer: Writer, accounts: &[&str], records: &[&str]) -> Planner {
-    let mut snapshot = Snapshot {
-        providers: Some(Vec::new()),
-        ..Snapshot::default()
-    };
+    let mut snapshot = Snapshot::default();
     for (id, text) in (0..).zip(accounts) {
         let id = Uuid::from_u128(id).to_string();
         snapshot.insert(
@@ -255,28 +251,15 @@ fn run(writer: &Writer, steps: &[&str]) -> Account {
 }
 
 #[test]
-fn without_holds_a_source_enables_only_whom_it_has_disabled() {
-    let writer = Writer {
-        mark: None,
-        ..writer(Mode::Sync)
-    };
-    let (active, inactive) = ("ana disabled=false", "ana disabled=true");
-    for (steps, is_disabled) in [
-        (&[inactive, active][..], false),
-        (&["missing", "ana"], false),
-        (&["missing", active], false),
-        (&[inactive, "ana"], true),
-        (&[inactive, "missing", "ana"], true),
-        (&["missing", inactive, "ana"], true),
-        (&["admin disabled=true", active], true),
-        (&["admin disabled=true", inactive, active], true),
-        (&["admin disabled=true", "missing", active], true),
-        (&[inactive, "admin disabled=", inactive], true),
-        (&[inactive, active, "admin disabled=true", active], true),
+fn a_source_lifts_a_flag_without_a_hold_only_if_it_remembers_setting_it() {
+    for (memory, is_disabled) in [
+        ("admin migrated_state=inactive", false),
+        ("admin migrated_state=", true),
     ] {
-        let ana = run(&writer, steps);
+        let steps = ["admin disabled=true", memory, "ana disabled=false"];
+        let ana = run(&writer(Mode::Sync), &steps);
         let bar = status::bar(Schema::builtin(), &ana.attributes);
-        assert_eq!(bar.is_some(), is_disabled, "{steps:?}");
+        assert_eq!(bar.is_some(), is_disabled, "{memory}");
     }
 }
 
@@ -288,6 +271,9 @@ fn a_source_adds_and_lifts_only_its_own_hold() {
         (&[inactive, active], &[]),
         (&[inactive, "ana"], &["import:hr"]),
         (&["missing", "ana"], &[]),
+        (&["missing", active], &[]),
+        (&[inactive, "missing", "ana"], &["import:hr"]),
+        (&["missing", inactive, "ana"], &["import:hr"]),
         (
             &["admin holds=inactivity", "missing"],
             &["inactivity", "import:hr"],
