@@ -96,7 +96,6 @@ impl Frontend {
                 Some(http) => !is_loopback(&http.listen),
                 None => self.shared.has_load_balancer,
             },
-            supports_certificates: certificates.are_supported()?,
             acme: stored.acme.clone().map(|acme| self.acme_status(acme)),
             expiring: self.expiring(&all).await?,
             unrevoked_replacements: self.service.cluster().unrevoked_replacements()?,

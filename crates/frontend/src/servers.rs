@@ -6,8 +6,7 @@ mod messages;
 use std::{sync::Arc, time::Duration};
 
 use prost::Message as _;
-use quorid_api::proto::{BackupPlace, ServerStatus, SiteReport};
-use quorid_directory::BackupSchedule;
+use quorid_api::proto::{ServerStatus, SiteReport};
 use quorid_service::{
     ClusterMember, ObservedCluster, ServerStatusForPeers, ServerStatusWithChecksums, ServiceError,
 };
@@ -164,19 +163,6 @@ impl Frontend {
 fn read(said: ServerStatusForPeers) -> Result<ServerStatusReport, String> {
     let unreadable = |error| format!("its response cannot be read: {error}");
     let status = ServerStatus::decode(said.status.as_slice()).map_err(unreadable)?;
-    let mut site = SiteReport::decode(said.site.as_slice()).map_err(unreadable)?;
-    // Versions before 0.4 do not say whether a backup has the secret, so theirs do not count as complete.
-    if site.places.is_empty() && !said.backup_directory.is_empty() {
-        site.places.push(BackupPlace {
-            server: status.server.clone().unwrap_or_default().name,
-            location: said.backup_directory,
-            every_minutes: BackupSchedule::EVERY_MINUTES,
-            time_ms: status.backup_time_ms,
-            bytes: status.backup_bytes,
-            lacks_secret: true,
-            error: said.backup_error,
-            ..BackupPlace::default()
-        });
-    }
+    let site = SiteReport::decode(said.site.as_slice()).map_err(unreadable)?;
     Ok(ServerStatusReport { status, site })
 }

@@ -17,9 +17,6 @@ pub async fn send_warnings(frontend: &Frontend) -> Result<(), SsoUpdateError> {
     let Some(mail) = frontend.mail() else {
         return Ok(());
     };
-    if !certificates.are_supported()? {
-        return Ok(());
-    }
     let stored = certificates.update(IfNotLeader::Forward, |all| {
         certificates.add_seen_admins(all)
     });

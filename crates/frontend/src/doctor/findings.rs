@@ -81,7 +81,6 @@ pub(super) struct Facts {
     pub(super) servers: Vec<Server>,
     /// Whether the settings suggest a proxy or load balancer on another host.
     pub(super) uses_remote_proxy: bool,
-    pub(super) supports_certificates: bool,
     pub(super) acme: Option<AcmeStatus>,
     pub(super) expiring: Vec<Expiring>,
     /// Members that may have replaced a server whose certificates are still valid.
@@ -468,7 +467,7 @@ fn certificates(facts: &Facts) -> Finding {
         return problem(
             Status::Warning,
             format!("certificates do not renew automatically on {manual}"),
-            facts.manage_command(),
+            "quorid cert manage",
         );
     }
     Ok("nothing expires soon, and server certificates renew automatically".to_owned())
@@ -485,7 +484,7 @@ fn ca_recovery(facts: &Facts) -> Finding {
             Status::Warning,
             "the CA key is not stored in the cluster, so it will be lost if the host that has \
              ca.key is lost",
-            format!("{first}{}", facts.manage_command()),
+            format!("{first}quorid cert manage"),
         )
     } else if !facts.backup_key_opens_ca {
         problem(
@@ -663,14 +662,6 @@ impl Facts {
             format!("quorid sso init URL; {fix}")
         } else {
             fix.to_owned()
-        }
-    }
-
-    fn manage_command(&self) -> &'static str {
-        if self.supports_certificates {
-            "quorid cert manage"
-        } else {
-            "upgrade all servers, raise the feature level, then: quorid cert manage"
         }
     }
 }
