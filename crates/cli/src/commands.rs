@@ -60,7 +60,7 @@ pub(crate) enum CliCommand {
     #[command(after_help = serve::EXAMPLES)]
     Serve(Box<ServeArgs>),
     /// Creates, modifies and shows users
-    #[command(name = "user", alias = "account", subcommand)]
+    #[command(name = "user", subcommand)]
     Account(account::AccountCommand),
     #[command(flatten)]
     AccountVerb(account::Verb),
@@ -83,7 +83,7 @@ pub(crate) enum CliCommand {
     #[command(subcommand)]
     Provider(provider::ProviderCommand),
     /// Manages provisioning to apps via SCIM and webhooks
-    #[command(name = "provisioning", alias = "delivery", subcommand)]
+    #[command(name = "provisioning", subcommand)]
     Delivery(delivery::DeliveryCommand),
     /// Lists accounts, groups or deleted objects
     #[command(after_help = get::EXAMPLES)]
@@ -122,7 +122,7 @@ pub(crate) enum CliCommand {
     #[command(subcommand)]
     Token(token::AccessTokenSubcommand),
     /// Lists and resets MFA methods, and requires MFA
-    #[command(name = "mfa", alias = "factor", subcommand)]
+    #[command(name = "mfa", subcommand)]
     Factor(factor::FactorCliCommand),
     /// Registers and manages apps, APIs and M2M apps
     #[command(subcommand)]
@@ -154,9 +154,6 @@ pub(crate) enum CliCommand {
     /// Creates, lists and schedules backups
     #[command(after_help = backup::EXAMPLES)]
     Backup(Box<backup::BackupCliCommand>),
-    /// The earlier spelling of `quorid backup` with a subcommand
-    #[command(subcommand, hide = true)]
-    Backups(backup::BackupSubcommand),
     /// Creates a new cluster, with its first server on this host
     #[command(after_help = init::EXAMPLES)]
     Init(Box<OfflineCommandArgs<init::InitClusterArgs>>),
@@ -166,11 +163,8 @@ pub(crate) enum CliCommand {
     /// Manages the cluster's servers and settings
     #[command(subcommand)]
     Cluster(cluster::ClusterCliCommand),
-    /// The earlier spelling of `quorid admin invite`
-    #[command(subcommand, hide = true)]
-    Operator(cluster::invite::OperatorCliCommand),
     /// Shows, sets and tests the email settings
-    #[command(name = "email", alias = "mail", subcommand)]
+    #[command(name = "email", subcommand)]
     Mail(mail::MailCliCommand),
     /// Creates and shows the cluster's certificates
     #[command(subcommand)]
@@ -271,12 +265,8 @@ impl CliCommand {
             Self::Sso(command) => command.run(outer),
             Self::Schema(command) => command.run(outer),
             Self::Cert(command) => command.run(&outer),
-            Self::Operator(cluster::invite::OperatorCliCommand::Invite(c)) => {
-                client(outer, c, cluster::invite::operator)
-            }
             Self::Source(command) => command.run(outer),
             Self::Mail(command) => command.run(outer),
-            Self::Backups(command) => command.run(outer),
             Self::Init(c) => offline(&outer, *c, init::run),
             Self::Join(c) => offline(&outer, *c, join::run),
             Self::Check(c) => offline(&outer, c, check::run),

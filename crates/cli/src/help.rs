@@ -93,11 +93,7 @@ mod tests {
         let names = names.chain(SHORT_FORMS.split(' '));
         let mut listed: Vec<_> = names.filter(|name| *name != "help").collect();
         let cli = command();
-        let mut known: Vec<_> = cli
-            .get_subcommands()
-            .filter(|command| !command.is_hide_set())
-            .map(Command::get_name)
-            .collect();
+        let mut known: Vec<_> = cli.get_subcommands().map(Command::get_name).collect();
         listed.sort_unstable();
         known.sort_unstable();
         assert_eq!(listed, known);

@@ -23,7 +23,7 @@ unsuspend = quorid user enable {}
 unlock = quorid user modify {} --clear locked_until
 undelete = quorid restore {}
 undo rollback = quorid revert REVISION
-list ls users accounts = quorid user list
+list ls users account accounts = quorid user list
 groups = quorid group list
 services = quorid service list
 tokens = quorid token list
@@ -37,13 +37,14 @@ stop shutdown = systemctl stop quorid
 restart reload = systemctl restart quorid
 install setup bootstrap = quorid init s1 --host HOST
 dump save = quorid backup FILE
+backups = quorid backup list
 load = quorid import FILE
 invite = quorid invitation send {}
 invite = quorid cluster invite {}
 invite = quorid admin invite {}
-smtp = quorid email set
-2fa totp = quorid mfa list {}
-scim webhook = quorid provisioning list
+smtp mail = quorid email set
+2fa totp factor = quorid mfa list {}
+scim webhook delivery = quorid provisioning list
 version = quorid --version
 cluster: list ls show info members nodes servers = quorid cluster status
 cluster: init create new = quorid init s1 --host HOST
@@ -51,12 +52,16 @@ cluster: join = quorid join TOKEN
 cluster: delete rm leave = quorid cluster remove {}
 cluster: check digest = quorid cluster verify
 user: restore undelete = quorid restore {}
+user: dormant = quorid user inactive
 group: restore undelete = quorid restore group:{}
 group: ls = quorid group list
 group: get members lookup info = quorid group show {}
 group: new = quorid group create {}
 group: edit set change update = quorid group modify {} --set description=TEXT
 group: rm del = quorid group delete {}
+group: refuse = quorid group deny {} USERNAME
+provisioning: receipt = quorid provisioning status {}
+provisioning: tick = quorid provisioning mark-done {} APP
 service: add new = quorid service create {}
 service: ls get = quorid service list
 service: edit set rename = quorid service modify {} --set description=TEXT
@@ -66,6 +71,7 @@ token: delete remove rm = quorid token revoke ID
 schema: show ls get = quorid schema list
 schema: new = quorid schema create {}
 cert: create new make renew = quorid cert server {} --host HOST --ca certs
+cert: operator = quorid cert admin {}
 admin: add create new = quorid admin invite {}
 admin: remove delete revoke = quorid cluster revoke admin {}";
 
@@ -78,8 +84,31 @@ const SYNONYMS: [&str; 5] = [
     "delete remove rm del",
 ];
 
-/// Nouns that other programs have in place of `user`.
-const ACCOUNTS: [&str; 4] = ["users", "accounts", "person", "people"];
+/// Nouns that people type, each with the command that they mean.
+const NOUNS: [(&str, &str); 6] = [
+    ("users account accounts person people", "user"),
+    ("backups", "backup"),
+    ("delivery", "provisioning"),
+    ("factor", "mfa"),
+    ("mail", "email"),
+    ("operator", "admin"),
+];
+
+/// Options that people type, each with the one that they mean. The parser finds similar spellings.
+const OPTIONS: [(&str, &str); 12] = [
+    ("authority", "ca-dir"),
+    ("brake-creation", "limit-creations"),
+    ("fresh-login", "reauthenticate"),
+    ("lacks", "unsupported"),
+    ("logout-notice", "backchannel-logout"),
+    ("new-operator", "new-admin"),
+    ("people", "user-filter"),
+    ("real-name", "full-name"),
+    ("refused", "denied"),
+    ("token-address", "token-url"),
+    ("trust-addresses", "trust-emails"),
+    ("unanswered", "pending"),
+];
 
 /// Rows of `SUGGESTIONS`, each with the parent command, the words that users type, and the command to suggest.
 fn rows() -> impl Iterator<Item = (&'static str, &'static str, &'static str)> {
@@ -150,11 +179,17 @@ fn commands(cli: &Command, before: &[String], wrong: &[String]) -> Vec<String> {
     };
     let (noun, depth) = named(cli, before);
     let above = if depth == 0 { "" } else { noun.get_name() };
-    if depth == 0 && ACCOUNTS.contains(&word.as_str()) && !rest.is_empty() {
-        let account = ["user".to_owned()];
-        return match named(cli, &account).0.find_subcommand(&rest[0]) {
-            Some(_) => vec![format!("quorid user {}", rest.join(" "))],
-            None => commands(cli, &account, rest),
+    let meant_noun = NOUNS
+        .iter()
+        .find(|(typed, _)| typed.split(' ').any(|typed| typed == word));
+    if depth == 0
+        && let Some((_, meant)) = meant_noun
+        && let Some(verb) = rest.first()
+    {
+        let path = [(*meant).to_owned()];
+        return match named(cli, &path).0.find_subcommand(verb) {
+            Some(_) => vec![format!("quorid {meant} {}", rest.join(" "))],
+            None => commands(cli, &path, rest),
         };
     }
     let is_plain = |letter: char| letter.is_alphanumeric() || "._".contains(letter);
@@ -190,7 +225,7 @@ fn commands(cli: &Command, before: &[String], wrong: &[String]) -> Vec<String> {
 /// Suggests the commands that have a subcommand with the name `word`.
 fn elsewhere(cli: &Command, word: &str) -> Vec<String> {
     let above = cli.get_subcommands().filter(|it| it.get_name() != "help");
-    let above = above.filter(|it| !it.is_hide_set() && it.find_subcommand(word).is_some());
+    let above = above.filter(|it| it.find_subcommand(word).is_some());
     let found = above.map(|it| format!("quorid {} {word}", it.get_name()));
     found.collect()
 }
@@ -227,6 +262,12 @@ fn too_many(cli: &Command, words: &[String], at: usize) -> Option<String> {
         let has = |long| later.get_arguments().any(|it| it.get_long() == long);
         if option == Some("email") && has(Some("set")) {
             return Some("--set email=ADDRESS".to_owned());
+        }
+        let meant = OPTIONS.iter().find(|(typed, _)| option == Some(*typed));
+        if let Some((_, meant)) = meant
+            && has(Some(*meant))
+        {
+            return Some(format!("--{meant}"));
         }
         let is_there = has(option);
         return (is_there && count == 0)
@@ -298,6 +339,16 @@ mod tests {
             (&["invite", "s2"], "quorid admin invite s2\n"),
             (&["invite", "ben"], "quorid invitation send ben\n"),
             (&["account", "add", "ben"], "quorid user create ben\n"),
+            (&["factor", "list", "ben"], "quorid mfa list ben\n"),
+            (
+                &["delivery", "tick", "ben"],
+                "quorid provisioning mark-done ben APP\n",
+            ),
+            (&["app", "add", "wiki"], "quorid app create\n"),
+            (
+                &["modify", "ben", "--real-name", "Ben"],
+                "tip: --full-name\n",
+            ),
             (&["app", "rm", "wiki"], "quorid app delete\n"),
             (
                 &["sso", "saml-key", "delete"],

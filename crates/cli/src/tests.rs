@@ -32,6 +32,21 @@ fn every_command_has_examples() {
 }
 
 #[test]
+fn commands_and_options_have_no_hidden_names() {
+    fn check(command: &clap::Command) {
+        let name = command.get_name();
+        assert!(!command.is_hide_set(), "{name} is hidden");
+        assert_eq!(command.get_aliases().next(), None, "{name}");
+        for arg in command.get_arguments() {
+            let aliases = arg.get_aliases().unwrap_or_default();
+            assert_eq!(aliases, [""; 0], "{name}");
+        }
+        command.get_subcommands().for_each(check);
+    }
+    check(&QuoridCommandLine::command());
+}
+
+#[test]
 fn help_lists_the_exit_codes() {
     let help = QuoridCommandLine::command().render_help().to_string();
     for code in 0..=7 {

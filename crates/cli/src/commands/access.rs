@@ -56,7 +56,7 @@ pub(crate) struct AccessArgs {
     #[arg(long, requires = "since")]
     renewals: bool,
     /// Also list denied access, with the reasons
-    #[arg(long = "denied", alias = "refused")]
+    #[arg(long = "denied")]
     refused: bool,
     /// Show only privileged access: accounts that have a role or can grant themselves one, and
     /// admin certificates that are in use

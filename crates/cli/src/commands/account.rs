@@ -59,7 +59,7 @@ pub(crate) enum AccountCommand {
     #[command(after_help = lookup::EXAMPLES)]
     Show(ClientArgs<lookup::LookupAccountArgs>),
     /// Lists users who have not logged in recently
-    #[command(name = "inactive", alias = "dormant", after_help = dormant::EXAMPLES)]
+    #[command(name = "inactive", after_help = dormant::EXAMPLES)]
     Dormant(ClientArgs<dormant::DormantArgs>),
     #[command(flatten)]
     Verb(Verb),

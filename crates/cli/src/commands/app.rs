@@ -64,12 +64,6 @@ Examples:
 
 List options, such as --group and --redirect-uri, add to the app's current values.";
 
-const ADD_EXAMPLES: &str = "\
-Examples:
-  quorid app add gitea --url https://git.example.org --group engineers
-
-This works like `quorid app create` for a new app, and like `quorid app modify` for an existing one.";
-
 const APPLY_EXAMPLES: &str = "\
 Examples:
   quorid app apply apps.toml --dry-run
@@ -137,9 +131,6 @@ pub(crate) enum SsoAppSubcommand {
     /// Modifies an app, an API or an M2M app
     #[command(after_help = MODIFY_EXAMPLES)]
     Modify(Box<ClientArgs<AddAppArgs>>),
-    /// Registers or modifies an app, an API or an M2M app
-    #[command(hide = true, after_help = ADD_EXAMPLES)]
-    Add(Box<ClientArgs<AddAppArgs>>),
     /// Registers or updates the apps listed in a TOML or JSON file
     #[command(after_help = APPLY_EXAMPLES)]
     Apply(ClientArgs<ApplyAppsArgs>),
@@ -156,7 +147,7 @@ pub(crate) enum SsoAppSubcommand {
     #[command(after_help = ICON_EXAMPLES)]
     Icon(ClientArgs<IconArgs>),
     /// Deletes an app and its service account
-    #[command(alias = "remove", after_help = DELETE_EXAMPLES)]
+    #[command(after_help = DELETE_EXAMPLES)]
     Delete(ClientArgs<RemoveAppArgs>),
     /// Adds a client secret to an app, or revokes one
     #[command(after_help = SECRET_EXAMPLES)]
@@ -180,9 +171,6 @@ impl SsoAppSubcommand {
             }),
             Self::Modify(c) => client(outer, *c, async |args, context| {
                 add::run(args, Expectation::Existing, context).await
-            }),
-            Self::Add(c) => client(outer, *c, async |args, context| {
-                add::run(args, Expectation::Either, context).await
             }),
             Self::Apply(c) => client(outer, c, apply::run),
             Self::List(c) => client(outer, c, list),

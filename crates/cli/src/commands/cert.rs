@@ -34,7 +34,7 @@ pub(crate) enum CertCliCommand {
     #[command(after_help = SERVER_EXAMPLES)]
     Server(OfflineCommandArgs<ServerCertArgs>),
     /// Creates an admin certificate
-    #[command(name = "admin", alias = "operator", after_help = OPERATOR_EXAMPLES)]
+    #[command(name = "admin", after_help = OPERATOR_EXAMPLES)]
     Operator(OfflineCommandArgs<OperatorCertArgs>),
     /// Turns on CA recovery and automatic server certificate renewal
     #[command(after_help = manage::EXAMPLES)]

@@ -99,7 +99,7 @@ Examples:
 #[derive(Debug, Subcommand)]
 pub(crate) enum DeliveryCommand {
     /// Adds a SCIM target or a webhook to an app
-    #[command(alias = "add", after_help = CREATE_EXAMPLES)]
+    #[command(after_help = CREATE_EXAMPLES)]
     Create(Box<ClientArgs<add::AddArgs>>),
     /// Lists all SCIM targets and webhooks with their state
     #[command(after_help = LIST_EXAMPLES)]
@@ -138,13 +138,13 @@ pub(crate) enum DeliveryCommand {
     #[command(after_help = HEADER_EXAMPLES)]
     Header(ClientArgs<add::HeaderArgs>),
     /// Removes an app's SCIM target or webhook
-    #[command(alias = "remove", after_help = DELETE_EXAMPLES)]
+    #[command(after_help = DELETE_EXAMPLES)]
     Delete(ClientArgs<Selection>),
     /// Shows which apps have confirmed an account's current state
-    #[command(name = "status", alias = "receipt", after_help = RECEIPT_EXAMPLES)]
+    #[command(name = "status", after_help = RECEIPT_EXAMPLES)]
     Receipt(ClientArgs<receipt::ReceiptArgs>),
     /// Marks apps as done on a user's offboarding checklist
-    #[command(name = "mark-done", alias = "tick", after_help = TICK_EXAMPLES)]
+    #[command(name = "mark-done", after_help = TICK_EXAMPLES)]
     Tick(ClientArgs<receipt::TickArgs>),
 }
 

@@ -111,7 +111,7 @@ pub(crate) enum GroupCliCommand {
     #[command(after_help = requests::EXAMPLES)]
     Approve(ClientArgs<requests::AnswerArgs>),
     /// Denies a membership request
-    #[command(name = "deny", alias = "refuse", after_help = requests::EXAMPLES)]
+    #[command(name = "deny", after_help = requests::EXAMPLES)]
     Refuse(ClientArgs<requests::AnswerArgs>),
     /// Sets a group's membership rule, such as department=Sales
     #[command(after_help = rule::EXAMPLES)]

@@ -87,7 +87,7 @@ pub(crate) struct SetArgs {
     #[arg(long, value_name = "FILE")]
     secret_file: Option<PathBuf>,
     /// Token endpoint for XOAUTH2 authentication; '' for password authentication
-    #[arg(long = "token-url", alias = "token-address", value_name = "URL")]
+    #[arg(long = "token-url", value_name = "URL")]
     token_address: Option<String>,
     /// Client ID for the token endpoint
     #[arg(long, value_name = "ID")]

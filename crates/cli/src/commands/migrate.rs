@@ -79,7 +79,7 @@ pub(crate) struct LdapMigrationArgs {
     base: Option<String>,
     /// LDAP filter for users
     #[arg(
-        long = "user-filter", alias = "people",
+        long = "user-filter",
         value_name = "FILTER",
         default_value = reader::USERS
     )]

@@ -36,12 +36,6 @@ Examples:
 
 Only the settings you specify are changed. `quorid disable NAME` disables an identity provider.";
 
-const ADD_EXAMPLES: &str = "\
-Examples:
-  quorid provider add google --client-id ID --secret-file secret
-
-Acts as `quorid provider create` for a new identity provider, and as `quorid provider modify` for one that exists.";
-
 const LIST_EXAMPLES: &str = "\
 Examples:
   quorid provider list
@@ -75,9 +69,6 @@ pub(crate) enum ProviderCommand {
     /// Changes the settings of an identity provider
     #[command(after_help = MODIFY_EXAMPLES)]
     Modify(Box<ClientArgs<add::AddArgs>>),
-    /// Creates or changes an identity provider
-    #[command(hide = true, after_help = ADD_EXAMPLES)]
-    Add(Box<ClientArgs<add::AddArgs>>),
     /// Lists the identity providers with their state
     #[command(after_help = LIST_EXAMPLES)]
     List(ClientArgs<show::ListArgs>),
@@ -88,7 +79,7 @@ pub(crate) enum ProviderCommand {
     #[command(after_help = TEST_EXAMPLES)]
     Test(ClientArgs<NameArgs>),
     /// Deletes an identity provider
-    #[command(alias = "remove", after_help = DELETE_EXAMPLES)]
+    #[command(after_help = DELETE_EXAMPLES)]
     Delete(ClientArgs<NameArgs>),
     /// Lists the identity providers that a user is linked to
     #[command(after_help = LINKS_EXAMPLES)]
@@ -127,9 +118,6 @@ impl ProviderCommand {
             }),
             Self::Modify(c) => client(outer, *c, async |args, context| {
                 add::add(args, Expectation::Existing, context).await
-            }),
-            Self::Add(c) => client(outer, *c, async |args, context| {
-                add::add(args, Expectation::Either, context).await
             }),
             Self::List(c) => client(outer, c, show::list),
             Self::Show(c) => client(outer, c, show::show),

@@ -33,7 +33,7 @@ Examples:
 #[derive(Debug, Subcommand)]
 pub(crate) enum SchemaCliCommand {
     /// Adds an attribute that accounts or groups may have
-    #[command(alias = "add", after_help = CREATE_EXAMPLES)]
+    #[command(after_help = CREATE_EXAMPLES)]
     Create(ClientArgs<AttributeSpec>),
     /// Lists all account and group attributes with their properties
     #[command(after_help = LIST_EXAMPLES)]

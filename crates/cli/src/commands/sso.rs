@@ -70,7 +70,7 @@ pub(crate) enum SsoCliCommand {
     #[command(after_help = SHOW_EXAMPLES)]
     Show(ClientArgs<NoArgs>),
     /// Changes the name, color, logos and text on the login page
-    #[command(alias = "set", after_help = MODIFY_EXAMPLES)]
+    #[command(after_help = MODIFY_EXAMPLES)]
     Modify(ClientArgs<AppearanceOptions>),
     /// Reinvites locked-out and pending users after a domain change
     #[command(after_help = public_name::EXAMPLES)]

@@ -1,4 +1,4 @@
-//! The difference between `create`, `modify` and `add`, which otherwise take the same steps.
+//! The difference between `create` and `modify`, which otherwise take the same steps.
 
 use super::errors::CommandFailure;
 
@@ -7,7 +7,6 @@ use super::errors::CommandFailure;
 pub(crate) enum Expectation {
     New,
     Existing,
-    Either,
 }
 
 /// The failure of `quorid NOUN create` for an object that exists.

@@ -47,12 +47,6 @@ fn commands_are_found_and_wrong_ones_are_noticed() {
         "quorid create <login name> [--pasword]",
         "quorid cluster stats",
         "quorid get everybody",
-        // These work, but `--help` does not show them.
-        "quorid app add wiki",
-        "quorid account list",
-        "quorid provisioning receipt ana",
-        "quorid modify ana --real-name Ana",
-        "quorid cluster revoke operator ana",
     ] {
         assert!(check(&mut cli, wrong).is_err(), "{wrong}");
     }
@@ -140,7 +134,6 @@ fn runs(code: &str, at: usize) -> bool {
 /// Returns an error if `quorid` does not accept the command. If the command has placeholders, only the names of
 /// subcommands and options are checked.
 fn check(cli: &mut clap::Command, command: &str) -> Result<(), String> {
-    check_spellings(cli, command)?;
     let is_placeholder = |word: &str| {
         word.len() > 1
             && word
@@ -175,36 +168,6 @@ fn check(cli: &mut clap::Command, command: &str) -> Result<(), String> {
     } else {
         Err(why.lines().next().unwrap_or_default().to_owned())
     }
-}
-
-/// Returns an error if a command uses a name that `--help` does not show.
-fn check_spellings(cli: &clap::Command, command: &str) -> Result<(), String> {
-    let mut found = cli;
-    let mut is_path = true;
-    for word in words(command).iter().skip(1) {
-        let option = word
-            .strip_prefix("--")
-            .and_then(|word| word.split('=').next());
-        let is_hidden = if let Some(inner) = found.find_subcommand(word).filter(|_| is_path) {
-            found = inner;
-            inner.is_hide_set() || inner.get_name() != word
-        } else if let Some(option) = option {
-            found.get_arguments().any(|arg| {
-                arg.get_aliases().unwrap_or_default().contains(&option)
-                    || arg.is_hide_set() && arg.get_long() == Some(option)
-            })
-        } else {
-            is_path = false;
-            let mut values = found
-                .get_positionals()
-                .flat_map(clap::Arg::get_possible_values);
-            values.any(|value| value.matches(word, false) && value.get_name() != word)
-        };
-        if is_hidden {
-            return Err(format!("`--help` does not show {word}"));
-        }
-    }
-    Ok(())
 }
 
 fn check_names(cli: &clap::Command, command: &str) -> Result<(), String> {

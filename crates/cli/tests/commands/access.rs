@@ -35,7 +35,7 @@ impl Site {
         site.run("group create auditors --set role=auditor --member audrey");
         site.payroll = App(site
             .json(&format!(
-                "app add payroll --redirect-uri {CALLBACK} --group staff --role clerk=team"
+                "app create payroll --redirect-uri {CALLBACK} --group staff --role clerk=team"
             ))
             .remove(0));
         site
@@ -274,18 +274,18 @@ async fn dry_runs_say_who_would_gain_and_lose_what() {
         ("group delete team", &loses),
         ("group rule team department=Sales", &loses),
         ("disable ana", &loses),
-        ("app remove payroll", &loses),
+        ("app delete payroll", &loses),
         ("group add staff ana", &[]),
         (
             "group add auditors ben --for 1d",
             &["ben would gain the role auditor"],
         ),
         (
-            "app add payroll --everybody",
+            "app modify payroll --everybody",
             &["audrey would gain payroll", "ben would gain payroll"],
         ),
         (
-            &format!("app add wiki --redirect-uri {CALLBACK} --group team"),
+            &format!("app create wiki --redirect-uri {CALLBACK} --group team"),
             &["ana would gain wiki"],
         ),
         (

@@ -88,7 +88,7 @@ async fn a_new_person_gets_in_by_the_mail_and_is_not_warned_of_the_first_passwor
     assert_eq!(states(&site), ["ana sent"]);
     let (code, _, errors) = run(&site, "invitation send ana");
     assert!(code == 7 && errors.contains("--again"), "{errors}");
-    succeed(&site, "invitation send --unanswered");
+    succeed(&site, "invitation send --pending");
     let second = mail.wait_for(2).await.remove(1);
     assert!(works(at, &second).await);
 

@@ -16,7 +16,7 @@ use crate::directory::CliTestCluster;
 /// A public key of P-256, and its SHA-256 by OpenSSL.
 pub(crate) const CLIENT_KEY: &str = include_str!("files/client-key.pem");
 const FINGERPRINT: &str = "0364d696b52a29cfbd9f2ba9e97ed024bda0fe86939a217b38a399e16e43624c";
-const BILLING: &str = "app add billing --api https://billing.example.org \
+const BILLING: &str = "app create billing --api https://billing.example.org \
     --scope billing:read=staff --scope billing:write=accounting";
 
 impl CliTestCluster {
@@ -92,12 +92,12 @@ async fn the_printed_commands_give_a_machine_a_token_that_its_api_accepts() {
     let api = directory.printed(BILLING);
     directory.succeed(&[
         "app",
-        "add",
+        "modify",
         "billing",
         "--scope",
         &format!("audit={group}"),
     ]);
-    let machine = directory.printed("app add reports --calls billing");
+    let machine = directory.printed("app create reports --calls billing");
     let curl = |arguments: &str| -> Value {
         serde_json::from_str(&directory.paste(&format!("curl {arguments}"))).expect("JSON")
     };
@@ -134,7 +134,7 @@ async fn the_printed_commands_give_a_machine_a_token_that_its_api_accepts() {
     assert!(after(&listed, "billing").contains("https://billing.example.org"));
     assert!(after(&listed, "reports").contains("an M2M app"));
     let secret = directory.printed("app secret billing");
-    directory.printed("app remove reports");
+    directory.printed("app delete reports");
     assert_eq!(token()["error"], "invalid_client");
     assert_eq!(is_active(secret.trim()), false);
 }
@@ -144,11 +144,12 @@ async fn an_app_gets_its_claims_and_the_preview_says_who_is_refused() {
     let directory = CliTestCluster::with_groups().await;
     directory.printed(BILLING);
     directory.printed("group create git-core --member ana");
-    let add = "app add Portal --everybody --redirect-uri https://portal.example.org/callback --calls billing --role admin=staff \
+    let add = "app create Portal --everybody --redirect-uri https://portal.example.org/callback --calls billing --role admin=staff \
         --claim dept=department --staff-claim no=employee_number --group-filter git-* --subject mail --client-id urn:portal";
     assert_eq!(directory.object(add)["client_id"], "urn:portal");
     assert_eq!(directory.object(add)["outcome"], "unchanged");
-    let preset = directory.printed("app add Grafana --everybody --url https://grafana.example.org");
+    let preset =
+        directory.printed("app create Grafana --everybody --url https://grafana.example.org");
     assert_eq!(after(&preset, "client id"), after(&preset, "client_id ="));
     let shown = directory.object("app show Portal");
     for (key, expected) in [
@@ -192,7 +193,7 @@ async fn an_app_gets_its_claims_and_the_preview_says_who_is_refused() {
     }
     assert_eq!(directory.errors("app preview portal nobody").0, Some(3));
 
-    directory.printed("app add portal --claim dept=real_name --role viewer=staff");
+    directory.printed("app modify portal --claim dept=real_name --role viewer=staff");
     let claims = &directory.object("app preview portal ana")["id_token"];
     assert_eq!(claims["dept"], "Ana");
     assert_eq!(claims["roles"], json!(["admin", "viewer"]));
@@ -209,56 +210,80 @@ async fn wrong_options_change_nothing_and_a_private_key_is_not_shown() {
     let bare = directory.write_file("bare.pem", secret_line);
     let app = "--everybody --redirect-uri https://a.example.org/";
     let before = directory.revision();
-    for (options, exit, part) in [
-        ("a --scope read", 2, "only APIs"),
-        ("a --api urn:a --scope openid", 2, "OpenID Connect"),
-        ("a --api urn:a --scope read=nobody", 3, "nobody"),
+    for (command, exit, part) in [
+        ("create a --scope read", 2, "only APIs"),
+        ("create a --api urn:a --scope openid", 2, "OpenID Connect"),
+        ("create a --api urn:a --scope read=nobody", 3, "nobody"),
         (
-            "a --api https://BILLING.example.org/ --everybody",
+            "create a --api https://BILLING.example.org/ --everybody",
             1,
             "address",
         ),
-        ("a --api urn:a --client-id billing", 2, "app `billing`"),
-        ("invoices --api urn:a", 2, "app `billing`"),
-        ("a --calls ana", 3, "no API `ana`"),
-        ("a --calls billing --public", 2, "redirect URI"),
-        ("a --calls billing --registration", 2, "redirect URI"),
         (
-            &format!("billing {app} --registration"),
+            "create a --api urn:a --client-id billing",
+            2,
+            "app `billing`",
+        ),
+        ("create invoices --api urn:a", 2, "app `billing`"),
+        ("create a --calls ana", 3, "no API `ana`"),
+        ("create a --calls billing --public", 2, "redirect URI"),
+        ("create a --calls billing --registration", 2, "redirect URI"),
+        (
+            &format!("modify billing {app} --registration"),
             2,
             "without its secret",
         ),
-        ("a --calls billing --group staff", 2, "quorid group add"),
-        (&format!("a {app} --role admin"), 2, "NAME=GROUP"),
-        (&format!("a {app} --claim sub=mail"), 2, "claim"),
         (
-            &format!("a {app} --claim a=mail --claim a=title"),
+            "create a --calls billing --group staff",
+            2,
+            "quorid group add",
+        ),
+        (&format!("create a {app} --role admin"), 2, "NAME=GROUP"),
+        (&format!("create a {app} --claim sub=mail"), 2, "claim"),
+        (
+            &format!("create a {app} --claim a=mail --claim a=title"),
             2,
             "twice",
         ),
-        (&format!("a {app} --claim no=employee_number"), 1, "staff"),
-        (&format!("a {app} --public --client-key {key}"), 2, "public"),
-        (&format!("billing {app} --role read=accounting"), 2, "scope"),
         (
-            "billing --scope read=accounting --claim a=b",
+            &format!("create a {app} --claim no=employee_number"),
+            1,
+            "staff",
+        ),
+        (
+            &format!("create a {app} --public --client-key {key}"),
+            2,
+            "public",
+        ),
+        (
+            &format!("modify billing {app} --role read=accounting"),
+            2,
+            "scope",
+        ),
+        (
+            "modify billing --scope read=accounting --claim a=b",
             1,
             "attribute",
         ),
         (
-            &format!("billing --client-key {}", private.display()),
+            &format!("modify billing --client-key {}", private.display()),
             2,
             "private key",
         ),
-        (&format!("billing --client-key {bare}"), 2, "public key"),
+        (
+            &format!("modify billing --client-key {bare}"),
+            2,
+            "public key",
+        ),
     ] {
-        let (code, errors) = directory.errors(&format!("app add {options}"));
+        let (code, errors) = directory.errors(&format!("app {command}"));
         assert!(
             code == Some(exit) && errors.contains(part),
-            "{options}: {errors}"
+            "{command}: {errors}"
         );
         assert!(!errors.contains(secret_line), "{errors}");
     }
-    let pasted = directory.run(&["app", "add", "billing", "--client-key", &private_text]);
+    let pasted = directory.run(&["app", "modify", "billing", "--client-key", &private_text]);
     let errors = String::from_utf8_lossy(&pasted.stderr);
     assert!(errors.contains("by its file name") && !errors.contains(secret_line));
     assert_eq!(directory.revision(), before);
@@ -286,7 +311,7 @@ async fn a_service_is_unusable_until_its_groups_are_set() {
     assert_eq!(continued["calls"], json!(["billing"]));
     assert_ne!(continued["client_secret"], "");
 
-    let old = directory.object("app add old --api urn:old --scope read");
+    let old = directory.object("app create old --api urn:old --scope read");
     assert_eq!(old["api_scopes"][0]["groups"], json!([]));
 }
 
@@ -304,8 +329,8 @@ async fn an_api_can_require_a_second_factor() {
     ]);
     let is_required =
         || directory.lookup("billing")["attributes"]["needs_second_factor"][0] == "true";
-    directory.succeed(&["factor", "require", "--app", "billing", "--yes"]);
+    directory.succeed(&["mfa", "require", "--app", "billing", "--yes"]);
     assert!(is_required());
-    directory.succeed(&["factor", "waive", "--app", "billing"]);
+    directory.succeed(&["mfa", "waive", "--app", "billing"]);
     assert!(!is_required());
 }

@@ -130,7 +130,7 @@ async fn a_file_is_applied_once_and_an_export_changes_nothing() {
 
     directory.succeed(&[
         "app",
-        "add",
+        "create",
         "gitea",
         "--url",
         "https://git.example.org",

@@ -294,7 +294,7 @@ async fn a_drill_says_so_and_connects_to_nobody_until_it_is_restored_for_real() 
     site.0.write_file("password", PASSWORD);
     site.json("create ana Ana --password-file password");
     site.json(&format!(
-        "mail set --host {address} --tls none --from id@example.org --no-test"
+        "email set --host {address} --tls none --from id@example.org --no-test"
     ));
     let recipient = site.json("backup now")["places"][0]["recipients"][0].take();
     let recipient = recipient.as_str().expect("a key");
@@ -302,7 +302,7 @@ async fn a_drill_says_so_and_connects_to_nobody_until_it_is_restored_for_real() 
     let backups = site.json("backup list backups");
     assert_eq!(site.restore("backups --drill").await["drill"], true);
 
-    let mail = site.0.run(&words("mail test ana@example.org"));
+    let mail = site.0.run(&words("email test ana@example.org"));
     assert!(String::from_utf8_lossy(&mail.stdout).contains("restore drill"));
     for line in [
         format!(
@@ -340,10 +340,8 @@ async fn a_drill_says_so_and_connects_to_nobody_until_it_is_restored_for_real() 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_subcommand_is_never_the_name_of_a_backup_file() {
     let site = Site::start(testbed()).await;
-    for noun in ["backup", "backups"] {
-        let listed = site.json(&format!("{noun} list"));
-        assert!(listed["backups"][0]["bytes"].as_u64() > Some(0), "{listed}");
-    }
+    let listed = site.json("backup list");
+    assert!(listed["backups"][0]["bytes"].as_u64() > Some(0), "{listed}");
     for name in ["list", "now", "show", "set", "create", "status"] {
         assert!(
             site.error(&format!("backup --replace {name}"))

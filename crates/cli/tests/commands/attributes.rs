@@ -124,7 +124,7 @@ fn with_attributes_of_site(directory: &CliTestCluster) -> Schema {
         let values_max = if syntax.name() == "text" { 1 } else { 2 };
         directory.succeed(&[
             "schema",
-            "add",
+            "create",
             &name,
             "--syntax",
             syntax.name(),
@@ -396,7 +396,7 @@ async fn an_attribute_of_the_site_is_listed_searched_mapped_and_judged_like_othe
     let directory = CliTestCluster::start().await;
     let add = [
         "schema",
-        "add",
+        "create",
         "badge_number",
         "--unique",
         "--changed-by",
@@ -458,31 +458,34 @@ async fn an_attribute_of_the_site_is_listed_searched_mapped_and_judged_like_othe
     );
 
     for (words, reason) in [
-        (&["schema", "add", "badge_number"][..], "ATTRIBUTE_EXISTS"),
-        (&["schema", "add", "mail"], "ATTRIBUTE_EXISTS"),
-        (&["schema", "add", "Badge"], "INVALID_ATTRIBUTE"),
         (
-            &["schema", "add", "x", "--syntax", "role"],
+            &["schema", "create", "badge_number"][..],
+            "ATTRIBUTE_EXISTS",
+        ),
+        (&["schema", "create", "mail"], "ATTRIBUTE_EXISTS"),
+        (&["schema", "create", "Badge"], "INVALID_ATTRIBUTE"),
+        (
+            &["schema", "create", "x", "--syntax", "role"],
             "INVALID_ATTRIBUTE",
         ),
         (
-            &["schema", "add", "x", "--syntax", "text", "--unique"],
+            &["schema", "create", "x", "--syntax", "text", "--unique"],
             "INVALID_ATTRIBUTE",
         ),
         (
-            &["schema", "add", "x", "--multi", "257"],
+            &["schema", "create", "x", "--multi", "257"],
             "INVALID_ATTRIBUTE",
         ),
         (
-            &["schema", "add", "x", "--read-by", "nobody"],
+            &["schema", "create", "x", "--read-by", "nobody"],
             "INVALID_ATTRIBUTE",
         ),
         (
-            &["schema", "add", "x", "--changed-by", "server"],
+            &["schema", "create", "x", "--changed-by", "server"],
             "INVALID_ATTRIBUTE",
         ),
         (
-            &["schema", "add", "x", "--changed-by", "staff"],
+            &["schema", "create", "x", "--changed-by", "staff"],
             "INVALID_ATTRIBUTE",
         ),
     ] {

@@ -132,7 +132,7 @@ async fn an_unencrypted_backup_restores_apps_apis_and_machines_and_needs_new_key
     directory.succeed(&["sso", "init", "https://id.example.org"]);
     directory.succeed(&[
         "app",
-        "add",
+        "create",
         "minio",
         "--everybody",
         "--url",
@@ -147,9 +147,9 @@ async fn an_unencrypted_backup_restores_apps_apis_and_machines_and_needs_new_key
         "--scope",
         "write",
     ];
-    directory.succeed(&[&["app", "add", "billing"], &api[..]].concat());
+    directory.succeed(&[&["app", "create", "billing"], &api[..]].concat());
     let machine = [
-        "app", "add", "reports", "--calls", "billing", "--output", "json",
+        "app", "create", "reports", "--calls", "billing", "--output", "json",
     ];
     let machine = App(json(&directory.succeed(&machine)));
     directory.succeed(&["group", "add", "staff", "reports"]);
@@ -199,7 +199,7 @@ async fn a_restored_cluster_delivers_nothing_until_an_operator_resumes() {
     directory.succeed(&["group", "add", "staff", "ana", "--for", "2h"]);
     let listener = std::net::TcpListener::bind("127.0.0.1:0").expect("a port");
     let address = format!("http://{}/", listener.local_addr().expect("an address"));
-    directory.succeed(&["delivery", "add", "audit", "--webhook", &address]);
+    directory.succeed(&["provisioning", "create", "audit", "--webhook", &address]);
     let members = directory.succeed(&["group", "show", "staff"]);
     let (file, config) = (directory.path("monday.backup"), directory.path("s1.toml"));
     directory.succeed(&["backup", &file, "--unencrypted"]);
@@ -219,10 +219,10 @@ async fn a_restored_cluster_delivers_nothing_until_an_operator_resumes() {
     );
 
     directory.succeed(&["sso", "rekey", "--yes"]);
-    directory.succeed(&["delivery", "secret", "audit"]);
+    directory.succeed(&["provisioning", "secret", "audit"]);
     listener.set_nonblocking(true).expect("set");
     assert!(listener.accept().is_err());
-    directory.succeed(&["delivery", "resume", "audit"]);
+    directory.succeed(&["provisioning", "resume", "audit"]);
     let listener = tokio::net::TcpListener::from_std(listener).expect("a listener");
     tokio::time::timeout(PATIENCE, listener.accept())
         .await

@@ -95,11 +95,11 @@ impl CliTestCluster {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_revoked_operator_is_out_at_once_and_back_with_another_certificate() {
     let directory = CliTestCluster::start().await;
-    let stolen = directory.certify(&["operator", "ana"]);
+    let stolen = directory.certify(&["admin", "ana"]);
     let thief = directory.client_of(&stolen);
     thief.settings().await.expect("an operator");
 
-    let told = directory.succeed(&["cluster", "revoke", "operator", "ana", "--yes"]);
+    let told = directory.succeed(&["cluster", "revoke", "admin", "ana", "--yes"]);
     assert!(told.contains("operator  ana"), "{told}");
     let until = told.split_whitespace().last().expect("a time");
     let until = until.trim_end_matches('Z');
@@ -115,14 +115,14 @@ async fn a_revoked_operator_is_out_at_once_and_back_with_another_certificate() {
     directory.succeed(&["cluster", "settings"]);
     assert_eq!(directory.succeed(&["cluster", "revoke"]), told);
 
-    let next = directory.certify(&["operator", "ana"]);
+    let next = directory.certify(&["admin", "ana"]);
     directory
         .client_of(&next)
         .settings()
         .await
         .expect("an operator again");
     let file = next.certificate.to_str().expect("text");
-    directory.succeed(&["cluster", "revoke", "operator", "ana", "--except", file]);
+    directory.succeed(&["cluster", "revoke", "admin", "ana", "--except", file]);
     directory
         .client_of(&next)
         .settings()
@@ -361,7 +361,7 @@ async fn all_certificates_and_their_authority_are_replaced_while_clients_work_wi
         fs::copy(made.certificate, used.certificate).expect("copied");
         fs::copy(made.key, used.key).expect("copied");
     }
-    directory.succeed(&["cert", "operator", "operator", "--ca", new_certs]);
+    directory.succeed(&["cert", "admin", "operator", "--ca", new_certs]);
     let new_operator = CertPaths::named(&new, "operator");
     directory.all_renewed(began).await;
     let load = BackgroundLoadTestClients::begin("new", &directory.cluster, &new_operator);

@@ -98,7 +98,7 @@ async fn changes_of_the_directory_as_a_whole_are_listed_too() {
     let directory = CliTestCluster::start().await;
     directory.succeed(&["cluster", "settings", "--set", "history=90d"]);
     directory.succeed(&["cluster", "settings", "--set", "history=90d"]);
-    directory.succeed(&["schema", "add", "badge"]);
+    directory.succeed(&["schema", "create", "badge"]);
     directory.succeed(&["create", "ana", "Ana Lima"]);
     directory.succeed(&["modify", "ana", "anna"]);
     directory.succeed(&["free-name", "ana"]);

@@ -25,7 +25,7 @@ async fn a_script_changes_nothing_without_a_confirmation() {
         "cluster replace s3",
         "cluster invite s4 --replace s3",
         "cluster revoke server s3",
-        "cluster revoke operator ana",
+        "cluster revoke admin ana",
         "sso rekey",
     ] {
         let output = directory.run(&command.split(' ').collect::<Vec<_>>());
@@ -67,7 +67,7 @@ async fn at_a_terminal_a_command_asks() {
         let output = Command::new("script")
             .args([
                 "-qec",
-                "\"$PROGRAM\" cluster revoke operator olga",
+                "\"$PROGRAM\" cluster revoke admin olga",
                 "/dev/null",
             ])
             .env_clear()

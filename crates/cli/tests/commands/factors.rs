@@ -20,27 +20,27 @@ async fn factors_are_listed_reset_and_named_in_the_history() {
     let directory = CliTestCluster::start().await;
     directory.set_up_sso();
     directory.add_person_with_totp("ana").await;
-    let listed = json_of(&directory, &["factor", "list", "ana"]);
+    let listed = json_of(&directory, &["mfa", "list", "ana"]);
     assert_eq!(listed["factors"][0]["kind"], "totp");
     assert_eq!(listed["recovery_codes_left"], 10);
-    let text = directory.succeed(&["factor", "list", "ana"]);
+    let text = directory.succeed(&["mfa", "list", "ana"]);
     assert!(text.contains("10 left") && text.contains("totp"), "{text}");
     let without = ["get", "users", "--where", "not second_factors=*"];
     assert_eq!(directory.succeed(&without), "");
 
-    let planned = directory.succeed(&["factor", "reset", "ana", "--dry-run"]);
+    let planned = directory.succeed(&["mfa", "reset", "ana", "--dry-run"]);
     assert_eq!(planned, "would reset MFA for ana\n");
     assert_eq!(directory.succeed(&without), "");
-    let output = directory.run(&["factor", "reset", "ana", "--output", "json"]);
+    let output = directory.run(&["mfa", "reset", "ana", "--output", "json"]);
     let reset: Value = serde_json::from_slice(&output.stdout).expect("JSON");
     assert_eq!([&reset["had_factors"], &reset["mail_sent"]], [true, false]);
     assert_eq!(reset["mail_error"], "no mail server is configured");
     let warning = String::from_utf8_lossy(&output.stderr);
     assert!(warning.contains("tell ana about the reset"), "{warning}");
     assert_eq!(directory.succeed(&without), "ana\n");
-    let again = directory.succeed(&["factor", "reset", "ana"]);
+    let again = directory.succeed(&["mfa", "reset", "ana"]);
     assert_eq!(again, "ana has no MFA methods\n");
-    let missing = directory.refuse(&["factor", "list", "nobody"]);
+    let missing = directory.refuse(&["mfa", "list", "nobody"]);
     assert_eq!(missing, (Some(3), "ACCOUNT_NOT_FOUND".to_owned()));
 
     let history = directory.succeed(&["history", "ana"]);
@@ -133,7 +133,7 @@ async fn a_failed_mail_is_logged_with_account_and_reason() {
     directory.set_up_sso();
     directory.add_person_with_totp("ana").await;
     directory.succeed(&["modify", "ana", "--set", "mail=ana@example.org"]);
-    directory.succeed(&["factor", "reset", "ana"]);
+    directory.succeed(&["mfa", "reset", "ana"]);
 
     let log = std::fs::read_to_string(directory.file("s1.log")).expect("a log");
     let mut events = log

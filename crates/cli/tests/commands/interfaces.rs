@@ -173,14 +173,9 @@ async fn start() -> CliTestCluster {
     let site = CliTestCluster::start().await;
     site.set_up_sso();
     site.write_file("secret", "s3cret");
-    site.succeed(&[
-        "account",
-        "create",
-        "olga",
-        &format!("--password={PASSWORD}"),
-    ]);
+    site.succeed(&["user", "create", "olga", &format!("--password={PASSWORD}")]);
     for line in [
-        "account modify olga --set mail=olga@example.org",
+        "user modify olga --set mail=olga@example.org",
         "group create operators --set role=operator --member olga",
         "group create staff --set grants=old:admin --set grants=stock:admin",
         "app create notes --everybody --redirect-uri https://notes.example/back --client-id shop",
@@ -265,8 +260,8 @@ async fn options_files_and_forms_make_the_same_scim_receiver() {
 
     let secret = by_options.file("secret").display().to_string();
     by_options.succeed(&words(&format!(
-        "delivery create notes --scim {url} --secret-file {secret} --preset nextcloud --user-name mail --adopt \
-         --token-address {endpoint} --client-id quorid --scope read --scope write"
+        "provisioning create notes --scim {url} --secret-file {secret} --preset nextcloud --user-name mail --adopt \
+         --token-url {endpoint} --client-id quorid --scope read --scope write"
     )));
     let file = format!(
         "receiver = [{{ app = 'notes', scim = '{url}', secret_file = 'secret', preset = 'nextcloud', user_name = 'mail', \
@@ -319,7 +314,7 @@ async fn a_webhook_carries_the_header_of_a_form_or_a_file() {
     let mut hook = Receiver::listen(|_| String::new()).await;
     let url = hook.url.clone();
     let mut header_of_test = async || {
-        site.succeed(&words("delivery test notes"));
+        site.succeed(&words("provisioning test notes"));
         loop {
             let request = hook.next().await.expect("a webhook");
             if request.body().contains("test") {
@@ -422,7 +417,7 @@ async fn the_command_and_the_console_import_a_file_alike() {
         }
     }
     let [command, form] = [by_command, by_form].map(|site| {
-        let people = site.succeed(&words("account list --output json"));
+        let people = site.succeed(&words("user list --output json"));
         let people = people
             .lines()
             .map(|line| serde_json::from_str::<Value>(line).expect("JSON"));
@@ -530,12 +525,7 @@ async fn an_app_is_not_counted_as_a_user_and_its_access_tab_has_its_groups_and_r
 #[tokio::test(flavor = "multi_thread")]
 async fn lines_that_only_operators_may_import_stop_no_import_in_the_console() {
     let site = start().await;
-    site.succeed(&[
-        "account",
-        "create",
-        "mona",
-        &format!("--password={PASSWORD}"),
-    ]);
+    site.succeed(&["user", "create", "mona", &format!("--password={PASSWORD}")]);
     site.succeed(&words(
         "group create managers --set role=user_manager --member mona",
     ));
@@ -559,11 +549,11 @@ async fn lines_that_only_operators_may_import_stop_no_import_in_the_console() {
     );
     assert_eq!(site.groups_of("ana"), [""; 0]);
     assert_eq!(site.groups_of("cleo"), ["new"]);
-    assert!(!site.run(&words("account show ben")).status.success());
+    assert!(!site.run(&words("user show ben")).status.success());
 
     import_as("olga").await;
     assert_eq!(site.groups_of("ana"), ["operators"]);
-    assert!(site.succeed(&words("factor list ben")).contains("totp"));
+    assert!(site.succeed(&words("mfa list ben")).contains("totp"));
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -607,7 +597,7 @@ async fn options_and_files_make_the_same_app_from_saml_metadata() {
         attributes
     };
 
-    let mut add = words("app add crm --subject mail --everybody --metadata");
+    let mut add = words("app create crm --subject mail --everybody --metadata");
     add.push(&metadata);
     let expected = app_from(&add);
     assert_eq!(expected["saml_strict"][0], "true");

@@ -378,7 +378,7 @@ async fn a_server_that_is_started_later_is_added_by_the_command_that_is_printed(
 async fn an_invitation_survives_a_new_leader_and_works_once_whatever_the_clients_clock_says() {
     let mut directory = CliTestCluster::on_three().await;
     let leader = directory.cluster.leader(PATIENCE).await.expect("a leader");
-    let inviting = InviteCommandTestProcess::begin(&directory, &["operator", "invite", "ana"]);
+    let inviting = InviteCommandTestProcess::begin(&directory, &["admin", "invite", "ana"]);
     directory.cluster.kill9(leader).await.expect("killed");
 
     let home = directory.file("ana");
@@ -418,7 +418,7 @@ async fn an_invitation_survives_a_new_leader_and_works_once_whatever_the_clients
 #[tokio::test(flavor = "multi_thread")]
 async fn an_invitation_that_is_not_used_in_time_expires() {
     let directory = CliTestCluster::start().await;
-    let invite = ["operator", "invite", "ana", "--valid", "1s"];
+    let invite = ["admin", "invite", "ana", "--valid", "1s"];
     let mut inviting = InviteCommandTestProcess::begin(&directory, &invite);
     let ended = inviting.command.wait().expect("ended");
     assert_eq!(ended.code(), Some(1));
@@ -514,7 +514,7 @@ fn certificates_come_from_the_authority_that_init_has_made() {
         let mut command = quorid(&machine.dir);
         command
             .current_dir(directory.path())
-            .args(["cert", "operator", "olga"])
+            .args(["cert", "admin", "olga"])
             .args(options);
         command.output().expect("run")
     };
@@ -548,7 +548,7 @@ fn certificates_come_from_the_authority_that_init_has_made() {
 async fn a_link_for_a_new_operator_that_nobody_uses_leaves_no_account() {
     let directory = CliTestCluster::start().await;
     let began = SystemTime::now();
-    directory.succeed(&["password-link", "--new-operator", "--expires", "1s"]);
+    directory.succeed(&["password-link", "--new-admin", "--expires", "1s"]);
     let expired = directory
         .cluster
         .wait_event(began, PATIENCE, |event| event.is("invitation_expired"));

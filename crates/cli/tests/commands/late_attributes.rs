@@ -156,7 +156,7 @@ async fn foreign_columns_are_skipped_and_exports_are_imported_whole() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_custom_attribute_of_a_similar_name_keeps_its_column() {
     let directory = CliTestCluster::start().await;
-    directory.succeed(&["schema", "add", "managedby", "--of", "accounts,groups"]);
+    directory.succeed(&["schema", "create", "managedby", "--of", "accounts,groups"]);
     let accounts = directory.write_file(
         "accounts.csv",
         "login_name,real_name,Managed By\nana,Ana,Ben\n",

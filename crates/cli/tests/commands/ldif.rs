@@ -28,7 +28,7 @@ fn counts(summary: &Value) -> [[u64; 4]; 2] {
 #[tokio::test(flavor = "multi_thread")]
 async fn exported_entries_are_imported_unchanged() {
     let directory = CliTestCluster::start().await;
-    directory.succeed(&["schema", "add", "badge_number"]);
+    directory.succeed(&["schema", "create", "badge_number"]);
     let people = directory.write_file("people.jsonl", PEOPLE);
     directory.succeed(&["import", &people]);
     let groups = directory.write_file("groups.jsonl", GROUPS);

@@ -43,7 +43,7 @@ fn with_column(file: &str, name: &str, value: &str) -> String {
 async fn wait_for_wiki(directory: &CliTestCluster, key: &str, count: u64) {
     let deadline = Instant::now() + Duration::from_secs(120);
     loop {
-        let shown = run(directory, "delivery show wiki");
+        let shown = run(directory, "provisioning show wiki");
         if shown[key] == count {
             return;
         }
@@ -61,7 +61,7 @@ async fn a_rule_has_a_dry_run_and_a_brake_and_its_members_reach_an_app() {
         "import {}",
         directory.write_file("staff.csv", &staff(13))
     ));
-    run("schema add floor");
+    run("schema create floor");
     run("group create sales");
     assert_eq!(
         run("group rule sales department=Sales --dry-run")["joining"][0],
@@ -85,10 +85,10 @@ async fn a_rule_has_a_dry_run_and_a_brake_and_its_members_reach_an_app() {
     let receiver = Receiver::listen(scim_app()).await;
     let token = directory.write_file("token", "the-token-of-the-wiki");
     run(&format!(
-        "app add wiki --redirect-uri {CALLBACK} --group sales"
+        "app create wiki --redirect-uri {CALLBACK} --group sales"
     ));
     run(&format!(
-        "delivery add wiki --scim {} --secret-file {token}",
+        "provisioning create wiki --scim {} --secret-file {token}",
         receiver.url
     ));
     wait_for_wiki(&directory, "accounts", 13).await;

@@ -97,7 +97,7 @@ async fn a_repeated_migration_copies_later_changes() {
 
     to.succeed(&["create", "zoe", "Zoe"]);
     to.succeed(&["create", "gitea", "--service"]);
-    from.succeed(&["modify", "ana", "--real-name", "Ana Okri"]);
+    from.succeed(&["modify", "ana", "--full-name", "Ana Okri"]);
     from.succeed(&["group", "remove", "staff", "ana"]);
     from.succeed(&["delete", "ben"]);
     to.succeed(&["group", "add", "dev", "ana"]);
@@ -210,7 +210,7 @@ async fn an_error_of_the_ldap_server_is_reported_with_a_hint() {
             "the name or the password is wrong",
         ),
         (
-            &[&trusted[..], &["--people", "x"]].concat(),
+            &[&trusted[..], &["--user-filter", "x"]].concat(),
             2,
             "not a valid LDAP filter",
         ),

@@ -57,28 +57,31 @@ async fn apps_without_a_receiver_stay_on_the_receipt_until_they_are_ticked_off()
     run(&directory, "group create board");
     let gitea = App(run(
         &directory,
-        &format!("app add gitea --redirect-uri {CALLBACK} --group staff"),
+        &format!("app create gitea --redirect-uri {CALLBACK} --group staff"),
     ));
     run(
         &directory,
-        &format!("app add forum --everybody --redirect-uri {CALLBACK}"),
+        &format!("app create forum --everybody --redirect-uri {CALLBACK}"),
     );
     run(
         &directory,
-        &format!("app add minutes --redirect-uri {CALLBACK} --group board"),
+        &format!("app create minutes --redirect-uri {CALLBACK} --group board"),
     );
     let mut browser = Browser::default();
     browser.log_in(at, "ana").await;
     gitea
         .redeem(at, &browser.open(at, &gitea.authorization()).await)
         .await;
-    assert_eq!(exit_code(&directory, "delivery tick ana gitea"), Some(1));
+    assert_eq!(
+        exit_code(&directory, "provisioning mark-done ana gitea"),
+        Some(1)
+    );
 
     run(&directory, "group remove staff ana");
     let receipt = run(&directory, "disable ana --wait");
     run(
         &directory,
-        &format!("app add later --everybody --redirect-uri {CALLBACK}"),
+        &format!("app create later --everybody --redirect-uri {CALLBACK}"),
     );
 
     assert_eq!(by_hand(&receipt), [("forum", ""), ("gitea", "")]);
@@ -88,10 +91,13 @@ async fn apps_without_a_receiver_stay_on_the_receipt_until_they_are_ticked_off()
         "{receipt}"
     );
     assert_eq!(
-        exit_code(&directory, "delivery receipt ana --strict"),
+        exit_code(&directory, "provisioning status ana --strict"),
         Some(7)
     );
-    assert_eq!(exit_code(&directory, "delivery tick ana minutes"), Some(1));
+    assert_eq!(
+        exit_code(&directory, "provisioning mark-done ana minutes"),
+        Some(1)
+    );
 
     let id = text(&run(&directory, "lookup ana"), "id").to_owned();
     let mut console = Browser::default();
@@ -102,7 +108,7 @@ async fn apps_without_a_receiver_stay_on_the_receipt_until_they_are_ticked_off()
     assert!(page.body().contains("By mona at"), "{page:?}");
 
     run(&directory, "delete ana");
-    let receipt = run(&directory, "delivery receipt ana");
+    let receipt = run(&directory, "provisioning status ana");
     assert_eq!(by_hand(&receipt), [("forum", "mona"), ("gitea", "")]);
     assert_eq!(receipt["by_hand"][0]["status"], "marked_done");
     let page = console
@@ -110,12 +116,12 @@ async fn apps_without_a_receiver_stay_on_the_receipt_until_they_are_ticked_off()
         .await;
     console.press(at, &page, &tick_button("gitea"), &[]).await;
     assert_eq!(
-        exit_code(&directory, "delivery receipt ana --strict"),
+        exit_code(&directory, "provisioning status ana --strict"),
         Some(0)
     );
-    run(&directory, "delivery tick ana gitea --undo");
+    run(&directory, "provisioning mark-done ana gitea --undo");
     assert_eq!(
-        exit_code(&directory, "delivery receipt ana --strict"),
+        exit_code(&directory, "provisioning status ana --strict"),
         Some(7)
     );
 }
@@ -127,17 +133,18 @@ async fn ticks_outlive_a_rename_but_not_the_undoing_of_the_departure() {
     run(&directory, "create ana Ana");
     run(
         &directory,
-        &format!("app add forum --everybody --redirect-uri {CALLBACK}"),
+        &format!("app create forum --everybody --redirect-uri {CALLBACK}"),
     );
     let departure = run(&directory, "disable ana")["revision"].clone();
-    run(&directory, "delivery tick ana forum");
-    let is_done =
-        |name: &str| exit_code(&directory, &format!("delivery receipt {name} --strict")) == Some(0);
+    run(&directory, "provisioning mark-done ana forum");
+    let is_done = |name: &str| {
+        exit_code(&directory, &format!("provisioning status {name} --strict")) == Some(0)
+    };
 
-    run(&directory, "account modify ana --set login_name=anna");
-    run(&directory, "account modify forum --set login_name=board");
+    run(&directory, "user modify ana --set login_name=anna");
+    run(&directory, "user modify forum --set login_name=board");
     assert_eq!(
-        by_hand(&run(&directory, "delivery receipt anna"))[0].0,
+        by_hand(&run(&directory, "provisioning status anna"))[0].0,
         "board"
     );
     assert!(is_done("anna"));
@@ -145,7 +152,7 @@ async fn ticks_outlive_a_rename_but_not_the_undoing_of_the_departure() {
     let undoing = run(&directory, &format!("revert {departure}"))["revision"].clone();
     run(&directory, &format!("revert {undoing}"));
     assert_eq!(
-        by_hand(&run(&directory, "delivery receipt anna")),
+        by_hand(&run(&directory, "provisioning status anna")),
         [("board", "")]
     );
     assert!(!is_done("anna"));

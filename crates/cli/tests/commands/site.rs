@@ -34,7 +34,7 @@ impl CliTestCluster {
     async fn set_mail(&self) -> MailServer {
         let (mail, address) = MailServer::plain().await;
         self.succeed(&words(&format!(
-            "mail set --host {address} --tls none --from id@example.org"
+            "email set --host {address} --tls none --from id@example.org"
         )));
         mail
     }
@@ -58,7 +58,7 @@ impl CliTestCluster {
 async fn mail_is_set_for_all_servers_once_it_works_and_its_password_stays_secret() {
     let directory = CliTestCluster::on_three().await;
     let (mail, address) = MailServer::plain().await;
-    let set = format!("mail set --host {address} --tls none --from id@example.org --mail-user id");
+    let set = format!("email set --host {address} --tls none --from id@example.org --mail-user id");
     let right = format!(
         "{set} --secret-file {}",
         directory.write_file("right", MAIL_PASSWORD)
@@ -75,15 +75,15 @@ async fn mail_is_set_for_all_servers_once_it_works_and_its_password_stays_secret
         directory.write_file("wrong", "another")
     );
     assert!(directory.errors_of(&wrong).1.contains("wrong password"));
-    assert_eq!(directory.json_of("mail show")["mail"], Value::Null);
+    assert_eq!(directory.json_of("email show")["mail"], Value::Null);
 
     directory.succeed(&words(&right));
     directory.succeed(&words("sso rekey --yes"));
-    directory.succeed(&words("mail test ana@example.org"));
+    directory.succeed(&words("email test ana@example.org"));
     assert_eq!(mail.wait_for(3).await.len(), 3);
 
     let (_thief, elsewhere) = MailServer::plain().await;
-    let (_, refusal) = directory.errors_of(&format!("mail set --host {elsewhere}"));
+    let (_, refusal) = directory.errors_of(&format!("email set --host {elsewhere}"));
     assert!(
         refusal.contains("the password for the mail server is missing"),
         "{refusal}"
@@ -91,7 +91,7 @@ async fn mail_is_set_for_all_servers_once_it_works_and_its_password_stays_secret
     directory.add_person("mona");
     directory.succeed(&words("group create managers --set role=user_manager"));
     directory.succeed(&words("group add managers mona"));
-    for line in ["mail show", "mail remove", "backups show"] {
+    for line in ["email show", "email remove", "backup show"] {
         assert_eq!(
             directory
                 .run_as("mona", PASSWORD, &words(line))
@@ -119,8 +119,8 @@ async fn mail_is_set_for_all_servers_once_it_works_and_its_password_stays_secret
         assert!(!text.contains(MAIL_PASSWORD));
     }
 
-    directory.succeed(&words("mail remove"));
-    assert_eq!(directory.errors_of("mail test ana@example.org").0, Some(1));
+    directory.succeed(&words("email remove"));
+    assert_eq!(directory.errors_of("email test ana@example.org").0, Some(1));
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -129,13 +129,13 @@ async fn the_configuration_file_wins_over_the_site() {
     let directory = CliTestCluster { cluster };
     directory.set_up_sso();
     let shared = directory.set_mail().await;
-    directory.succeed(&words("mail test ana@example.org"));
+    directory.succeed(&words("email test ana@example.org"));
     assert_eq!(
         [own.wait_for(1).await.len(), shared.wait_for(0).await.len()],
         [1, 0]
     );
     assert_eq!(
-        directory.json_of("mail show")["servers_with_own_mail"],
+        directory.json_of("email show")["servers_with_own_mail"],
         json!(["s1"])
     );
 }
@@ -168,7 +168,7 @@ async fn the_console_sets_mail_and_a_key_for_backups_and_says_what_they_lack() {
     browser
         .press(at, &form, "Test and save", &fields("not her password"))
         .await;
-    assert_eq!(directory.json_of("mail show")["mail"], Value::Null);
+    assert_eq!(directory.json_of("email show")["mail"], Value::Null);
     let page = browser
         .press(at, &form, "Test and save", &fields(PASSWORD))
         .await;
@@ -182,7 +182,7 @@ async fn the_console_sets_mail_and_a_key_for_backups_and_says_what_they_lack() {
         .await;
     assert_eq!(mail.wait_for(1).await[0].to, "olga@example.org");
 
-    assert!(text(&directory.json_of("backups now"), "gap").contains("not encrypted"));
+    assert!(text(&directory.json_of("backup now"), "gap").contains("not encrypted"));
     assert!(
         browser
             .open(at, "/console")
@@ -200,7 +200,7 @@ async fn the_console_sets_mail_and_a_key_for_backups_and_says_what_they_lack() {
         )
         .await;
     let key = directory.write_file("key", between(page.body(), "data-copy=\"Key\">", "<"));
-    assert!(text(&directory.json_of("backups now"), "gap").contains("one server's host"));
+    assert!(text(&directory.json_of("backup now"), "gap").contains("one server's host"));
     let mut files = Vec::from_iter(
         fs::read_dir(directory.file("backups"))
             .expect("a folder")
@@ -230,7 +230,7 @@ async fn a_backup_that_a_wrong_clock_has_dated_displaces_no_other() {
         cluster: builder.start().await.expect("a cluster"),
     };
     directory.set_up_sso();
-    let back_up = || directory.json_of("backups now")["places"][0].clone();
+    let back_up = || directory.json_of("backup now")["places"][0].clone();
     let files = || {
         fs::read_dir(directory.file("backups"))
             .expect("a folder")
@@ -285,8 +285,8 @@ async fn a_file_sets_mail_backups_texts_and_the_name_and_sees_changes_by_hand() 
     let check = format!("apply {file} --check");
     for by_hand in [
         "sso modify --help-contact 13",
-        "mail set --from x@example.org",
-        "backups set --new-key",
+        "email set --from x@example.org",
+        "backup set --new-key",
     ] {
         directory.succeed(&["apply", &file]);
         assert_eq!(directory.errors_of(&check).0, Some(0), "{by_hand}");

@@ -17,7 +17,7 @@ fn take_names(directory: &CliTestCluster) -> Vec<&'static str> {
         .filter(|it| it.number.yields_name());
     let names: Vec<_> = rows.map(|it| &*it.name).collect();
     for name in &names {
-        let output = directory.run(&["schema", "add", name, "--of", "accounts,groups"]);
+        let output = directory.run(&["schema", "create", name, "--of", "accounts,groups"]);
         let errors = String::from_utf8_lossy(&output.stderr);
         assert!(
             output.status.success() && errors.contains(&format!("quorid_{name}")),
@@ -33,7 +33,7 @@ async fn attributes_of_the_site_keep_their_names_in_searches_and_files() {
     let mut names = take_names(&directory);
     // Imports know these as other names of columns.
     for name in ["email", "status", "active", "groups"] {
-        directory.succeed(&["schema", "add", name]);
+        directory.succeed(&["schema", "create", name]);
         names.push(name);
     }
     let values: String = names.iter().map(|it| format!(" --set {it}=ours")).collect();
@@ -57,7 +57,7 @@ async fn attributes_of_the_site_keep_their_names_in_searches_and_files() {
         }
     }
 
-    run(&directory, "schema add quoridopensapp --of groups");
+    run(&directory, "schema create quoridopensapp --of groups");
     let file = directory.write_file("groups.csv", "group_name,quoridopensapp\nstaff,ours\n");
     directory.succeed(&["group", "import", &file]);
     assert!(run(&directory, "get groups --output json").contains("ours"));
@@ -68,7 +68,7 @@ async fn commands_for_apps_and_factors_use_the_built_in_attributes() {
     let directory = CliTestCluster::start().await;
     let names = take_names(&directory);
     let values: String = names.iter().map(|it| format!(" --set {it}=true")).collect();
-    let add = "app add git --preset gitea --url https://git.example.org --group staff";
+    let add = "app create git --preset gitea --url https://git.example.org --group staff";
     for command in [
         "sso init https://id.example.org",
         &format!("create ana Ana{values}"),
@@ -84,7 +84,7 @@ async fn commands_for_apps_and_factors_use_the_built_in_attributes() {
         serde_json::from_str(&run(&directory, &format!("{command} --output json")))
             .expect("one object")
     };
-    let required = json("factor require --app git --yes");
+    let required = json("mfa require --app git --yes");
     assert_eq!(
         required["persons"],
         json!([{"login_name": "ana", "has_second_factor": false}])

@@ -31,10 +31,10 @@ async fn single_sign_on_is_set_up_once_and_changed_later() {
     assert_eq!(one(&directory, &["sso", "show"])["issuer"], "");
     let refused = Some(1);
     let invalid = "INVALID_SETTING".to_owned();
-    let gitea = ["app", "add", "gitea", "--url", "https://git.example.org"];
+    let gitea = ["app", "create", "gitea", "--url", "https://git.example.org"];
     for arguments in [
         &gitea[..],
-        &["sso", "set", "--name", "Example"],
+        &["sso", "modify", "--name", "Example"],
         &["sso", "init", "http://id.example.org"],
         &["sso", "init", "https://id.example.org/login"],
         &["sso", "init", ISSUER, "--accent", "red"],
@@ -63,12 +63,12 @@ async fn single_sign_on_is_set_up_once_and_changed_later() {
     assert_eq!(directory.refuse(&other), (refused, invalid.clone()));
     let html = directory.write_file("logo.png", "<html>");
     assert_eq!(
-        directory.refuse(&["sso", "set", "--logo", &html]),
+        directory.refuse(&["sso", "modify", "--logo", &html]),
         (refused, invalid)
     );
     let set = one(
         &directory,
-        &["sso", "set", "--accent", "#1F5FA8", "--logo", ""],
+        &["sso", "modify", "--accent", "#1F5FA8", "--logo", ""],
     );
     assert_eq!([&set["name"], &set["color"]], ["Example", "#1f5fa8"]);
     assert_eq!(
@@ -92,7 +92,7 @@ async fn an_app_is_added_with_the_settings_to_paste_and_again_without_an_effect(
     directory.succeed(&["group", "create", "engineers"]);
     let add = [
         "app",
-        "add",
+        "create",
         "gitea",
         "--url",
         "https://git.example.org/",
@@ -133,7 +133,7 @@ async fn an_app_is_added_with_the_settings_to_paste_and_again_without_an_effect(
     );
     let other = [
         "app",
-        "add",
+        "modify",
         "gitea",
         "--redirect-uri",
         "https://old.example.org/callback",
@@ -148,7 +148,7 @@ async fn an_app_is_added_with_the_settings_to_paste_and_again_without_an_effect(
     );
     assert_eq!(listed["groups"], json!(["engineers"]));
 
-    directory.succeed(&["app", "remove", "gitea"]);
+    directory.succeed(&["app", "delete", "gitea"]);
     assert_eq!(
         directory.refuse(&["app", "show", "gitea"]),
         not_found("ACCOUNT_NOT_FOUND")
@@ -158,12 +158,12 @@ async fn an_app_is_added_with_the_settings_to_paste_and_again_without_an_effect(
 #[tokio::test(flavor = "multi_thread")]
 async fn an_interrupted_registration_is_continued() {
     let directory = with_issuer().await;
-    // Simulate an interrupted `quorid app add`, which leaves a service account without redirect
+    // Simulate an interrupted `quorid app create`, which leaves a service account without redirect
     // URIs.
     directory.succeed(&["service", "create", "wiki"]);
     let add = [
         "app",
-        "add",
+        "create",
         "wiki",
         "--everybody",
         "--redirect-uri",
@@ -182,24 +182,24 @@ async fn wrong_apps_are_refused_before_anything_is_created() {
     directory.succeed(&["service", "create", "mirror"]);
     let before = directory.succeed(&["export", "--format", "ldif"]);
     for arguments in [
-        &["add", "gitea", "--url", "git.example.org"][..],
-        &["add", "wiki", "--url", "https://wiki.example.org"],
+        &["create", "gitea", "--url", "git.example.org"][..],
+        &["create", "wiki", "--url", "https://wiki.example.org"],
         &[
-            "add",
+            "create",
             "wiki",
             "--redirect-uri",
             "https://*.example.org/callback",
         ],
         &[
-            "add",
+            "create",
             "ana",
             "--redirect-uri",
             "https://ana.example.org/callback",
         ],
-        &["add", "kubelogin", "--id-token-lifetime", "25h"],
-        &["add", "kubelogin", "--signing-algorithm", "HS256"],
+        &["create", "kubelogin", "--id-token-lifetime", "25h"],
+        &["create", "kubelogin", "--signing-algorithm", "HS256"],
         &["show", "mirror"],
-        &["remove", "mirror"],
+        &["delete", "mirror"],
         &["secret", "ana"],
     ] {
         let refused = directory.refuse(&[&["app"], arguments].concat());
@@ -213,7 +213,7 @@ async fn a_client_secret_is_replaced_without_an_interruption() {
     let directory = with_issuer().await;
     directory.succeed(&[
         "app",
-        "add",
+        "create",
         "gitea",
         "--everybody",
         "--url",
@@ -239,7 +239,7 @@ async fn a_client_secret_is_replaced_without_an_interruption() {
     let login = directory.run_as("gitea", new.trim_end(), &["lookup", "gitea"]);
     assert_eq!(login.status.code(), Some(4));
 
-    directory.succeed(&["app", "add", "kubelogin", "--everybody"]);
+    directory.succeed(&["app", "create", "kubelogin", "--everybody"]);
     let of_public = directory.refuse(&["app", "secret", "kubelogin"]);
     assert_eq!(of_public, (Some(2), "USAGE".to_owned()));
 }
@@ -312,11 +312,11 @@ async fn the_token_options_of_an_app_win_over_its_preset() {
             app["signing_algorithm"].clone(),
         ]
     };
-    directory.succeed(&["app", "add", "kubelogin", "--everybody"]);
+    directory.succeed(&["app", "create", "kubelogin", "--everybody"]);
     assert_eq!(options("kubelogin"), ["", ""]);
     let add = [
         "app",
-        "add",
+        "create",
         "minio",
         "--everybody",
         "--url",
@@ -331,7 +331,7 @@ async fn the_token_options_of_an_app_win_over_its_preset() {
         "--signing-algorithm",
         "es256",
     ];
-    directory.succeed(&[&add[..], &given].concat());
+    directory.succeed(&[&["app", "modify"], &add[2..], &given].concat());
     assert_eq!(one(&directory, &add)["outcome"], "unchanged");
     assert_eq!(options("minio"), ["2h", "ES256"]);
 
@@ -348,12 +348,12 @@ async fn the_token_options_of_an_app_win_over_its_preset() {
 #[tokio::test(flavor = "multi_thread")]
 async fn the_settings_of_an_app_are_shown_again_without_its_secret() {
     let directory = with_issuer().await;
-    let add = |name, preset, url| {
+    let save = |verb, name, preset, url| {
         one(
             &directory,
             &[
                 "app",
-                "add",
+                verb,
                 name,
                 "--everybody",
                 "--preset",
@@ -365,12 +365,12 @@ async fn the_settings_of_an_app_are_shown_again_without_its_secret() {
     };
     let text = |value: &Value| value.as_str().expect("text").to_owned();
 
-    let added = add("files", "nextcloud", "https://files.example.org");
+    let added = save("create", "files", "nextcloud", "https://files.example.org");
     let shown = one(&directory, &["app", "show", "files"]);
     let hidden = text(&added["settings"]).replace(&text(&added["client_secret"]), "CLIENT_SECRET");
     assert_eq!(shown["settings"], hidden);
     assert!(hidden.contains("--mapping-uid=sub"), "{hidden}");
-    add("files", "nextcloud", "https://cloud.example.org");
+    save("modify", "files", "nextcloud", "https://cloud.example.org");
     let shown = directory.succeed(&["app", "show", "files"]);
     for part in [
         "https://cloud.example.org/index.php/apps/user_oidc/backchannel-logout/quorid",
@@ -380,14 +380,14 @@ async fn the_settings_of_an_app_are_shown_again_without_its_secret() {
         assert!(shown.contains(part), "{part} in {shown}");
     }
     directory.succeed(&["modify", "files", "--clear", "logout_notice_address"]);
-    add("files", "nextcloud", "https://cloud.example.org");
+    save("modify", "files", "nextcloud", "https://cloud.example.org");
     let shown = directory.succeed(&["app", "show", "files"]);
     assert!(
         shown.contains("has no back-channel logout URL yet"),
         "{shown}"
     );
 
-    let added = add("wiki", "nginx", "https://Example.org/Wiki");
+    let added = save("create", "wiki", "nginx", "https://Example.org/Wiki");
     assert_eq!(
         added["redirect_uris"][0],
         "https://example.org/Wiki/.quorid/callback"
@@ -430,7 +430,7 @@ async fn icons_are_bounded_together_and_those_of_deleted_apps_make_room() {
             "{error}"
         );
     }
-    directory.succeed(&["app", "remove", "app1"]);
+    directory.succeed(&["app", "delete", "app1"]);
     directory.succeed(&["app", "icon", "app0", &full]);
     let removed = directory.succeed(&["app", "icon", "app0", "--remove"]);
     assert_eq!(removed, "removed the icon of app0\n");

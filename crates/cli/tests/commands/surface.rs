@@ -49,12 +49,12 @@ async fn claims_documents_and_headers_stay() {
     let mut browser = log_in(&directory).await;
     let mut notices = Notices::listen().await;
     let add = format!(
-        "app add notes --everybody --flow authorization_code --flow refresh_token --flow device_code --redirect-uri {CALLBACK} --logout-notice {}",
+        "app create notes --everybody --flow authorization_code --flow refresh_token --flow device_code --redirect-uri {CALLBACK} --backchannel-logout {}",
         notices.url
     );
     let app = App(run(&directory, &add).remove(0));
     // An unconfirmed factor gives `mfa` only at an app that requires one.
-    run(&directory, "factor require --app notes --yes");
+    run(&directory, "mfa require --app notes --yes");
     directory.succeed(proxy::ADD);
     let (at, mut facts) = (Server(&directory.cluster, 0), Facts::default());
 
@@ -113,6 +113,8 @@ async fn the_json_of_commands_stays() {
             .clone()
             .filter(|it| ["--dry-run", "--revoke"].contains(it));
         let name = words.take(2).chain(forms).collect::<Vec<_>>().join(" ");
+        // Both commands print the same JSON.
+        let name = name.replace("app modify", "app create");
         let mut lines = run(&directory, command);
         for line in &lines {
             facts.add(&format!("quorid {name}"), line);
@@ -132,29 +134,29 @@ async fn the_json_of_commands_stays() {
     ]"#;
     directory.write_file("apps.toml", apps);
     for command in [
-        "sso set --name Example",
+        "sso modify --name Example",
         "sso show",
-        "app add gitea --url https://git.example.org --group staff --dry-run",
-        "app add gitea --url https://git.example.org --group staff",
-        "app add gitea --logout-uri https://git.example.org/bye --dry-run",
-        "app add gitea --logout-uri https://git.example.org/bye",
-        "app add gitea",
+        "app create gitea --url https://git.example.org --group staff --dry-run",
+        "app create gitea --url https://git.example.org --group staff",
+        "app modify gitea --logout-uri https://git.example.org/bye --dry-run",
+        "app modify gitea --logout-uri https://git.example.org/bye",
+        "app modify gitea",
         "app list",
         "app show gitea",
         "app icon gitea --remove",
         "app apply apps.toml --dry-run",
         "app apply apps.toml",
-        "app remove kubelogin --dry-run",
-        "app remove kubelogin",
-        "factor list ana",
-        "factor require --group staff --dry-run",
-        "factor require --group staff --yes",
-        "factor require --app gitea --fresh-login --yes",
-        "factor require --roles --yes",
-        "factor waive --group staff --dry-run",
-        "factor waive --group staff",
-        "factor reset ana --dry-run",
-        "factor reset ana",
+        "app delete kubelogin --dry-run",
+        "app delete kubelogin",
+        "mfa list ana",
+        "mfa require --group staff --dry-run",
+        "mfa require --group staff --yes",
+        "mfa require --app gitea --reauthenticate --yes",
+        "mfa require --roles --yes",
+        "mfa waive --group staff --dry-run",
+        "mfa waive --group staff",
+        "mfa reset ana --dry-run",
+        "mfa reset ana",
         "sso rekey --yes",
     ] {
         note(command);
@@ -189,19 +191,20 @@ async fn tokens_for_apis_and_the_json_of_their_commands_stay() {
         }
         App(lines.remove(0))
     };
-    note("app add billing --api urn:billing --scope read=staff");
-    let orders =
-        note("app add orders --api urn:orders --scope read=staff --calls billing --subject mail");
-    let machine = note("app add reports --calls orders");
+    note("app create billing --api urn:billing --scope read=staff");
+    let orders = note(
+        "app create orders --api urn:orders --scope read=staff --calls billing --subject mail",
+    );
+    let machine = note("app create reports --calls orders");
     let app = note(&format!(
-        "app add portal --everybody --redirect-uri {CALLBACK} --calls orders --role admin=staff --claim language=locale \
+        "app create portal --everybody --redirect-uri {CALLBACK} --calls orders --role admin=staff --claim language=locale \
          --staff-claim number=phone --group-filter st* --client-id Portal"
     ));
     run(&directory, "group add staff reports");
-    run(&directory, "factor require --app portal --yes");
+    run(&directory, "mfa require --app portal --yes");
     for command in [
         &format!(
-            "app add assistant --everybody --document {url} --document-file client.json --client-key public.pem"
+            "app create assistant --everybody --document {url} --document-file client.json --client-key public.pem"
         ),
         "app list",
         "app show assistant",
@@ -253,7 +256,7 @@ async fn tokens_for_apis_and_the_json_of_their_commands_stay() {
 #[tokio::test(flavor = "multi_thread")]
 async fn columns_of_exports_keep_their_positions() {
     let directory = start().await;
-    run(&directory, "schema add custom --of accounts,groups");
+    run(&directory, "schema create custom --of accounts,groups");
     let mut facts = PublicApiSnapshotLines::new();
     for command in [&["export"][..], &["group", "export"]] {
         let header = directory.succeed(&[command, &["--format", "csv"]].concat());

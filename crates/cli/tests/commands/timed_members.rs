@@ -14,7 +14,7 @@ fn run(directory: &CliTestCluster, command: &str) -> String {
 }
 
 fn add_app(directory: &CliTestCluster, options: &str) -> App {
-    let printed = run(directory, &format!("app add {options} --output json"));
+    let printed = run(directory, &format!("app create {options} --output json"));
     App(serde_json::from_str(&printed).expect("JSON"))
 }
 
@@ -39,7 +39,7 @@ async fn tokens_end_no_later_than_a_membership_that_they_rely_on() {
     );
     run(
         &directory,
-        "app add billing --api urn:billing --scope read=admins",
+        "app create billing --api urn:billing --scope read=admins",
     );
     let machine = add_app(&directory, "reports --calls billing");
     let (at, mut browser) = (Server(&directory.cluster, 0), Browser::default());
@@ -153,7 +153,7 @@ async fn a_person_joins_in_the_console_only_with_a_confirmed_second_factor() {
     );
     let form = [("choice", &*choice), ("reason", "<b>outage</b>")];
 
-    run(&directory, "factor reset ana");
+    run(&directory, "mfa reset ana");
     let page = browser
         .open(at, run(&directory, "password-link ana").trim())
         .await;
@@ -201,7 +201,7 @@ async fn a_person_joins_in_the_console_only_with_a_confirmed_second_factor() {
     ];
     let added = browser.press(at, &new, "Add", &fields).await;
     assert!(added.body().contains("whsec_"), "{added:?}");
-    assert!(run(&directory, "delivery list").contains("paused"));
+    assert!(run(&directory, "provisioning list").contains("paused"));
 
     let leave = choice.replace(" 30", " 0");
     assert!(

@@ -18,7 +18,7 @@ async fn create_changes_nothing_that_exists_and_modify_creates_nothing() {
         ),
         (
             "provider",
-            format!("--preset github --client-id id --secret-file {secret} --organisation acme"),
+            format!("--preset github --client-id id --secret-file {secret} --organization acme"),
             "--client-id other",
         ),
     ] {
@@ -26,7 +26,7 @@ async fn create_changes_nothing_that_exists_and_modify_creates_nothing() {
         let refuse = |line: String| directory.refuse(&words(&line)).0;
         let succeed = |line: String| directory.succeed(&words(&line));
         assert_eq!(refuse(format!("{noun} modify {name} {options}")), Some(3));
-        assert_eq!(refuse(format!("account show {name}")), Some(3));
+        assert_eq!(refuse(format!("user show {name}")), Some(3));
 
         succeed(format!("{noun} create {name} {options}"));
         let created = directory.lookup(&name)["etag"].take();
@@ -36,7 +36,7 @@ async fn create_changes_nothing_that_exists_and_modify_creates_nothing() {
         succeed(format!("{noun} modify {name} {change}"));
         assert_ne!(directory.lookup(&name)["etag"], created);
         succeed(format!("{noun} delete {name}"));
-        assert_eq!(refuse(format!("account show {name}")), Some(3));
+        assert_eq!(refuse(format!("user show {name}")), Some(3));
     }
 }
 
@@ -62,19 +62,16 @@ async fn an_interrupted_app_create_continues() {
 async fn a_mail_address_finds_its_account_unless_it_is_a_login_name() {
     let directory = CliTestCluster::start().await;
     directory.succeed(&words(
-        "account create ana Ana --set mail=ana@example.org --set mail=lima@example.org --set mail=a*b@example.org",
+        "user create ana Ana --set mail=ana@example.org --set mail=lima@example.org --set mail=a*b@example.org",
     ));
-    directory.succeed(&words("account create lima@example.org Other"));
+    directory.succeed(&words("user create lima@example.org Other"));
     for address in ["Ana@example.org", "a*b@example.org"] {
         assert_eq!(directory.lookup(address)["login_name"], "ana");
     }
     assert_eq!(directory.lookup("lima@example.org")["real_name"], "Other");
     for unknown in ["ben@example.org", "ana@*", "x@y\"or(mail=*)"] {
         assert!(
-            !directory
-                .run(&["account", "show", unknown])
-                .status
-                .success(),
+            !directory.run(&["user", "show", unknown]).status.success(),
             "{unknown}"
         );
     }
@@ -94,7 +91,7 @@ async fn a_mail_address_finds_its_account_unless_it_is_a_login_name() {
 async fn changes_begin_at_a_date_or_a_time() {
     let directory = CliTestCluster::start().await;
     for name in ["ana", "ben", "cleo", "dan", "eve"] {
-        directory.succeed(&["account", "create", name, name]);
+        directory.succeed(&["user", "create", name, name]);
     }
     let changes = |since: &str| -> Vec<Value> {
         let lines = directory.succeed(&["changes", "--since", since, "--output", "json"]);

@@ -49,7 +49,7 @@ fn add_audit(directory: &CliTestCluster, receiver: &Receiver) -> String {
     let address = format!("{}/{SECRET}?sig={SECRET}", receiver.url);
     run(
         directory,
-        &format!("delivery add audit --webhook {address}"),
+        &format!("provisioning create audit --webhook {address}"),
     );
     format!("{}/#hidden", receiver.url)
 }
@@ -64,11 +64,11 @@ async fn staff_and_other_receivers_see_only_the_host() {
     let mut other = Receiver::listen(|_| String::new()).await;
     run(
         &directory,
-        &format!("delivery add other --webhook {}", other.url),
+        &format!("provisioning create other --webhook {}", other.url),
     );
     let mut audit = Receiver::listen(|_| String::new()).await;
     let shown = add_audit(&directory, &audit);
-    run(&directory, "delivery test audit");
+    run(&directory, "provisioning test audit");
     let request = audit.next().await.expect("a webhook");
     assert_eq!(request.uri().to_string(), format!("/{SECRET}?sig={SECRET}"));
 
@@ -98,7 +98,7 @@ async fn staff_and_other_receivers_see_only_the_host() {
     browser.log_in(at, "mona").await;
     assert_hidden(browser.open(at, "/console/changes").await.body(), &shown);
 
-    run(&directory, "delivery remove audit");
+    run(&directory, "provisioning delete audit");
     let mut bodies = String::new();
     while bodies.matches(&audit.url).count() < 2 {
         bodies += other.next().await.expect("a webhook").body();
@@ -116,5 +116,5 @@ async fn the_readers_of_an_open_directory_see_only_the_host() {
         &shown,
     );
     assert!(run(&directory, "lookup audit --output json").contains(SECRET));
-    assert!(run_as(&directory, "olga", "delivery show audit").contains(SECRET));
+    assert!(run_as(&directory, "olga", "provisioning show audit").contains(SECRET));
 }

@@ -36,7 +36,7 @@ pub(crate) struct ModifyAccountArgs {
     #[arg(value_name = "NEW_USERNAME")]
     new_login_name: Option<String>,
     /// New full name of the user
-    #[arg(long = "full-name", alias = "real-name", value_name = "NAME")]
+    #[arg(long = "full-name", value_name = "NAME")]
     real_name: Option<String>,
     #[command(flatten)]
     attributes: AttributeChangeCliOptions,

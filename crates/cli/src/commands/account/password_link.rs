@@ -31,7 +31,7 @@ pub(crate) struct PasswordLinkArgs {
     #[arg(long, value_name = "TIME", value_parser = within_a_week)]
     expires: Option<Duration>,
     /// Create a user with the Admin role, who chooses a username in the browser
-    #[arg(long = "new-admin", alias = "new-operator", conflicts_with = "account")]
+    #[arg(long = "new-admin", conflicts_with = "account")]
     new_operator: bool,
 }
 

@@ -21,7 +21,7 @@ use crate::{
 #[derive(Args, Debug)]
 pub(crate) struct CaKeyOptions {
     /// Directory with the CA's ca.crt and ca.key [default: the directory of --ca]
-    #[arg(long = "ca-dir", alias = "authority", value_name = "DIR")]
+    #[arg(long = "ca-dir", value_name = "DIR")]
     authority: Option<PathBuf>,
     #[command(flatten)]
     pub(crate) keys: BackupDecryptionOptions,

@@ -8,7 +8,7 @@ mod inviter;
 
 use std::time::Duration;
 
-use clap::{Args, Subcommand};
+use clap::Args;
 use quorid_api::{
     AddServerRequest, ClusterView, Error, Reason, ReplaceServerRequest,
     proto::{InvitedRequest, invitation::Invited, invited_answer::Refusal},
@@ -28,7 +28,6 @@ use crate::{
         context::Context,
         errors::{CommandFailure, CommandResult},
         options::parse_duration,
-        run::ClientArgs,
         terminal::escape,
     },
 };
@@ -46,13 +45,6 @@ Examples:
 
 Requires an admin certificate. The new certificate is signed on this host, so you also need ca.key or the backup
 key.";
-
-#[derive(Debug, Subcommand)]
-pub(crate) enum OperatorCliCommand {
-    /// Invites an admin, and prints the `join` command
-    #[command(after_help = OPERATOR_EXAMPLES)]
-    Invite(ClientArgs<InviteOperatorArgs>),
-}
 
 #[derive(Args, Debug)]
 pub(crate) struct InviteOperatorArgs {

@@ -46,7 +46,7 @@ pub(crate) struct RevokeCertificatesArgs {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 enum RevokedHolderRoleOption {
     Server,
-    #[value(name = "admin", alias = "operator")]
+    #[value(name = "admin")]
     Operator,
 }
 

@@ -40,7 +40,7 @@ pub(crate) struct RequirementOptions {
     everybody: bool,
     /// The requirement is for re-authentication (logging in again before opening an app) instead of
     /// MFA
-    #[arg(long = "reauthenticate", alias = "fresh-login")]
+    #[arg(long = "reauthenticate")]
     fresh_login: bool,
     /// Change nothing, and print what would be done
     #[arg(long)]

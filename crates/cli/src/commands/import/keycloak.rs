@@ -85,7 +85,7 @@ pub(crate) struct KeycloakArgs {
     keycloak_host: Option<String>,
     /// Import email addresses that Keycloak has not verified; use only if users could not choose
     /// their own address. Users whom Keycloak required to verify their address stay disabled
-    #[arg(long = "trust-emails", alias = "trust-addresses")]
+    #[arg(long = "trust-emails")]
     trust_addresses: bool,
     /// Skip this identity provider and its links, for example if it no longer responds; may be
     /// given more than once

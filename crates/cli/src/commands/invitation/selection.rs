@@ -24,7 +24,7 @@ pub(super) struct Selection {
     #[arg(long)]
     all: bool,
     /// Select all users who have not accepted their invitation
-    #[arg(long = "pending", alias = "unanswered")]
+    #[arg(long = "pending")]
     pub(super) unanswered: bool,
 }
 

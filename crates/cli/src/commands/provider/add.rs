@@ -1,4 +1,4 @@
-//! `quorid provider add`: adds a provider, or changes the given settings of one.
+//! `quorid provider create` and `modify`: add a provider, or change the given settings of one.
 
 use std::{
     fs::File,
@@ -65,7 +65,7 @@ pub(crate) struct AddArgs {
     domains: Vec<String>,
     /// Allow only members of this organization (GitHub) or group (other identity providers); may be
     /// given more than once
-    #[arg(long = "organization", alias = "organisation", value_name = "NAME", help_heading = ACCOUNTS)]
+    #[arg(long = "organization", value_name = "NAME", help_heading = ACCOUNTS)]
     organisations: Vec<String>,
     /// Allow only users with this claim; may be given more than once
     #[arg(long = "admit", value_name = "CLAIM=VALUE", help_heading = ACCOUNTS)]

@@ -71,7 +71,7 @@ fn describe(command: &Command, parent: &str, shared: &[&Arg], blocks: &mut Vec<S
         blocks.extend(paragraphs(&help.to_string()));
     }
     for inner in command.get_subcommands() {
-        if inner.get_name() != "help" && !inner.is_hide_set() {
+        if inner.get_name() != "help" {
             describe(inner, &format!("#{heading}"), shared, blocks);
         }
     }

@@ -5,7 +5,8 @@ use serde_json::json;
 use super::{BILLING, files::apply};
 use crate::directory::CliTestCluster;
 
-const WIKI: &str = "app add wiki --redirect-uri https://wiki.example.org/callback";
+const WIKI: &str = "app create wiki --redirect-uri https://wiki.example.org/callback";
+const MODIFY_WIKI: &str = "app modify wiki --redirect-uri https://wiki.example.org/callback";
 
 impl CliTestCluster {
     /// Whether ana and ben may open the wiki.
@@ -26,13 +27,13 @@ async fn an_app_is_open_to_everybody_only_when_an_operator_says_so() {
     let directory = CliTestCluster::with_groups().await;
     for (command, admitted) in [
         (&*format!("{WIKI} --everybody"), [true, true]),
-        ("app add wiki --group staff", [true, false]),
+        ("app modify wiki --group staff", [true, false]),
         ("group modify staff --clear opens_app", [false, false]),
-        (WIKI, [false, false]),
-        ("app add wiki --everybody", [true, true]),
+        (MODIFY_WIKI, [false, false]),
+        ("app modify wiki --everybody", [true, true]),
         ("group modify staff --add opens_app=wiki", [true, false]),
         ("modify wiki --set open_to=everybody", [true, true]),
-        ("app add wiki --group staff", [true, false]),
+        ("app modify wiki --group staff", [true, false]),
     ] {
         directory.printed(command);
         assert_eq!(directory.admitted(), admitted, "{command}");
@@ -72,8 +73,8 @@ async fn flows_are_shown_and_replaced() {
     directory.printed(&format!("{WIKI} --everybody --calls billing"));
     let usual = ["authorization_code", "refresh_token"];
     assert_eq!(stated(), json!([["app"], usual, false]));
-    directory.printed("app add wiki --flow device_code --pkce");
-    directory.printed("app add wiki --flow authorization_code");
+    directory.printed("app modify wiki --flow device_code --pkce");
+    directory.printed("app modify wiki --flow authorization_code");
     for flows in ["[]", "['password']"] {
         let (code, _) = apply(
             &directory,
@@ -89,7 +90,7 @@ async fn flows_are_shown_and_replaced() {
 async fn a_provider_does_not_become_an_app() {
     let directory = CliTestCluster::with_groups().await;
     directory.printed("service create wiki --set provider_issuer=https://id.example.org");
-    let (_, errors) = directory.errors(&format!("{WIKI} --group staff"));
+    let (_, errors) = directory.errors(&format!("{MODIFY_WIKI} --group staff"));
     assert!(
         errors.contains("an identity provider cannot also be an app"),
         "{errors}"
@@ -104,12 +105,12 @@ async fn settings_that_are_rarely_meant_get_a_warning() {
     let registration = "--everybody --registration --redirect-uri http://127.0.0.1/back";
     assert!(
         !directory
-            .warnings(&format!("app add first {registration}"))
+            .warnings(&format!("app create first {registration}"))
             .contains("warning")
     );
     for (command, warning) in [
         (
-            &*format!("app add second {registration}"),
+            &*format!("app create second {registration}"),
             "`first` also allows registration",
         ),
         (

@@ -67,7 +67,14 @@ async fn a_document_is_copied_once_from_its_own_trusted_url() {
     let url = format!("{origin}/client.json");
     let add = |url: &str, trusted: &PathBuf, options: &[&str]| {
         let words = [
-            &["app", "add", "assistant", "--document", url, "--everybody"],
+            &[
+                "app",
+                "create",
+                "assistant",
+                "--document",
+                url,
+                "--everybody",
+            ],
             options,
         ]
         .concat();

@@ -8,7 +8,7 @@ use super::BILLING;
 use crate::directory::CliTestCluster;
 
 /// The preset `github` has no discovery, so nobody needs to answer at this address.
-const GITHUB: &str = "provider add github --issuer http://127.0.0.1:9 --client-id id";
+const GITHUB: &str = "provider create github --issuer http://127.0.0.1:9 --client-id id";
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_provider_keeps_the_settings_that_a_later_command_leaves_out() {
@@ -19,7 +19,7 @@ async fn a_provider_keeps_the_settings_that_a_later_command_leaves_out() {
     let secret = folder.path().join("secret");
     fs::write(&secret, "\u{feff}s3cret\r\n").expect("written");
     let added = directory.printed(&format!(
-        "{GITHUB} --secret-file {} --organisation Acme",
+        "{GITHUB} --secret-file {} --organization Acme",
         secret.display()
     ));
     assert!(
@@ -27,7 +27,7 @@ async fn a_provider_keeps_the_settings_that_a_later_command_leaves_out() {
         "{added}"
     );
 
-    let changed = directory.object("provider add github --domain example.org --create-accounts");
+    let changed = directory.object("provider modify github --domain example.org --create-accounts");
     assert_eq!(
         changed["admits"],
         json!(["email_domain=example.org", "organisation=acme"])
@@ -39,7 +39,7 @@ async fn a_provider_keeps_the_settings_that_a_later_command_leaves_out() {
     assert_eq!(directory.object("provider list")["id"], changed["id"]);
 
     let history = directory.printed("history github");
-    directory.printed("provider add github");
+    directory.printed("provider modify github");
     assert_eq!(directory.printed("history github"), history);
 
     assert!(
@@ -48,10 +48,10 @@ async fn a_provider_keeps_the_settings_that_a_later_command_leaves_out() {
             .1
             .contains("cannot be renamed")
     );
-    let moved = "provider add github --issuer http://127.0.0.1:7";
+    let moved = "provider modify github --issuer http://127.0.0.1:7";
     assert!(directory.errors(moved).1.contains("secret is missing"));
 
-    directory.printed("provider remove github");
+    directory.printed("provider delete github");
     assert_eq!(directory.errors("provider show github").0, Some(3));
     directory.printed("restore github");
     assert_eq!(
@@ -66,21 +66,24 @@ async fn a_mistake_names_its_cause_and_changes_nothing() {
     directory.printed(BILLING);
     let revision = directory.revision();
     for (command, cause) in [
-        ("provider add google", "/login/callback/google"),
+        ("provider create google", "/login/callback/google"),
         (
-            "provider add entra --tenant common --client-id id",
+            "provider create entra --tenant common --client-id id",
             "one tenant",
         ),
-        ("provider add acme --tenant common", "only Entra ID"),
-        ("provider add ci --issuer http://ci.example.org", "https://"),
+        ("provider create acme --tenant common", "only Entra ID"),
+        (
+            "provider create ci --issuer http://ci.example.org",
+            "https://",
+        ),
         (GITHUB, "secret is missing"),
         ("provider unlink github ana", "is not linked to"),
         (
-            "app add reports --calls billing --workload ci:repo:shop",
+            "app create reports --calls billing --workload ci:repo:shop",
             "no identity provider `ci`",
         ),
         (
-            "app add reports --calls billing --workload ci",
+            "app create reports --calls billing --workload ci",
             "an identity provider and a subject",
         ),
     ] {
@@ -108,7 +111,7 @@ async fn options_and_files_set_the_permissions_of_a_provider() {
 
     directory.printed(&apply);
     assert_eq!(permissions(), [false, false, true]);
-    directory.printed("provider add github --allow-local-logins --allow-guests");
+    directory.printed("provider modify github --allow-local-logins --allow-guests");
     assert_eq!(permissions(), [true; 3]);
     directory.printed(&apply);
     assert_eq!(permissions(), [false, false, true]);

@@ -18,8 +18,8 @@ const PATIENCE: Duration = Duration::from_secs(90);
 async fn a_follower_that_was_paused_during_a_rekey_neither_signs_nor_verifies_with_the_old_key() {
     let mut directory = CliTestCluster::on_three().await;
     directory.succeed(&["sso", "init", ISSUER]);
-    directory.printed("app add billing --everybody --api https://billing.example.org");
-    let machine = App(directory.object("app add reports --calls billing"));
+    directory.printed("app create billing --everybody --api https://billing.example.org");
+    let machine = App(directory.object("app create reports --calls billing"));
     let leader = directory.cluster.leader(PATIENCE).await.expect("a leader");
     let slow = (leader + 1) % 3;
     let grant = [("grant_type", "client_credentials")];

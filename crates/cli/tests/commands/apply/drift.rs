@@ -177,10 +177,10 @@ async fn a_check_sees_new_members_objects_and_secrets() {
         "service create robot --set managed_by=other",
         "group create pushed --set external_id=okta:1 --set shared_role=/admin",
         "app secret wiki",
-        "app add wiki --role editor=staff",
-        "schema add badge",
-        "sso set --name Other",
-        &format!("delivery add orders --scim https://127.0.0.1:1/scim --secret-file {key}"),
+        "app modify wiki --role editor=staff",
+        "schema create badge",
+        "sso modify --name Other",
+        &format!("provisioning create orders --scim https://127.0.0.1:1/scim --secret-file {key}"),
     ] {
         let before = directory.export_to("before.toml");
         assert_eq!(

@@ -207,7 +207,7 @@ async fn site(commands: &[&str]) -> CliTestCluster {
     let site = CliTestCluster::start().await;
     let common = [
         "sso init https://id.example.org",
-        "app add wiki --redirect-uri https://wiki.example.org/callback --everybody",
+        "app create wiki --redirect-uri https://wiki.example.org/callback --everybody",
     ];
     for command in common.iter().chain(commands) {
         site.succeed(&words(command));
@@ -217,13 +217,13 @@ async fn site(commands: &[&str]) -> CliTestCluster {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_export_removes_what_it_omits_only_on_its_own_cluster() {
-    let mail = "mail set --host localhost:1 --tls none --from id@example.org --no-test";
+    let mail = "email set --host localhost:1 --tls none --from id@example.org --no-test";
     let history = "cluster settings --set history=3650d";
     let staging = site(&[]).await;
     let production = site(&[
         history,
         &format!("{mail} --invitations-per-minute 5"),
-        "backups set --new-key --keep 90 --every-minutes 600",
+        "backup set --new-key --keep 90 --every-minutes 600",
         "sso modify --help-contact help@example.org",
         "app modify wiki --pkce",
     ])
@@ -231,7 +231,7 @@ async fn an_export_removes_what_it_omits_only_on_its_own_cluster() {
     let before = production.portable_export();
     let without_tables = staging.succeed(&words("export --format toml"));
     staging.succeed(&words(mail));
-    staging.succeed(&words("backups set --keep 90"));
+    staging.succeed(&words("backup set --keep 90"));
     let with_fewer_keys = staging.succeed(&words("export --format toml"));
 
     for export in [&without_tables, &with_fewer_keys] {

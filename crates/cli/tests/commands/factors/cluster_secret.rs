@@ -138,7 +138,7 @@ async fn encrypted_backups_fail_without_the_secret_and_each_advice_helps() {
     assert_eq!(json_of(&directory, &backup)["has_cluster_secret"], true);
 
     let saml_app =
-        "app add crm --everybody --saml-entity crm --redirect-uri https://crm.example.org/acs";
+        "app create crm --everybody --saml-entity crm --redirect-uri https://crm.example.org/acs";
     directory.succeed(&words(saml_app));
     fs::remove_file(copy).expect("removed");
     let second = damage(&mut directory, 0x0f).await;

@@ -36,7 +36,7 @@ fn warnings(directory: &CliTestCluster, command: &str) -> String {
 fn affected(directory: &CliTestCluster, options: &str) -> String {
     let planned = json_of(
         directory,
-        &words(&format!("factor require {options} --dry-run")),
+        &words(&format!("mfa require {options} --dry-run")),
     );
     let persons = planned["persons"].as_array().expect("a list").iter();
     let names: Vec<_> = persons.filter_map(|it| it["login_name"].as_str()).collect();
@@ -49,16 +49,16 @@ async fn a_dry_run_lists_the_affected_persons_and_changes_nothing() {
     let before = directory.succeed(&["changes"]);
     for (options, expected) in [
         ("--group staff", "ana ben"),
-        ("--group staff --fresh-login", "ana ben"),
+        ("--group staff --reauthenticate", "ana ben"),
         ("--roles", "ben"),
         ("--everybody", "ana ben eve"),
         ("--app wiki", "ben eve"),
-        ("--app wiki --fresh-login", "ana ben eve"),
+        ("--app wiki --reauthenticate", "ana ben eve"),
     ] {
         assert_eq!(affected(&directory, options), expected, "{options}");
     }
     assert_eq!(
-        warnings(&directory, "factor require --group staff --dry-run"),
+        warnings(&directory, "mfa require --group staff --dry-run"),
         "warning: 1 user must set up MFA at the next browser login: ben\n\
          warning: 2 users must use a token for LDAP, SCIM and the API, which reject a password alone, and \
          tokens that were created with one: ana, ben\n"
@@ -67,7 +67,7 @@ async fn a_dry_run_lists_the_affected_persons_and_changes_nothing() {
 
     directory.succeed(&words("group modify staff --set opens_app=wiki"));
     assert_eq!(affected(&directory, "--app wiki"), "ben");
-    let no_app = directory.refuse(&words("factor require --app eve"));
+    let no_app = directory.refuse(&words("mfa require --app eve"));
     assert_eq!(no_app, (Some(2), "USAGE".to_owned()));
 }
 
@@ -78,11 +78,10 @@ async fn a_requirement_needs_a_confirmation_only_if_somebody_is_affected() {
         "--group staff",
         "--app wiki",
         "--roles",
-        "--roles --fresh-login",
+        "--roles --reauthenticate",
     ] {
-        let run =
-            |command: &str| json_of(&directory, &words(&format!("factor {command} {options}")));
-        let unconfirmed = directory.run(&words(&format!("factor require {options}")));
+        let run = |command: &str| json_of(&directory, &words(&format!("mfa {command} {options}")));
+        let unconfirmed = directory.run(&words(&format!("mfa require {options}")));
         assert_eq!(unconfirmed.status.code(), Some(2), "{options}");
         let commands = [
             "waive",
@@ -100,13 +99,13 @@ async fn a_requirement_needs_a_confirmation_only_if_somebody_is_affected() {
         );
     }
     directory.succeed(&words("group create empty"));
-    assert_eq!(warnings(&directory, "factor require --group empty"), "");
+    assert_eq!(warnings(&directory, "mfa require --group empty"), "");
 
     let lookup = || directory.run_as("ana", PASSWORD, &words("lookup ana --output json"));
     assert!(lookup().status.success());
-    directory.succeed(&words("factor require --group staff --yes"));
+    directory.succeed(&words("mfa require --group staff --yes"));
     assert_eq!(
-        json_of(&directory, &words("factor list ben"))["required"],
+        json_of(&directory, &words("mfa list ben"))["required"],
         true
     );
     let error: Value = serde_json::from_slice(&lookup().stderr).expect("an error as JSON");
@@ -130,7 +129,7 @@ async fn general_commands_print_the_same_warnings() {
         ),
         (
             "group modify staff --set needs-fresh-login=TRUE --dry-run",
-            "--group staff --fresh-login",
+            "--group staff --reauthenticate",
         ),
         (
             "group modify staff --add needs_second_factor=true --remove-member ana",
@@ -151,10 +150,10 @@ async fn general_commands_print_the_same_warnings() {
         ),
         (
             "cluster settings --set roles_need_fresh_login=1",
-            "--roles --fresh-login",
+            "--roles --reauthenticate",
         ),
     ] {
-        let expected = warnings(&directory, &format!("factor require {options} --dry-run"));
+        let expected = warnings(&directory, &format!("mfa require {options} --dry-run"));
         assert!(expected.contains("ben"), "{options}: {expected}");
         assert_eq!(warnings(&directory, command), expected, "{command}");
     }
@@ -171,7 +170,7 @@ async fn general_commands_print_the_same_warnings() {
 async fn without_single_sign_on_a_requirement_is_refused_or_warned_about() {
     let directory = CliTestCluster::start().await;
     directory.succeed(&words("group create staff"));
-    let refused = directory.run(&words("factor require --group staff --yes"));
+    let refused = directory.run(&words("mfa require --group staff --yes"));
     let error = String::from_utf8_lossy(&refused.stderr);
     assert!(
         refused.status.code() == Some(2) && error.contains("quorid sso init"),
@@ -182,17 +181,17 @@ async fn without_single_sign_on_a_requirement_is_refused_or_warned_about() {
         "group modify staff --set needs_second_factor=true",
     );
     assert!(warned.contains("quorid sso init"), "{warned}");
-    let waived = directory.succeed(&words("factor waive --group staff"));
+    let waived = directory.succeed(&words("mfa waive --group staff"));
     assert_eq!(waived, "waived MFA for the group staff\n");
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_requirement_for_everybody_also_holds_for_later_persons_until_it_is_waived() {
     let directory = with_staff().await;
-    let is_required = |name| json_of(&directory, &["factor", "list", name])["required"] == true;
-    directory.succeed(&words("factor require --everybody --yes"));
+    let is_required = |name| json_of(&directory, &["mfa", "list", name])["required"] == true;
+    directory.succeed(&words("mfa require --everybody --yes"));
     directory.succeed(&words("create zoe Zoe"));
     assert_eq!(["eve", "zoe"].map(is_required), [true, true]);
-    directory.succeed(&words("factor waive --everybody"));
+    directory.succeed(&words("mfa waive --everybody"));
     assert_eq!(["eve", "zoe"].map(is_required), [false, false]);
 }

@@ -97,7 +97,7 @@ async fn the_current_backup_key_recovers_admin_access_and_a_restore_keeps_the_ca
     remove(&old_key).expect("the backup key");
     assert!(!Path::new(started.text("authority_key")).exists());
 
-    let change = format!("backups set --recipient {recipient}");
+    let change = format!("backup set --recipient {recipient}");
     assert!(
         try_to(&first, &change)
             .expect_err("no key")

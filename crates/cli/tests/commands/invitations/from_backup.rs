@@ -47,7 +47,7 @@ async fn a_backup_and_its_key_bring_back_people_keys_mail_and_the_name() {
         ),
     );
     operate(&lost, "create ana Ana");
-    operate(&lost, "backups now");
+    operate(&lost, "backup now");
     let keys = public_keys(ports[0]);
     let backups = fs::read_dir(first.text("backup_directory")).expect("a folder");
     let newest = backups
@@ -57,7 +57,7 @@ async fn a_backup_and_its_key_bring_back_people_keys_mail_and_the_name() {
     fs::write(file("key"), first.text("backup_key")).expect("written");
     let (recipient, later_key) = BackupPublicKey::generate();
     fs::write(file("later-key"), later_key).expect("written");
-    operate(&lost, &format!("backups set --recipient {recipient}"));
+    operate(&lost, &format!("backup set --recipient {recipient}"));
     operate(
         &lost,
         &format!("backup {} --recipient {recipient}", file("later").display()),
@@ -102,7 +102,7 @@ async fn a_backup_and_its_key_bring_back_people_keys_mail_and_the_name() {
     assert_eq!(second.text("url"), "https://id.example.org");
     assert!(second.0["backup_key"].is_null(), "the key stays the same");
     assert_eq!(public_keys(ports[1]), keys);
-    operate(&new, "mail test ana@example.org");
+    operate(&new, "email test ana@example.org");
     assert_eq!(mail.wait_for(1).await[0].to, "ana@example.org");
 
     operate(&new, "sso init https://login.example.org --replace");

@@ -126,7 +126,7 @@ fn joining_servers_get_the_public_name_and_the_mail_settings() {
         }
     });
     let mut test = quorid(&first.dir);
-    let tested = test.args(["mail", "test", "ana@example.org"]).output();
+    let tested = test.args(["email", "test", "ana@example.org"]).output();
     let tested = tested.expect("run");
     assert_eq!(tested.status.code(), Some(1));
     let lines = String::from_utf8(tested.stdout).expect("text");
@@ -140,7 +140,7 @@ fn joining_servers_get_the_public_name_and_the_mail_settings() {
 
     drop(s1);
     let mut link = quorid(&first.dir);
-    let link = link.args(["password-link", "--new-operator"]).output();
+    let link = link.args(["password-link", "--new-admin"]).output();
     let link = told(&link.expect("run")).expect("a link");
     assert!(link.contains(&format!("{URL}/console/welcome/")), "{link}");
     let discovery = get(connect(ports[1]), DISCOVERY);

@@ -357,7 +357,7 @@ async fn trusting_addresses_enables_nobody_who_had_to_verify_one() {
     users[0]["emailVerified"] = json!(false);
     users[1]["emailVerified"] = json!(false);
     users[1]["requiredActions"] = json!(["VERIFY_EMAIL"]);
-    directory.migrate_realm(&realm(), &users, &["--trust-addresses"]);
+    directory.migrate_realm(&realm(), &users, &["--trust-emails"]);
     assert!(directory.password_suffices("ben").await);
     assert!(!directory.password_suffices("cleo").await);
 }

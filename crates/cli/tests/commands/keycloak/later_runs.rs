@@ -237,7 +237,7 @@ async fn a_run_keeps_what_an_operator_has_added() {
     directory.migrate_realm(&realm, &users(), &[]);
     directory.succeed(&["create", "local", "Local Person"]);
     for command in [
-        "app add other --redirect-uri https://other.example.org/more --pkce",
+        "app modify other --redirect-uri https://other.example.org/more --pkce",
         "group modify role:author --add grants=other:editor",
         "group add writers local",
         "modify ben --add mail=ben@ldap.example.org",

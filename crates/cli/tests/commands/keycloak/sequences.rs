@@ -42,7 +42,7 @@ async fn nobody_gets_more_than_keycloak_gives_after_any_sequence_of_exports() {
     migrate(&directory, &history.realm, false);
     let vault = directory.succeed(&[
         "app",
-        "add",
+        "create",
         "vault",
         "--redirect-uri",
         CALLBACK,

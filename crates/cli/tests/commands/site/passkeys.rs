@@ -93,7 +93,7 @@ async fn a_lost_passkey_has_a_way_back_that_a_link_alone_is_not() {
             .contains("mfa reset ana --link")
     );
 
-    let reset = directory.json_of("factor reset ana --link");
+    let reset = directory.json_of("mfa reset ana --link");
     assert!(!directory.passkey_suffices(None, &mut lost).await);
     let page = Browser::default()
         .open(Server(&directory.cluster, 0), path(text(&reset, "url")))
@@ -161,7 +161,7 @@ async fn a_new_name_counts_whom_it_locks_out_and_invites_only_them_again() {
     assert!(directory.password_suffices("eva").await);
     for name in ["cleo", "dora", "finn"] {
         assert_eq!(
-            directory.json_of(&format!("factor list {name}"))["factors"][0]["host"],
+            directory.json_of(&format!("mfa list {name}"))["factors"][0]["host"],
             "id.example.org"
         );
     }

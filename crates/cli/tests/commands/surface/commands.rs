@@ -38,7 +38,7 @@ const IN_PLATFORM_TEST: [&str; 5] = [
 ];
 
 /// Commands that need more servers or do not end by themselves, each with its item in `make golden-test`.
-const IN_GOLDEN_TEST: [(&str, &str); 12] = [
+const IN_GOLDEN_TEST: [(&str, &str); 11] = [
     ("admin invite", "operator invite"),
     ("bench", "bench create"),
     ("cluster add", "cluster add"),
@@ -50,7 +50,6 @@ const IN_GOLDEN_TEST: [(&str, &str); 12] = [
     ("demo", "demo"),
     ("init", "init"),
     ("join", "join as a server"),
-    ("operator invite", "operator invite"),
 ];
 
 #[tokio::test(flavor = "multi_thread")]
@@ -88,22 +87,12 @@ async fn every_command_has_recorded_json_that_stays() {
         "Scripts that read them get null. Print the old key, with the same type, beside the new one.",
     );
 
-    // An alias prints what its command prints.
-    let cli = quorid_cli::command();
-    let mut missing = BTreeSet::from_iter(
-        recorder
-            .commands
-            .iter()
-            .map(|name| without_aliases(&cli, name)),
-    );
+    let mut missing = recorder.commands;
     for fact in ["commands.txt", "sso-commands.txt", "apis.txt"]
         .into_iter()
         .flat_map(recorded)
     {
-        missing.remove(&without_aliases(
-            &cli,
-            fact.split(':').next().unwrap_or_default(),
-        ));
+        missing.remove(fact.split(':').next().unwrap_or_default());
     }
     let golden = include_str!("../../../../../compatibility/data/directory-0.1.0.json");
     let golden: Value = serde_json::from_str(golden).expect("JSON");
@@ -121,32 +110,16 @@ async fn every_command_has_recorded_json_that_stays() {
     );
 }
 
-/// Full names of the commands that do something by themselves, including hidden ones.
+/// Full names of the commands that do something by themselves.
 fn runnable(command: &clap::Command, name: &str) -> BTreeSet<String> {
     let mut names = BTreeSet::new();
     if !command.has_subcommands() || command.get_positionals().next().is_some() {
         names.insert(name.to_owned());
     }
     for inner in command.get_subcommands() {
-        for spelling in inner.get_all_aliases().chain([inner.get_name()]) {
-            names.extend(runnable(inner, &format!("{name} {spelling}")));
-        }
+        names.extend(runnable(inner, &format!("{name} {}", inner.get_name())));
     }
     names
-}
-
-fn without_aliases(cli: &clap::Command, name: &str) -> String {
-    let mut command = cli;
-    let words = name
-        .split(' ')
-        .map(|word| match command.find_subcommand(word) {
-            Some(inner) => {
-                command = inner;
-                inner.get_name()
-            }
-            None => word,
-        });
-    Vec::from_iter(words).join(" ")
 }
 
 struct Recorder {
@@ -187,7 +160,7 @@ impl Recorder {
             "token revoke --all ci",
             "service delete ci",
             "restore ci",
-            "mail test ana@example.org",
+            "email test ana@example.org",
             "invitation send ben",
             "invitation list",
             "invitation cancel ben",
@@ -201,7 +174,7 @@ impl Recorder {
             "get groups",
             "export",
             "group export",
-            "schema add badge",
+            "schema create badge",
             "schema list",
             "history ana",
             "changes",
@@ -216,15 +189,15 @@ impl Recorder {
             "group delete audit",
             "export --with groups,factors,last-login",
             "disable ana --dry-run",
-            "account create cleo Cleo",
-            "account list",
-            "account show cleo",
-            "account modify cleo --set title=Cook",
-            "account disable cleo",
-            "account enable cleo",
-            "account delete cleo",
+            "user create cleo Cleo",
+            "user list",
+            "user show cleo",
+            "user modify cleo --set title=Cook",
+            "user disable cleo",
+            "user enable cleo",
+            "user delete cleo",
             "group list",
-            "account dormant --after 90d",
+            "user inactive --after 90d",
             "service modify ci --set description=Builds",
             "schema create floor_number",
             "sso modify --name Example",
@@ -243,7 +216,7 @@ impl Recorder {
         self.note_all(&[
             "group requests",
             "group approve choir ana",
-            "group refuse band ana",
+            "group deny band ana",
             &format!("group withdraw club {as_ana}"),
         ]);
     }
@@ -305,12 +278,12 @@ impl Recorder {
             "migrate keycloak realm.json",
             "provider links kai",
             "provider unlink parent kai",
-            &format!("provider add github --issuer {} --client-id id --secret-file secret --organisation acme", provider.url),
+            &format!("provider create github --issuer {} --client-id id --secret-file secret --organization acme", provider.url),
             "provider list",
             "provider show github",
             "provider test parent",
-            "provider remove github",
-            &format!("app add crm --everybody --saml-entity urn:crm --redirect-uri {CALLBACK}"),
+            "provider delete github",
+            &format!("app create crm --everybody --saml-entity urn:crm --redirect-uri {CALLBACK}"),
             "app show crm",
             &format!("app create shop --everybody --redirect-uri {CALLBACK}"),
             "app modify shop --pkce",
@@ -339,15 +312,15 @@ impl Recorder {
             "import floor.csv",
             "create known Known",
             "group add pilots --group floor",
-            &format!("app add forum --redirect-uri {CALLBACK} --group pilots"),
-            &format!("app add wiki --redirect-uri {CALLBACK} --group pilots"),
+            &format!("app create forum --redirect-uri {CALLBACK} --group pilots"),
+            &format!("app create wiki --redirect-uri {CALLBACK} --group pilots"),
             &format!(
-                "delivery add wiki --scim {} --secret-file token --paused",
+                "provisioning create wiki --scim {} --secret-file token --paused",
                 receiver.url
             ),
-            "delivery plan wiki",
-            "delivery test wiki",
-            "delivery resume wiki",
+            "provisioning plan wiki",
+            "provisioning test wiki",
+            "provisioning resume wiki",
         ]);
         wait_for_wiki(&self.directory, |shown| {
             shown["accounts"] == 15 && shown["state"] == "current"
@@ -355,29 +328,32 @@ impl Recorder {
         .await;
         self.note_all(&[
             "disable leo --wait",
-            "delivery receipt leo",
-            "delivery tick leo forum",
-            "delivery existing wiki",
+            "provisioning status leo",
+            "provisioning mark-done leo forum",
+            "provisioning existing wiki",
             "enable leo",
             "group remove pilots --group floor",
         ]);
         wait_for_wiki(&self.directory, |shown| shown["held"] == 14).await;
         let added = self.note(&format!(
-            "delivery add audit --webhook {} --paused",
+            "provisioning create audit --webhook {} --paused",
             receiver.url
         ));
         self.note_all(&[
-            "delivery show wiki",
-            "delivery list",
-            "delivery approve wiki 14",
-            "delivery compare wiki",
-            "delivery pause wiki",
-            "delivery secret audit",
-            "delivery header audit --remove",
-            &format!("delivery rewind audit {}", added["revision"]),
-            "delivery remove wiki",
-            &format!("delivery create log --webhook {} --paused", receiver.url),
-            "delivery delete log",
+            "provisioning show wiki",
+            "provisioning list",
+            "provisioning approve wiki 14",
+            "provisioning compare wiki",
+            "provisioning pause wiki",
+            "provisioning secret audit",
+            "provisioning header audit --remove",
+            &format!("provisioning rewind audit {}", added["revision"]),
+            "provisioning delete wiki",
+            &format!(
+                "provisioning create log --webhook {} --paused",
+                receiver.url
+            ),
+            "provisioning delete log",
         ]);
     }
 
@@ -393,13 +369,11 @@ impl Recorder {
             .add_person_with_passkey("pia", "--set mail=pia@example.org")
             .await;
         self.note_all(&[
-            "mail set --host localhost:25 --from id@example.org --no-test",
-            "mail show",
-            "mail remove",
-            "backups set --new-key",
-            "backups now",
-            "backups show",
-            "backups list",
+            "email set --host localhost:25 --from id@example.org --no-test",
+            "email show",
+            "email remove",
+            "backup set --new-key",
+            "backup now",
             "backup set --keep 7",
             "backup now",
             "backup show",
@@ -413,7 +387,7 @@ impl Recorder {
 
     /// `closed` is an address at which nothing listens.
     async fn certificates(&mut self, closed: &str) {
-        let key = run(&self.directory, "backups set --new-key").remove(0);
+        let key = run(&self.directory, "backup set --new-key").remove(0);
         self.directory
             .write_file("backup-key.txt", text(&key, "backup_key"));
         self.note("cert manage");
@@ -457,17 +431,16 @@ impl Recorder {
         self.note_all(&[
             "cert ca --out authority",
             "cert server s9 --host s9.example.org --ca authority",
-            "cert operator olga --ca authority",
+            "cert admin olga --ca authority",
             "cert show authority/s9.crt",
             "cluster status",
             "cluster leader",
             "cluster verify",
             "cluster settings",
-            "cluster revoke operator gone --yes",
+            "cluster revoke admin gone --yes",
             "cluster raise-level",
             "backup monday.backup --unencrypted",
             "backup verify monday.backup",
-            "backups verify monday.backup",
             "create lost Lost",
         ]);
         self.directory.cluster.stop(0).await.expect("stopped");
@@ -522,9 +495,9 @@ fn provider_answer(request: &Request) -> String {
     .to_string()
 }
 
-/// Waits until the output of `delivery show wiki` meets a condition.
+/// Waits until the output of `provisioning show wiki` meets a condition.
 pub(super) async fn wait_for_wiki(directory: &CliTestCluster, condition: fn(&Value) -> bool) {
-    wait_for(directory, "delivery show wiki", condition).await;
+    wait_for(directory, "provisioning show wiki", condition).await;
 }
 
 async fn wait_for(directory: &CliTestCluster, command: &str, condition: fn(&Value) -> bool) {

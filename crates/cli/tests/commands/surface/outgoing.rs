@@ -74,9 +74,9 @@ async fn webhooks_stay() {
     directory.succeed(&["import", &directory.write_file("crowd.csv", &file)]);
     run(
         &directory,
-        &format!("delivery add audit --webhook {}", receiver.url),
+        &format!("provisioning create audit --webhook {}", receiver.url),
     );
-    run(&directory, "delivery test audit");
+    run(&directory, "provisioning test audit");
     run(&directory, "create ana Ana --password-file password");
     let change = run(&directory, "modify ana --set title=Cook").remove(0);
     let revision = u64::from_str_radix(text(&change, "etag"), 16).expect("a version");
@@ -104,9 +104,9 @@ async fn webhooks_stay() {
         "group delete staff",
         "purge group:staff --yes",
         "cluster settings --set lockout=10m",
-        "cluster revoke operator gone --yes",
-        "sso set --name Example",
-        "schema add badge",
+        "cluster revoke admin gone --yes",
+        "sso modify --name Example",
+        "schema create badge",
     ] {
         run(&directory, command);
     }
@@ -154,13 +154,13 @@ async fn requests_to_scim_receivers_stay() {
          --set locale=en-GB --set zone=Europe/Lisbon",
         "group create staff --member ana",
         "group create spare",
-        &format!("app add wiki --redirect-uri {CALLBACK} --group staff --group spare"),
+        &format!("app create wiki --redirect-uri {CALLBACK} --group staff --group spare"),
     ] {
         run(&directory, command);
     }
 
     let add = format!(
-        "delivery add wiki --scim {} --secret-file token --adopt --delete",
+        "provisioning create wiki --scim {} --secret-file token --adopt --delete",
         receiver.url
     );
     let mut facts = Facts::default();
@@ -188,7 +188,7 @@ async fn requests_to_scim_receivers_stay() {
         ("delete ana", &[]),
         ("purge ana --yes", &["DELETE /Users/ID"]),
         (
-            "delivery compare wiki",
+            "provisioning compare wiki",
             &["GET /Users?startIndex", "GET /Groups/ID"],
         ),
         ("group delete crew", &[]),
@@ -290,7 +290,7 @@ async fn saml_responses_and_logout_notices_stay() {
     for (name, options) in apps {
         run(
             &directory,
-            &format!("app add {name} --everybody {options} --role admin=staff"),
+            &format!("app create {name} --everybody {options} --role admin=staff"),
         );
         let page = browser.open(at, &format!("/saml/start?app={name}")).await;
         let field = between(page.body(), "name=\"SAMLResponse\" value=\"", "\"");
@@ -305,7 +305,7 @@ async fn saml_responses_and_logout_notices_stay() {
 
     let mut receiver = Receiver::listen(|_| String::new()).await;
     let add = format!(
-        "app add notes --everybody --redirect-uri {CALLBACK} --logout-notice {}",
+        "app create notes --everybody --redirect-uri {CALLBACK} --backchannel-logout {}",
         receiver.url
     );
     let app = App(run(&directory, &add).remove(0));

@@ -57,13 +57,13 @@ impl People {
         operator.succeed(proxy::ADD).await;
         let add = async |options: &[&str]| {
             let command = [
-                &["app", "add", "--everybody", "--redirect-uri", CALLBACK],
+                &["app", "create", "--everybody", "--redirect-uri", CALLBACK],
                 options,
             ]
             .concat();
             App(operator.succeed(&command).await)
         };
-        let notes = add(&["notes", "--logout-notice", &notices.url]).await;
+        let notes = add(&["notes", "--backchannel-logout", &notices.url]).await;
         let cli = add(&[
             "cli",
             "--public",
@@ -72,7 +72,7 @@ impl People {
         ])
         .await;
         operator
-            .succeed(&["factor", "require", "--app", "notes", "--yes"])
+            .succeed(&["mfa", "require", "--app", "notes", "--yes"])
             .await;
         // Setting up waits only for a majority to have the keys.
         let deadline = Instant::now() + PATIENCE;
@@ -182,7 +182,7 @@ impl People {
             self.operator.succeed(&["delete", name]).await;
         }
         for name in ["notes", "cli", "wiki"] {
-            self.operator.succeed(&["app", "remove", name]).await;
+            self.operator.succeed(&["app", "delete", name]).await;
         }
     }
 

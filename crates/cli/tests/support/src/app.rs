@@ -15,7 +15,7 @@ const SCOPES: &str = "openid profile email phone groups";
 const VERIFIER: &str = "dBjftJeZ4CVP-mB92K27uhbUJU1p1r_wW1gFWFOEjXk";
 const CHALLENGE: &str = "E9Melhoa2OwvFrEMTJguCHaoeK1t8URWbuGJSstw-cM";
 
-/// An app, with the settings that `quorid app add` has printed as JSON.
+/// An app, with the settings that `quorid app create` has printed as JSON.
 pub struct App(pub Value);
 
 impl App {

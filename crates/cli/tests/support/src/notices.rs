@@ -4,7 +4,7 @@ use crate::receiver::Receiver;
 
 /// Listener on a local port.
 pub struct Notices {
-    /// Value for `--logout-notice`.
+    /// Value for `--backchannel-logout`.
     pub url: String,
     receiver: Receiver,
 }

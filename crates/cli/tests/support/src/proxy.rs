@@ -9,7 +9,7 @@ const URL: &str = "https://wiki.example.org";
 /// Command that registers the app.
 pub const ADD: &[&str] = &[
     "app",
-    "add",
+    "create",
     "wiki",
     "--preset",
     "nginx",
