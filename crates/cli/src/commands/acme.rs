@@ -34,8 +34,7 @@ Examples:
   quorid acme set --agree-tos --directory https://ca.example.org/acme/directory --root root.crt
   quorid acme set --profile shortlived
 
-All servers then serve the public URL and redirect requests on port 80 to that URL. Requires single sign-on and
-feature level 15.";
+All servers then serve the public URL and redirect requests on port 80 to that URL. Requires single sign-on.";
 const SHOW_EXAMPLES: &str = "\
 Examples:
   quorid acme show";

@@ -197,7 +197,6 @@ async fn list(read: ConsistencyOptions, context: &Context) -> CommandResult {
     let read = read.read(context)?;
     let access = AppGroups::read(&context.client, read).await?;
     let names = Names::read(&context.client, read).await?;
-    // A filter would name attributes that older servers do not know.
     let services = context.client.accounts_of(AccountKinds::Services, "", read);
     let mut services: Vec<_> = services.try_collect().await?;
     for service in &mut services {

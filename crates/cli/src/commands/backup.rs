@@ -6,7 +6,6 @@ mod list;
 pub(crate) mod scheduled;
 
 use std::{
-    collections::BTreeMap,
     fs::File,
     io,
     path::{Path, PathBuf},
@@ -15,13 +14,11 @@ use std::{
 
 use clap::{Args, Subcommand};
 use indicatif::{HumanBytes, ProgressBar};
-use quorid_api::{Code, Read, Reason, Rejected, proto::backup_part::Part};
-use quorid_node::BackupError;
+use quorid_api::{Read, proto::backup_part::Part};
 use quorid_server::backup::{
     BackupDecryptionKeys, BackupFileError, BackupPublicKey, BackupWriter, VerifiedBackupSummary,
     check,
 };
-use quorid_state::DirectoryStore;
 use serde_json::{Value, json};
 use tokio::task::spawn_blocking;
 
@@ -207,23 +204,14 @@ pub(crate) async fn run(args: CreateBackupArgs, context: &Context) -> CommandRes
     };
     let (mut writer, keys) = BackupWriter::new(to, &recipients).map_err(failed)?;
     let progress = ProgressBar::new_spinner();
-    let (mut rows, mut ended, mut lacks_secret) = (0, false, false);
+    let mut rows = 0;
+    let mut ended = false;
     while let Some(part) = backup.next().await? {
         writer.write(&part).map_err(failed)?;
         match part.part {
-            Some(Part::Head(head)) => lacks_secret = wants_secret && head.cluster_secret.is_none(),
-            // A server of version 0.2.0 does not refuse by itself.
-            Some(Part::Rows(more)) if lacks_secret && DirectoryStore::names_secret(more.table) => {
-                return Err(CommandFailure::from(Rejected {
-                    code: Code::FailedPrecondition,
-                    reason: Reason::SecretMissing,
-                    message: BackupError::SecretMissing.to_string(),
-                    metadata: BTreeMap::new(),
-                }));
-            }
             Some(Part::Rows(more)) => rows += more.keys.len(),
             Some(Part::Tail(_)) => ended = true,
-            None => {}
+            Some(Part::Head(_)) | None => {}
         }
         progress.set_message(format!("{rows} rows"));
         progress.tick();

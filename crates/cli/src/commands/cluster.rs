@@ -4,7 +4,7 @@ pub(crate) mod catch_up;
 mod digest;
 pub(crate) mod invite;
 mod leader;
-pub(crate) mod level;
+mod level;
 pub(crate) mod members;
 mod revoke;
 pub(crate) mod settings;

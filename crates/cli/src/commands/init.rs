@@ -188,16 +188,6 @@ pub(crate) fn run(args: &InitClusterArgs, out: CliOutputWriter) -> CommandResult
         remove_acme: restored_acme.is_some() && !uses_acme,
         ..args.https.request(url, restored_acme)?
     };
-    if args.https.acme
-        && source
-            .as_ref()
-            .is_some_and(|source| !source.supports_certificates())
-    {
-        return Err(CommandFailure::usage(
-            "--acme needs feature level 15, but the backup is at a lower level",
-        )
-        .hint("restore without --acme, raise the feature level, then run: quorid acme set"));
-    }
     let floating_ip = args.https.floating_ip()?;
     let place = args.place(url, uses_acme);
     let hosts = args.hosts();
@@ -402,10 +392,7 @@ impl Setup<'_> {
     ) -> CommandResult {
         // The client retries its first request until the new server has become leader of its cluster.
         client.settings().await?;
-        // A restored directory keeps its feature level.
-        if report.source.is_none_or(Source::supports_certificates) {
-            self.ca.hand_over(client, &report.keys.recipients).await?;
-        }
+        self.ca.hand_over(client, &report.keys.recipients).await?;
         // A backup has single sign-on, email and the first admin.
         if report.source.is_none() {
             if let Some(sso) = self.args.public_name.sso()? {

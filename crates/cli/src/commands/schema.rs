@@ -58,7 +58,7 @@ async fn add(args: AttributeSpec, context: &Context) -> CommandResult {
     if Schema::builtin().by_name(&added.name).is_ok() {
         let names = Names::read(&context.client, Read::Session).await?;
         let (name, actual) = (&added.name, names.actual(&added.name));
-        // Older servers do not have the built-in attribute.
+        // A server of the previous release may lack the built-in attribute.
         if name != actual {
             context.out.warn(&format!(
                 "the built-in attribute {name} is now called {actual} in this directory; clients must use that name \

@@ -10,20 +10,17 @@ use quorid_api::{
     ChangeSsoRequest, Error, SsoConfiguration,
     proto::{self, SsoSigningKey},
 };
-use quorid_directory::{FeatureLevel, SiteText};
+use quorid_directory::SiteText;
 use quorid_node::secrets::ADVICE;
 use serde::Serialize;
 
-use crate::{
-    commands::cluster::level,
-    shared::{
-        confirmation::ConfirmationOption,
-        context::Context,
-        errors::{CommandFailure, CommandResult, IntoCommandFailure as _},
-        options::ConnectionOptions,
-        record::{Fields, day, time},
-        run::{ClientArgs, NoArgs, client},
-    },
+use crate::shared::{
+    confirmation::ConfirmationOption,
+    context::Context,
+    errors::{CommandFailure, CommandResult, IntoCommandFailure as _},
+    options::ConnectionOptions,
+    record::{Fields, day, time},
+    run::{ClientArgs, NoArgs, client},
 };
 
 const INIT_EXAMPLES: &str = "\
@@ -213,13 +210,6 @@ async fn rekey(confirmation: ConfirmationOption, context: &Context) -> CommandRe
         ..ChangeSsoRequest::default()
     };
     let sso = context.client.change_sso(change).await?;
-    let needed = FeatureLevel::GRANT_STATES;
-    if matches!(level::of_leader(&context.client).await, Ok(Some((level, _))) if level < needed.0) {
-        context.out.warn(&format!(
-            "sessions and refresh tokens remain valid because the feature level is below {needed}; to revoke them, \
-             run `quorid cluster raise-level` and then this command again"
-        ));
-    }
     show(&sso, context)
 }
 

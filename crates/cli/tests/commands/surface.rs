@@ -275,7 +275,7 @@ async fn columns_of_exports_keep_their_positions() {
 }
 
 async fn start() -> CliTestCluster {
-    // Version 0.2 lacks the time-outs `busy`, and a single server does not need them.
+    // A single server does not need the time-outs `busy`.
     let cluster = Testbed::builder(program())
         .servers(1)
         .start()

@@ -42,10 +42,6 @@ pub(super) async fn run(args: IconArgs, context: &Context) -> CommandResult {
     };
     let sso = context.client.change_sso(change).await?;
     let has_icon = sso.apps_with_icon.contains(&app.id);
-    if !has_icon && !args.remove {
-        let failure = CommandFailure::usage("the leader's version does not support icons");
-        return Err(failure.hint("upgrade all servers"));
-    }
     let json = json!({
         "name": app.login_name,
         "has_icon": has_icon,

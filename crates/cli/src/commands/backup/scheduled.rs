@@ -196,12 +196,10 @@ async fn add_ca_recipients(
     recipients: &[String],
     context: &Context,
 ) -> CommandResult<Vec<SealedCaKey>> {
-    let status = match context.client.certificates().await {
-        Ok(status) if !status.ca_key.is_empty() => status,
-        // Servers before 0.5 do not know the request.
-        Ok(_) | Err(quorid_api::Error::Rejected(_)) => return Ok(Vec::new()),
-        Err(error) => return Err(error.into()),
-    };
+    let status = context.client.certificates().await?;
+    if status.ca_key.is_empty() {
+        return Ok(Vec::new());
+    }
     if is_old_key_lost {
         let change = ChangeCertificatesRequest {
             is_only_ca_key: Some(false),

@@ -27,7 +27,7 @@ Examples:
   quorid cert manage --identity key.txt      with the backup key instead
 
 Signs each server's certificate renewals in advance, up to the CA's expiry date. Also stores the CA key in the
-cluster, encrypted to the backup key. It is safe to run the command again. Requires feature level 15.";
+cluster, encrypted to the backup key. It is safe to run the command again.";
 
 #[derive(Args, Debug)]
 pub(crate) struct ManageArgs {

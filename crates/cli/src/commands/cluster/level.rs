@@ -13,7 +13,7 @@ pub(crate) const EXAMPLES: &str = "\
 Examples:
   quorid cluster raise-level --dry-run       lists the users, tokens and apps that are affected
   quorid cluster raise-level                 to the highest level that every server supports
-  quorid cluster raise-level 2
+  quorid cluster raise-level 16
 
 Raise the level only after every server runs the new version. Once it is raised, servers that run an older version
 cannot be members of the cluster. The level cannot be lowered. Requires an admin certificate.";
@@ -89,7 +89,7 @@ async fn would_rise(wanted: Option<u32>, context: &Context) -> CommandResult<boo
 
 /// Returns the level of the directory, and the highest one that the leader supports. `None` if no leader answers, which
 /// is no error: it may have just stopped, and requests wait for the next one.
-pub(crate) async fn of_leader(client: &Client) -> CommandResult<Option<(u32, u32)>> {
+async fn of_leader(client: &Client) -> CommandResult<Option<(u32, u32)>> {
     let view = client.cluster().await?;
     let Some(leader) = view.servers.iter().find(|it| it.id == view.leader_id) else {
         return Ok(None);

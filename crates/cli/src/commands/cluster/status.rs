@@ -306,9 +306,7 @@ fn lease_line(members: &[ClusterMemberStatus]) -> Option<String> {
         };
         return Some(format!("read leases of {length_ms} ms are held by {names}"));
     }
-    let able =
-        statuses().filter(|status| status.level >= quorid_directory::FeatureLevel::LIFECYCLE.0);
-    let apart_ms = able.filter_map(|status| status.round_trip_ms).max()?;
+    let apart_ms = statuses().filter_map(|status| status.round_trip_ms).max()?;
     (apart_ms >= FAR_APART_MS).then(|| {
         format!(
             "round trips between the servers take up to {apart_ms} ms; read leases let each server \
@@ -418,10 +416,9 @@ struct FeatureLevels {
 }
 
 impl FeatureLevels {
-    /// Collects the feature levels that the members reported. None if no server reported one, as in versions without
-    /// feature levels.
+    /// Collects the feature levels that the members reported. None if no server answered.
     fn of(members: &[ClusterMemberStatus]) -> Option<Self> {
-        let answered = || answers(members).map(|(_, it)| it).filter(|it| it.level > 0);
+        let answered = || answers(members).map(|(_, status)| status);
         let supported = || answered().map(|status| status.supported_level);
         Some(Self {
             level: answered().map(|status| status.level).max()?,

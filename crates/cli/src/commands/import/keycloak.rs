@@ -14,8 +14,7 @@ use std::{
 use clap::Args;
 use quorid_api::{Attribute, AttributeDefinition, NewAccount, NewAttribute, Reason};
 use quorid_directory::{
-    ALLOWS_PLAIN_HTTP, DirectorySetting, FeatureLevel, INTROSPECTS_OWN_AUDIENCE, KEYCLOAK_SOURCE,
-    Schema, TOKEN_FORMAT, client::KEYCLOAK,
+    ALLOWS_PLAIN_HTTP, DirectorySetting, FeatureLevel, KEYCLOAK_SOURCE, Schema,
 };
 use quorid_formats::{
     entries::IgnoredLdifItemCounts,
@@ -346,47 +345,25 @@ impl Progress for Results<'_> {
 
 /// The cluster's feature level, as far as it matters here. Only a dry run tells every admin.
 async fn feature_level(schema: &Schema, context: &Context) -> CommandResult<FeatureLevel> {
-    let mut level = FeatureLevel::SAFE_DEFAULTS;
-    for (attribute, value, lost) in [
-        // Lower levels accept http:// URLs without the flag, so nothing is lost.
-        (ALLOWS_PLAIN_HTTP, "true", ""),
-        (
-            INTROSPECTS_OWN_AUDIENCE,
-            "true",
-            "clients are migrated without named authentication levels, web origins, SAML logout or \
-             the audience check on token introspection",
-        ),
-        (
-            TOKEN_FORMAT,
-            KEYCLOAK,
-            "clients are migrated without Keycloak's claims and most of its restrictions",
-        ),
-    ] {
-        let sample = NewAccount {
-            login_name: "keycloak".to_owned(),
-            service: true,
-            attributes: vec![Attribute {
-                name: schema.name(attribute).name.into_owned(),
-                values: vec![value.to_owned()],
-            }],
-            ..NewAccount::default()
-        };
-        match context.client.dry_run().create_account(sample).await {
-            Err(quorid_api::Error::Rejected(why))
-                if [Reason::FeatureLevel, Reason::UnknownAttribute].contains(&why.reason) => {}
-            Ok(_) | Err(quorid_api::Error::Rejected(_)) => break,
-            Err(error) => return Err(error.into()),
+    // The lower level accepts http:// URLs without this flag, so a migration loses nothing.
+    let sample = NewAccount {
+        login_name: "keycloak".to_owned(),
+        service: true,
+        attributes: vec![Attribute {
+            name: schema.name(ALLOWS_PLAIN_HTTP).name.into_owned(),
+            values: vec!["true".to_owned()],
+        }],
+        ..NewAccount::default()
+    };
+    match context.client.dry_run().create_account(sample).await {
+        Err(quorid_api::Error::Rejected(why))
+            if [Reason::FeatureLevel, Reason::UnknownAttribute].contains(&why.reason) =>
+        {
+            Ok(FeatureLevel::OLDEST_SERVED)
         }
-        if !lost.is_empty() {
-            context.out.warn(&format!(
-                "below feature level {}, {lost}; run `quorid cluster raise-level`, then repeat the \
-             migration",
-                level.0
-            ));
-        }
-        level = FeatureLevel(level.0 - 1);
+        Ok(_) | Err(quorid_api::Error::Rejected(_)) => Ok(FeatureLevel::SAFE_DEFAULTS),
+        Err(error) => Err(error.into()),
     }
-    Ok(level)
 }
 
 /// An export without people may lack their files. It must not pass for a realm that all have left.

@@ -94,7 +94,7 @@ pub(super) async fn run(
     let result = follow(source, options, lines, import, report, out).await;
     if let Some(name) = name.filter(|_| !import.client.is_dry_run()) {
         let run = report.source_run(result.as_ref().err());
-        // Servers below feature level 15 reject this. Any other failure makes the source overdue.
+        // A failure to record the run makes the source overdue.
         let _ = timeout(RECORD_TIMEOUT, import.client.record_file_sync(&name, run)).await;
     }
     result

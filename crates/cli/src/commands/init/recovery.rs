@@ -207,8 +207,9 @@ impl Source<'_> {
         Some(quorid_frontend::certificates::acme_message(acme.settings))
     }
 
-    pub(super) fn supports_certificates(&self) -> bool {
-        FeatureLevel(self.summary.head.level) >= FeatureLevel::CERTIFICATES
+    /// Whether a restore of this backup can revoke the certificates of all servers.
+    fn supports_certificates(&self) -> bool {
+        FeatureLevel(self.summary.head.level) >= FeatureLevel::OLDEST_SERVED
     }
 
     pub(super) fn wants_new_ca(&self) -> bool {

@@ -7,7 +7,6 @@ use quorid_api::{
     ChangeSsoRequest, Client,
     proto::{BackupSettings, ChangeSiteRequest},
 };
-use quorid_directory::FeatureLevel;
 use quorid_formats::backup_key::BackupPublicKey;
 use quorid_net::certs::{Authority, CertPaths};
 use quorid_oidc::OidcIssuerUrl;
@@ -15,7 +14,7 @@ use quorid_server::backup::BackupDecryptionKeys;
 use sha2::{Digest as _, Sha256};
 
 use crate::{
-    commands::{cert::manage, cluster::level, init::site::site_name},
+    commands::{cert::manage, init::site::site_name},
     shared::{
         errors::{CommandFailure, CommandResult, IntoCommandFailure as _},
         terminal::CliOutputWriter,
@@ -80,9 +79,6 @@ pub(super) async fn run(
     let current = quorid_plans::backups::recipients(&site);
     let known = known_recipients(options, keys, current.is_empty()).await?;
     let recipients = if current.is_empty() { &known } else { &current };
-    let level = level::of_leader(client).await?;
-    let can_seal =
-        level.is_some_and(|(level, _)| FeatureLevel(level) >= FeatureLevel::CERTIFICATES);
     // A compromised server could report a key of its own.
     let is_known = recipients.iter().all(|key| known.contains(key));
     if !is_known && !known.is_empty() {
@@ -93,7 +89,7 @@ pub(super) async fn run(
         };
         notes.push(format!("{note}; see: quorid backup show"));
     }
-    if can_seal && is_known && CertPaths::authority(dir).key.exists() {
+    if is_known && CertPaths::authority(dir).key.exists() {
         seal_ca(client, &Authority::read(dir)?, recipients).await?;
     }
     // This comes last, because `wait` looks for it.
@@ -108,9 +104,6 @@ pub(super) async fn run(
         };
         client.change_site(change).await?;
         out.note("backups are now encrypted");
-    }
-    if !can_seal {
-        notes.push("to finish the upgrade, run: quorid cluster raise-level".to_owned());
     }
     Ok(notes)
 }

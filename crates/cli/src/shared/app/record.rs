@@ -111,7 +111,7 @@ pub(crate) async fn feature_level(client: &Client) -> FeatureLevel {
             return FeatureLevel(status.level);
         }
     }
-    FeatureLevel::BASE
+    FeatureLevel::OLDEST_SERVED
 }
 
 impl SsoAppCliOutput {

@@ -74,7 +74,7 @@ impl LocalServerInstallation {
         let ldap = match ldap_base.as_str() {
             "" => String::new(),
             base => {
-                // Older servers name only the ports.
+                // `quorid init` names only the ports.
                 let addresses = if ldap_listen.is_empty() {
                     ldap_ports
                         .iter()

@@ -277,10 +277,9 @@ fn json_has_the_same() {
 #[test]
 fn read_leases_are_suggested_to_far_servers_and_their_holders_are_named() {
     let (view, _) = members();
-    let text = |level, apart_ms, read_lease_ms| {
+    let text = |apart_ms, read_lease_ms| {
         let members = [1, 2, 3].map(|id| {
             let status = ServerStatus {
-                level,
                 round_trip_ms: Some(apart_ms),
                 read_lease_ms,
                 holds_read_lease: id != 2,
@@ -290,7 +289,7 @@ fn read_leases_are_suggested_to_far_servers_and_their_holders_are_named() {
         });
         to_text(&view, &members)
     };
-    assert!(text(14, 30, 0).contains("--set read_lease=2s"));
-    assert!(text(14, 30, 2_000).contains("read leases of 2000 ms are held by s1, s3"));
-    assert!(!text(14, 2, 0).contains("lease") && !text(13, 30, 0).contains("lease"));
+    assert!(text(30, 0).contains("--set read_lease=2s"));
+    assert!(text(30, 2_000).contains("read leases of 2000 ms are held by s1, s3"));
+    assert!(!text(2, 0).contains("lease"));
 }
