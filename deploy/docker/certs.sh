@@ -106,4 +106,4 @@ for server in s1 s2 s3; do
     make "$server" "$server" server "$server" \
         --host "$server" --host localhost --host 127.0.0.1
 done
-make operator operator operator operator
+make operator operator admin operator

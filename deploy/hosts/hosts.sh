@@ -222,7 +222,7 @@ prepare() {
         write_config "$name" "$(initial_servers)"
         echo "$dir/$name.toml"
     done
-    [[ -e $certs/operator.crt ]] || "$program" cert operator operator --ca "$certs"
+    [[ -e $certs/operator.crt ]] || "$program" cert admin operator --ca "$certs"
 }
 
 # Returns whether a server joined by `add` or `replace`. Then its certificate and key exist on its host only.

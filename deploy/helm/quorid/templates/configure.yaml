@@ -34,7 +34,7 @@ initContainers:
   {{- if .host }}
   - name: email
     args:
-      - mail
+      - email
       - set
       - --no-test
       - --host={{ .host }}
