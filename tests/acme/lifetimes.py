@@ -94,7 +94,7 @@ def warnings() -> None:
     network.dns[DOMAIN] = "127.0.0.9"
     old = Cluster(*acme_options(ca), *MAIL, first=Server(9))
     crm = ("--everybody", "--saml-entity", "urn:crm", "--redirect-uri", "https://crm.example.org/")
-    saml = old.admin.run("app", "add", "crm", *crm)
+    saml = old.admin.run("app", "create", "crm", *crm)
     saml_end = expiry(Browser(ca.root).open(saml.split("certificate URL")[1].split()[0]).text)
     backup = old.backup()
     old.admin.kill()
@@ -107,14 +107,14 @@ def warnings() -> None:
     cluster.certificate(ca)
     expect("--new-ca replaces the CA", admin.certificate(old.admin.ca_file, admin.host, admin.client_port), None)
     for name in ("olga", "ben"):
-        admin.run("account", "create", name, "--set", f"mail={name}@example.org")
+        admin.run("user", "create", name, "--set", f"mail={name}@example.org")
     admin.run("group", "add", "operators", "olga")
     # The expiries, by a word that names the item in an email.
     ends = {"SAML": saml_end, "CA": expiry(admin.ca_file.read_text())}
     ends["admin"] = expiry((admin.admin / "admin.crt").read_text())
     for app, days in (("wiki", 200), ("forge", 202)):
         callback = f"https://{app}.example.org/login"
-        first = admin.run_json("app", "add", app, "--everybody", "--redirect-uri", callback)["client_secret"]
+        first = admin.run_json("app", "create", app, "--everybody", "--redirect-uri", callback)["client_secret"]
         admin.run("app", "secret", app, "--revoke", first.split("_")[1])
         secret = admin.run_json("app", "secret", app, "--expires", f"{days}d")
         ends[app] = datetime.fromisoformat(secret["expire_time"]).timestamp()

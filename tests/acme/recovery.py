@@ -37,8 +37,8 @@ def recover() -> None:
         expect(f"admin recover works on {server.name}, and saves no CA key", (server.admin / "ca.key").exists(), False)
 
     old_key = Path(shutil.copy(cluster.key, "old-key"))
-    s1.fails(WRONG_KEY, "backups", "set", "--new-key", "--identity", stranger.key)
-    cluster.key.write_text(s1.run_json("backups", "set", "--new-key", "--identity", old_key)["backup_key"])
+    s1.fails(WRONG_KEY, "backup", "set", "--new-key", "--identity", stranger.key)
+    cluster.key.write_text(s1.run_json("backup", "set", "--new-key", "--identity", old_key)["backup_key"])
     # Each server rewrites its copy shortly after the change.
     wait_for(
         lambda: all(one.attempt(*one.recover_command(old_key)).returncode for one in cluster.servers), "new copies"
@@ -46,7 +46,7 @@ def recover() -> None:
     for server in cluster.servers:
         server.fails(WRONG_KEY, *server.recover_command(old_key))
         server.recover_admin(cluster.key)
-    expect("after backups set --new-key, only the new key works", cluster.doctor("ca_recovery")["status"], "ok")
+    expect("after backup set --new-key, only the new key works", cluster.doctor("ca_recovery")["status"], "ok")
 
     s1.kill()
     s2.kill()
@@ -213,7 +213,7 @@ def from_backup() -> None:
     assert "its certificate was revoked" in s1.log.read_text()
     reasons = ["error: this server's certificate was revoked" in server.log.read_text() for server in (s2, s3)]
     expect("old servers with their data stop as revoked", reasons, [True, True])
-    s1.run("account", "create", "after-old-data")
+    s1.run("user", "create", "after-old-data")
     expect("they change no term and no member", membership(s1), before)
 
     for server in (s2, s3):
@@ -223,7 +223,7 @@ def from_backup() -> None:
     wait_for(lambda: all("waiting" in server.log.read_text() for server in (s2, s3)), "two empty servers")
     addresses = (f"--client-address={s2.host}:{s2.client_port}", f"--peer-address={s2.host}:{s2.peer_port}")
     s1.fails("revoked", "cluster", "add", "s2", *addresses, "--timeout=5s")
-    s1.run("account", "create", "after-no-data")
+    s1.run("user", "create", "after-no-data")
     expect("old servers without data cannot join, and change no term", membership(s1), before)
     s2.kill()
     s3.kill()

@@ -178,7 +178,7 @@ class Cluster:
             self.servers.append(server)
 
     def add_user(self) -> None:
-        self.admin.run("account", "create", "ana", "Ana Lima", "--password-stdin", typed=PASSWORD)
+        self.admin.run("user", "create", "ana", "Ana Lima", "--password-stdin", typed=PASSWORD)
 
     def leader(self) -> Server:
         name = self.admin.run_json("cluster", "leader")["leader"]
@@ -210,7 +210,7 @@ class Cluster:
 
     def backup(self) -> Path:
         """Returns a copy of a new scheduled backup."""
-        self.admin.run("backups", "now")
+        self.admin.run("backup", "now")
         files = [file for server in self.servers for file in server.data.glob("backups/*.backup")]
         return Path(shutil.copy(max(files, key=os.path.getmtime), "last.backup"))
 

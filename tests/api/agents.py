@@ -164,15 +164,15 @@ def test_listed_keys(agents: Agents) -> None:
     expect("both keys of a document's jwks work", [refusal(old), refusal(new)], [None, None])
 
     cluster = agents.cluster
-    add = ["app", "add", "listing", "--document", agent.name]
+    modify = ["app", "modify", "listing", "--document", agent.name]
     clear = "modify listing --clear client_key --clear client_keys_address"
     for change, keys in ("emptied", key_set()), ("changed", key_set(agents.next_key)):
         agents.documents.by_path[urlsplit(agent.name).path]["jwks"] = keys
         # `Cluster.run` does not return warnings.
-        added = subprocess.run([cluster.program, *add], env=cluster.environment, capture_output=True, check=True)
-        expect(f"`app create` says how to follow a document's {change} keys", clear in added.stderr.decode(), True)
+        done = subprocess.run([cluster.program, *modify], env=cluster.environment, capture_output=True, check=True)
+        expect(f"`app modify` says how to follow a document's {change} keys", clear in done.stderr.decode(), True)
     cluster.run(*clear.split())
-    cluster.run(*add)
+    cluster.run(*modify)
     expect("a key that has left the document is then refused", agents.refusals(old), {"invalid_client"})
     expect("the other key still works", agents.refusals(new), {None})
 
@@ -193,7 +193,7 @@ class Agents:
         path = f"/{name}/client.json"
         url = self.origin + path
         self.documents.by_path[path] = {"client_id": url, **document}
-        self.cluster.run("app", "add", name, "--everybody", "--document", url, "--calls", NAME, *options)
+        self.cluster.run("app", "create", name, "--everybody", "--document", url, "--calls", NAME, *options)
         return Client(self.cluster, url, None, document["redirect_uris"][0])
 
     def add_signing(self, name: str, keys: Document | None = None) -> Client:

@@ -112,7 +112,7 @@ class Client:
             options += ("--client-key", str(file))
         if "--redirect-uri" in options and "--group" not in options:
             options += ("--everybody",)
-        added = cluster.run_json("app", "add", name, *options)
+        added = cluster.run_json("app", "create", name, *options)
         if group:
             cluster.run("group", "add", group, name)
         return cls(cluster, name, key or added.get("client_secret"))

@@ -21,7 +21,7 @@ class Journal:
     def __init__(self, cluster: Cluster) -> None:
         self.cluster = cluster
         cluster.run("group", "create", GROUP)
-        cluster.run("app", "add", NAME, "--api", ADDRESS, "--scope", f"{SCOPE}={GROUP}")
+        cluster.run("app", "create", NAME, "--api", ADDRESS, "--scope", f"{SCOPE}={GROUP}")
         self.member_id = add_person(cluster, "mia", GROUP)
         self.member = Person(cluster, "mia")
         add_person(cluster, "otto")

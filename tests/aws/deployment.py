@@ -272,7 +272,7 @@ def replace_volume(deployment: Deployment, clients: load.Load) -> None:
 
 def finish(deployment: Deployment) -> None:
     network = deployment.network
-    deployment.quorid("mail", "set", "--no-test", "--host=mail.example.org:587", "--from=id@example.org")
+    deployment.quorid("email", "set", "--no-test", "--host=mail.example.org:587", "--from=id@example.org")
     report(f"`quorid doctor` is clean:\n{deployment.quorid('doctor')}")
 
     variables = {"AWS_ENDPOINT_URL_S3": network.minio.url, "CURL_CA_BUNDLE": str(network.public_ca), "PATIENCE_S": "30"}

@@ -49,7 +49,7 @@ class Site:
         cluster.run("group", "create", "writers", *(f"--set={setting}" for setting in settings))
         self.wiki = RelyingParty(cluster.issuer, cluster.issuer)
         callback = f"{self.wiki.address}/callback"
-        added = cluster.run_json("app", "add", "wiki", "--redirect-uri", callback, "--group", "writers")
+        added = cluster.run_json("app", "create", "wiki", "--redirect-uri", callback, "--group", "writers")
         self.wiki.client_id = added["client_id"]
         self.wiki.client_secret = added["client_secret"]
         self.ben = console.Browser(chromium, cluster.issuer).log_in("ben")

@@ -76,14 +76,14 @@ def fill(cluster, folder):
     cluster.run("group", "create", "Payroll", "--set=owned_by=olga", "--set=takes_requests=true")
     for app, groups in [("gitea", ["Engineering"]), ("grafana", ["Engineering", "Sales"]), ("nextcloud", ["Everyone"])]:
         options = [f"--url=https://{app}.example.org", f"--display-name={app.title()}"]
-        cluster.run("app", "add", app, *options, *(f"--group={group}" for group in groups))
+        cluster.run("app", "create", app, *options, *(f"--group={group}" for group in groups))
     (folder / "password").write_text(PASSWORD)
     login = ["--user=nora.ito", f"--user-password-file={folder / 'password'}"]
     cluster.run("group", "request", "Payroll", "--reason=Quarterly close", *login)
     port = free_port()
     relay = cluster.processes.start("relay", ["aiosmtpd", "-n", "-l", f"127.0.0.1:{port}"])
     relay.wait_for_port(port)
-    cluster.run("mail", "set", f"--host=127.0.0.1:{port}", "--tls=none", "--from=it@example.org")
+    cluster.run("email", "set", f"--host=127.0.0.1:{port}", "--tls=none", "--from=it@example.org")
 
 
 class Admin(console.Browser):

@@ -337,7 +337,7 @@ def check_password_links(chromium, cluster, scripts, pictures):
 
     name = f"olga-{scripts}".lower()
     olga = Browser(chromium, here, java_script_enabled=scripts)
-    olga.page.goto(cluster.run("password-link", "--new-operator").strip())
+    olga.page.goto(cluster.run("password-link", "--new-admin").strip())
     if scripts:
         check_page(olga, Axe(), "welcome", pictures)
     for label, text in [("Username", name), ("Full name", "Olga"), ("New password", new), ("Confirm password", new)]:
@@ -639,7 +639,7 @@ def check_app_layout(chromium, cluster, issuer, pictures):
         cluster.run("group", "modify", "writers", "--add", f"opens_app={app.client_id}")
         open_app(ruth, app, "has no access to")
         check(ruth, "no-access")
-        cluster.run("app", "add", app.client_id, "--everybody")
+        cluster.run("app", "modify", app.client_id, "--everybody")
         open_app(ruth, app, "no app has the client id", client_id="nothing")
         check(ruth, "unknown-app")
         ruth.page.goto(f"{app.address}/logout")
@@ -700,12 +700,12 @@ def check_receiver_layout(chromium, cluster, issuer, pictures):
     """Checks the pages about deliveries, memberships that end, SAML apps and providers."""
     from axe_playwright_python.sync_playwright import Axe  # noqa: PLC0415 (as above)
 
-    cluster.run("delivery", "add", "audit", "--webhook", "https://audit.example.org/hook", "--paused")
+    cluster.run("provisioning", "create", "audit", "--webhook", "https://audit.example.org/hook", "--paused")
     with tempfile.NamedTemporaryFile("w") as secret:
         print("secret", file=secret, flush=True)
         # This preset has no discovery, so nobody needs to answer.
         options = ["--issuer", "http://127.0.0.1:9", "--client-id", "id", "--secret-file", secret.name]
-        cluster.run("provider", "add", "github", *options)
+        cluster.run("provider", "create", "github", *options)
     paths = {
         "providers": "/providers",
         "provider-new": "/new-provider?preset=entra",
@@ -728,7 +728,7 @@ def check_receiver_layout(chromium, cluster, issuer, pictures):
             check_page(ana, Axe(), f"{name}-{scheme}-{width}", pictures)
         ana.context.close()
     cluster.run("delete", "audit")
-    cluster.run("provider", "remove", "github")
+    cluster.run("provider", "delete", "github")
     report("the pages about deliveries, SAML and providers have no violation that axe finds, and fit their screen")
 
 

@@ -44,7 +44,7 @@ def main():
         key = re.search(r"AGE-SECRET-KEY-\w+", first.run(f"{ADMIN} admin take-backup-key"))[0]
         expect(key not in log, "the backup key is in the log")
         first.run(f"! {ADMIN} admin take-backup-key")
-        first.run(f"{ADMIN} mail test you@example.org")
+        first.run(f"{ADMIN} email test you@example.org")
         report("the backup key is shown once, and is not in the log")
 
         for restart in ["docker compose up -d", "docker compose down && docker compose up -d"]:
@@ -55,7 +55,7 @@ def main():
         wait_for(lambda: first.run(health) == "healthy\n", "Docker's health check")
         report("later starts need no variable")
 
-        first.run(f"{ADMIN} backups now && docker compose cp quorid:/var/lib/quorid/backups .")
+        first.run(f"{ADMIN} backup now && docker compose cp quorid:/var/lib/quorid/backups .")
         backup = first.run("base64 $(ls backups/*.backup | tail -1)")
         first.run("docker compose down")
         second = DockerHost(reader, "s2", compose)

@@ -186,7 +186,7 @@ def check_first_passkey(site):
     plain = site.browser(scripts=False)
     open_link(plain, "nia")
     expect(plain.page.get_by_role("button").count() == 1, "a page without scripts offers more than a password")
-    for name, arguments in [("nia", ["nia"]), ("opal", ["--new-operator"])]:
+    for name, arguments in [("nia", ["nia"]), ("opal", ["--new-admin"])]:
         browser = site.browser()
         laptop = VirtualAuthenticator(browser.page, LAPTOP)
         open_link(browser, *arguments)
@@ -319,7 +319,7 @@ def check_authenticator_app(site, scripts):
 def check_app_that_needs_a_factor(site):
     cluster = site.cluster
     wiki = RelyingParty(cluster.issuer, cluster.issuer)
-    added = cluster.run_json("app", "add", "wiki", "--everybody", "--redirect-uri", f"{wiki.address}/callback")
+    added = cluster.run_json("app", "create", "wiki", "--everybody", "--redirect-uri", f"{wiki.address}/callback")
     wiki.client_id, wiki.client_secret = added["client_id"], added["client_secret"]
     cluster.run("modify", "wiki", "--set", "needs_second_factor=true")
     for name, scripts in [("ruth", False), ("olga", True)]:

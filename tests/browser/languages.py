@@ -67,10 +67,10 @@ def set_up(cluster, mail_port):
     wiki = RelyingParty(cluster.issuer, cluster.issuer)
     callback = ["--redirect-uri", f"{wiki.address}/callback"]
     flows = [f"--flow={flow}" for flow in ("authorization_code", "refresh_token", "device_code")]
-    added = cluster.run_json("app", "add", "wiki", "--everybody", *callback, *flows)
+    added = cluster.run_json("app", "create", "wiki", "--everybody", *callback, *flows)
     wiki.client_id, wiki.client_secret = added["client_id"], added["client_secret"]
     cluster.run("modify", "wiki", "--set", f"app_name={APP}", "--set", f"app_address={wiki.address}/")
-    cluster.run("app", "add", "closed", "--everybody", *callback)
+    cluster.run("app", "create", "closed", "--everybody", *callback)
     cluster.run("group", "create", "nobody", "--set", "opens_app=closed")
     cluster.run("group", "create", "helpers", "--set", "role=help_desk")
     cluster.run("mfa", "waive", "--roles")

@@ -89,17 +89,17 @@ def configure(cluster: Cluster, ports: dict[str, int], minio: Minio, key: Path) 
     url = {name: f"http://127.0.0.1:{port}" for name, port in ports.items()}
     secret = minio.options[-1]
     provider = set_up(cluster, "wiki")
-    cluster.run("app", "modify", "wiki", "--logout-notice", url["logout notice"])
+    cluster.run("app", "modify", "wiki", "--backchannel-logout", url["logout notice"])
     cluster.run("create", "ana", "Ana", "--set", "mail=ana@example.org", "--password-stdin", typed=PASSWORD)
     client = LoginClient(provider, 0)
     client.log_in("ana")
     cluster.run(
-        "mail", "set", "--host", f"127.0.0.1:{ports['email']}", "--tls=none", "--from=id@example.org", "--no-test"
+        "email", "set", "--host", f"127.0.0.1:{ports['email']}", "--tls=none", "--from=id@example.org", "--no-test"
     )
-    cluster.run("delivery", "add", "wiki", "--scim", url["SCIM"], "--secret-file", secret)
-    cluster.run("delivery", "add", "audit", "--webhook", url["webhook"])
+    cluster.run("provisioning", "create", "wiki", "--scim", url["SCIM"], "--secret-file", secret)
+    cluster.run("provisioning", "create", "audit", "--webhook", url["webhook"])
     cluster.run(
-        "provider", "add", "corp", "--issuer", url["identity provider"], "--client-id=id", "--secret-file", secret
+        "provider", "create", "corp", "--issuer", url["identity provider"], "--client-id=id", "--secret-file", secret
     )
     cluster.run(
         "source", "add", "ad", f"ldap://127.0.0.1:{ports['LDAP source']}", "--without-tls", "--bind=", "--skip-test"
@@ -111,15 +111,15 @@ def configure(cluster: Cluster, ports: dict[str, int], minio: Minio, key: Path) 
 
 def provoke(cluster: Cluster, ports: dict[str, int]) -> None:
     cluster.leader()
-    for line in ["delivery resume wiki", "delivery resume audit", "invitation send ana", "disable ana"]:
+    for line in ["provisioning resume wiki", "provisioning resume audit", "invitation send ana", "disable ana"]:
         with contextlib.suppress(RuntimeError):
             cluster.run(*line.split())
     # Most of these fail, because nothing answers.
     for line in [
-        "mail test ana@example.org",
-        "delivery test wiki",
-        "delivery test audit",
-        f"provider add other --issuer http://127.0.0.1:{ports['identity provider']}",
+        "email test ana@example.org",
+        "provisioning test wiki",
+        "provisioning test audit",
+        f"provider create other --issuer http://127.0.0.1:{ports['identity provider']}",
         "source sync ad",
         "backup set --keep 5",
         "backup now",

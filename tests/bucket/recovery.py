@@ -66,8 +66,8 @@ class Site:
         self.key = self.folder / "key.txt"
         self.source = [url, *options, "--identity", str(self.key)]
         cluster.run("sso", "init", cluster.issuer)
-        self.key.write_text(cluster.run_json("backups", "set", "--new-key", "--bucket", url, *options)["backup_key"])
-        cluster.run("backups", "now")
+        self.key.write_text(cluster.run_json("backup", "set", "--new-key", "--bucket", url, *options)["backup_key"])
+        cluster.run("backup", "now")
 
     def archive(self) -> dict[str, Any]:
         places = self.cluster.run_json("backup", "show")["places"]
@@ -143,7 +143,7 @@ def total_loss(processes: Processes, minio: Minio) -> None:
     options += [f"--{kind}-port={free_port()}" for kind in ["client", "peer", "proxy"]]
     server = json.loads(run("init", "--from-backup", *site.source, *options, "--output", "json"))["process"]
     try:
-        lines = run("account", "list", "--output", "json").splitlines()
+        lines = run("user", "list", "--output", "json").splitlines()
         restored = {json.loads(line)["login_name"] for line in lines}
     finally:
         os.kill(server, signal.SIGKILL)

@@ -136,7 +136,7 @@ def set_up(cluster: Cluster, relay: Relay, folder: Path) -> Path:
         (folder / "secret").write_text(f"{secret}\n")
         bucket = ["--bucket", url, "--access-key", "quorid", "--secret-file", str(folder / "secret")]
         try:
-            return str(cluster.run_json("backups", "set", "--new-key", "--keep", "2", *bucket)["backup_key"])
+            return str(cluster.run_json("backup", "set", "--new-key", "--keep", "2", *bucket)["backup_key"])
         except RuntimeError as error:
             return str(error)
 
@@ -149,11 +149,11 @@ def set_up(cluster: Cluster, relay: Relay, folder: Path) -> Path:
         relay.trap = trap
         refusal = configure(url, secret)
         expect("the cause of the refusal", cause if cause in refusal else refusal, cause)
-        expect("the bucket afterwards", cluster.run_json("backups", "show")["settings"]["bucket"], "")
+        expect("the bucket afterwards", cluster.run_json("backup", "show")["settings"]["bucket"], "")
     report("a bucket that refuses, is down or hangs is not stored")
 
     (folder / "key").write_text(configure(relay.url, SECRET))
-    expect("what the backups lack", cluster.run_json("backups", "now")["gap"], "")
+    expect("what the backups lack", cluster.run_json("backup", "now")["gap"], "")
     expect("the secret in the history", SECRET in cluster.run("changes", "--since", "0"), False)
     report("the leader sends a backup, and reads it back")
     return folder / "key"
@@ -174,7 +174,7 @@ def kill_leaders(cluster: Cluster, store: Store, relay: Relay, key: Path) -> Non
     for number, (moment, trap) in enumerate(moments):
         before, leader = counted(), cluster.leader()
         relay.trap = trap
-        cluster.run("backups", "set", "--every-minutes", str(600 + number))
+        cluster.run("backup", "set", "--every-minutes", str(600 + number))
         wait_for(lambda: relay.trap is None, "the backup")
         # The bucket hangs, and the directory goes on.
         cluster.run("create", f"meanwhile{number}", "Meanwhile")

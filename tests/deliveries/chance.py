@@ -177,11 +177,11 @@ class Trial:
             app.add_user(self.veteran.login, self.veteran.mail)
             app.add_user(self.chance.choice([self.outsider.login, "other-name"]), self.outsider.mail)
             opening = [option for group in GROUPS for option in ("--group", group)]
-            self.run("app", "add", name, "--redirect-uri", f"https://{name}.example.org/", *opening)
+            self.run("app", "create", name, "--redirect-uri", f"https://{name}.example.org/", *opening)
             options = ["--adopt"] if app.adopts else []
             # The sender removes by value only where it can check the result, unless the operator says so.
             if {Lack.MEMBER_FILTER, Lack.MEMBER_LIST} <= app.lacks:
-                options += ["--lacks", "member_filter"]
+                options += ["--unsupported", "member_filter"]
             self.sender.add_scim(name, app.url, *options)
         for name, app in self.apps.items():
             # Without a filter for addresses, only the first run finds the outsider's other name.
@@ -224,9 +224,9 @@ class Trial:
 
     def reactivate(self, person: Person) -> None:
         """An app's administrator lets her in again, after the app has confirmed."""
-        for name in self.check_receipt(person, "delivery", "receipt"):
+        for name in self.check_receipt(person, "provisioning", "status"):
             self.apps[name].reactivate(person.mail)
-        self.check_receipt(person, "delivery", "receipt")
+        self.check_receipt(person, "provisioning", "status")
 
     def check_receipt(self, person: Person, *command: str) -> list[str]:
         """Returns the apps that have confirmed."""
@@ -259,7 +259,7 @@ class Trial:
     def check_end(self) -> None:
         for name, app in self.apps.items():
             app.failure_rate = 0
-            self.run("delivery", "resume", name)
+            self.run("provisioning", "resume", name)
         with contextlib.suppress(TimeoutError):
             wait_for(lambda: not any(map(self.difference, self.apps.values())), "equal states")
         for name, app in self.apps.items():

@@ -93,13 +93,13 @@ def test(sender: Sender) -> None:
     faults.released.set()
     for app, proxy in proxies.items():
         proxy.fault = None
-        sender.run("delivery", "resume", app)
-    sender.run("delivery", "receipt", "fay", "--wait", "--timeout", "2m")
+        sender.run("provisioning", "resume", app)
+    sender.run("provisioning", "status", "fay", "--wait", "--timeout", "2m")
     for app, proxy in proxies.items():
         sender.settle(app)
         expect(f"{app} catches up", (proxy.scim.active(), proxy.scim.groups()["testers"]), ({"gil", "hal"},) * 2)
     for app in bad:
-        sender.run("delivery", "remove", app)
+        sender.run("provisioning", "delete", app)
     purged_history(sender, proxies["works"])
 
 
@@ -125,9 +125,9 @@ def secrets_stay_secret(sender: Sender) -> None:
 
 def purged_history(sender: Sender, proxy: Proxy) -> None:
     hook = Hook()
-    hook.secret = sender.run("delivery", "add", "archive", "--webhook", hook.url).strip()
+    hook.secret = sender.run("provisioning", "create", "archive", "--webhook", hook.url).strip()
     hook.fault = lambda it: it.answer(410)
-    sender.run("delivery", "pause", "works")
+    sender.run("provisioning", "pause", "works")
     sender.run("disable", "gil")
     status = sender.wait_until("archive", lambda it: it["state"] == "paused", "the pause after 410")
     sender.run("cluster", "settings", "--set", "history_bytes=1048576")
@@ -136,7 +136,7 @@ def purged_history(sender: Sender, proxy: Proxy) -> None:
             sender.run("modify", "hal", "--set", f"description={time.time_ns():x>4000}")
     hook.fault = None
     for app in ("works", "archive"):
-        sender.run("delivery", "resume", app)
+        sender.run("provisioning", "resume", app)
         sender.settle(app)
     expect("without the history, SCIM compares", proxy.scim.active(), {"hal"})
     expect(
@@ -144,7 +144,7 @@ def purged_history(sender: Sender, proxy: Proxy) -> None:
         (hook.chain()[0]["type"], hook.chain()[0]["previous"]),
         ("gap", status["cursor"]),
     )
-    expect_in("which no receipt hides", sender.attempt("delivery", "receipt", "gil")[1], "no longer in the history")
+    expect_in("which no receipt hides", sender.attempt("provisioning", "status", "gil")[1], "no longer in the history")
     sender.run("cluster", "settings", "--reset", "history_bytes")
     for app in ("works", "archive"):
-        sender.run("delivery", "remove", app)
+        sender.run("provisioning", "delete", app)

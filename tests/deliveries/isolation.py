@@ -61,4 +61,4 @@ def test(sender: Sender) -> None:
     wait_for(lambda: all("uma" in (app.state().members("isolated") or []) for app in apps.values()), "the next joiner")
     expect("no receiver counts as failing", [name for name in apps if sender.status(name)["last_error"]], [])
     for name in apps:
-        sender.run("delivery", "remove", name)
+        sender.run("provisioning", "delete", name)

@@ -76,9 +76,9 @@ def test(sender: Sender, kills: int, count: int, seed: int) -> None:
     sender.add_app("tracker", "red")
     sender.run("group", "modify", "green", "--add", "opens_app=tracker")
     sender.add_scim("tracker", app.url)
-    hook.secret = sender.run("delivery", "add", "ledger", "--webhook", hook.url, "--paused").strip()
+    hook.secret = sender.run("provisioning", "create", "ledger", "--webhook", hook.url, "--paused").strip()
     since = sender.status("ledger")["cursor"]
-    sender.run("delivery", "resume", "ledger")
+    sender.run("provisioning", "resume", "ledger")
 
     def wait_for_changes(number: int) -> None:
         wait_for(lambda: any(it.done() for it in running) or len(hook.chain()) >= number, f"{number} webhooks")
@@ -97,7 +97,7 @@ def test(sender: Sender, kills: int, count: int, seed: int) -> None:
 
     status = sender.wait_until("tracker", lambda it: it["state"] in ("held", "current") and not it["lag_ms"], "the end")
     if status["held"]:
-        sender.run("delivery", "approve", "tracker", str(status["held"]))
+        sender.run("provisioning", "approve", "tracker", str(status["held"]))
     sender.settle("ledger")
     made = [it["revision"] for it in sender.changes(since)]
     expect(f"{len(made)} changes were made, {kills} leaders killed", len(made) >= count, True)

@@ -174,7 +174,7 @@ class Trial:
                 app.add_local(user.number, self.chance.choice([user.login, f"old{user.number}"]), user.mail)
             self.run(
                 "app",
-                "add",
+                "create",
                 name,
                 "--redirect-uri",
                 f"https://{name}.example.org/",
@@ -219,7 +219,7 @@ class Trial:
         self.check_receipt(user)
 
     def check_receipt(self, user: User) -> None:
-        command = ("delivery", "receipt", user.login, "--wait", "--timeout", "1s", "--output", "json")
+        command = ("provisioning", "status", user.login, "--wait", "--timeout", "1s", "--output", "json")
         receipt, _ = json.JSONDecoder().raw_decode(self.sender.attempt(*command)[1])
         for line in receipt["receipt"]:
             app = self.apps[line["app"]]

@@ -95,7 +95,7 @@ def test(quorid: Quorid, webui: OpenWebUi) -> None:
 def users_and_their_group_are_created(quorid: Quorid, webui: OpenWebUi) -> None:
     quorid.run("sso", "init", quorid.cluster.issuer)
     quorid.run("group", "create", GROUP)
-    quorid.run("app", "add", APP, "--redirect-uri", f"{webui.url}/oauth/oidc/callback", "--group", GROUP)
+    quorid.run("app", "create", APP, "--redirect-uri", f"{webui.url}/oauth/oidc/callback", "--group", GROUP)
     names = ["ana", "ben", "cleo", "dev"]
     for name in names:
         quorid.add_member(name)
@@ -133,7 +133,7 @@ def other_changes_keep_email_addresses(quorid: Quorid, webui: OpenWebUi) -> None
     quorid.run("modify", "anna", "--set", "real_name=Anna Costa")
     expect_intact("a new full name")
     expect("the full name arrives", webui.user(email("ana"))["name"], "Anna Costa")
-    quorid.run("delivery", "compare", APP)
+    quorid.run("provisioning", "compare", APP)
     expect_intact("a comparison")
 
 
@@ -158,11 +158,11 @@ def only_a_deactivated_account_is_confirmed(quorid: Quorid, webui: OpenWebUi) ->
     expect("an ignored deactivation exits with 7", (code, NOT_CONFIRMED in output), (7, True))
     # A timeout alone also exits with 7.
     quorid.wait_for_failure("it accepts the deactivation, but shows the user as active")
-    _, output = quorid.attempt("delivery", "receipt", "cleo")
+    _, output = quorid.attempt("provisioning", "status", "cleo")
     expect_in("the receipt stays open", output, NOT_CONFIRMED)
     expect("the admin is still active", webui.roles()[email("cleo")], "admin")
     webui.set_role(email("cleo"), "user")
-    expect_in("after a demotion, it is confirmed", quorid.run("delivery", "receipt", "cleo", "--wait"), CONFIRMED)
+    expect_in("after a demotion, it is confirmed", quorid.run("provisioning", "status", "cleo", "--wait"), CONFIRMED)
     expect("the former admin is deactivated by then", webui.roles()[email("cleo")], "pending")
 
 
@@ -179,16 +179,16 @@ def a_local_account_is_never_confirmed(quorid: Quorid, webui: OpenWebUi) -> None
         expect_in("the reason is the hidden account", output, f"{NOT_CONFIRMED}: it has reported an existing account")
 
     expect_open("disabling its owner", "disable", "lou")
-    expect_open("the receipt", "delivery", "receipt", "lou")
+    expect_open("the receipt", "provisioning", "status", "lou")
     quorid.run("modify", "lou", "--set", "login_name=louise")
-    expect_open("the receipt after a rename", "delivery", "receipt", "louise")
+    expect_open("the receipt after a rename", "provisioning", "status", "louise")
     quorid.run("modify", "louise", "--set", f"mail={email('louise')}")
-    expect_open("the receipt after an email change", "delivery", "receipt", "louise")
+    expect_open("the receipt after an email change", "provisioning", "status", "louise")
     expect("the local account can still log in", webui.log_in(email("lou"), password)["role"], "user")
 
     webui.set_role(email("lou"), "pending")
     quorid.cluster.follow_page("quorid provisioning mark-done", {"ana gitea": f"louise {APP}"}, OFFBOARDING)
-    receipt = quorid.run("delivery", "receipt", "louise", "--wait", "--strict")
+    receipt = quorid.run("provisioning", "status", "louise", "--wait", "--strict")
     expect_in("`provisioning mark-done` closes the line", receipt, "marked as done")
     expect("it does not count as a confirmation", CONFIRMED in receipt, False)
 
@@ -196,14 +196,14 @@ def a_local_account_is_never_confirmed(quorid: Quorid, webui: OpenWebUi) -> None
 def the_advice_for_usernames_works(quorid: Quorid, webui: OpenWebUi) -> None:
     before = webui.emails()
     advice = "its usernames are email addresses; run: "
-    _, output = quorid.attempt("delivery", "test", APP)
+    _, output = quorid.attempt("provisioning", "test", APP)
     expect_in("`provisioning test` has advice on usernames", output, advice)
     program, *arguments = shlex.split(output.split(advice)[1].splitlines()[0])
     expect("the advice is to send email addresses", (program, arguments[-1]), ("quorid", "scim_user_name=mail"))
     quorid.run(*arguments)
     quorid.settle()
     expect("the printed command keeps all accounts and addresses", webui.emails(), before)
-    expect("the advice is then gone", advice in quorid.run("delivery", "test", APP), False)
+    expect("the advice is then gone", advice in quorid.run("provisioning", "test", APP), False)
 
     expected = before | {webui.user(email("dev"))["id"]: email("devon")}
     quorid.run("modify", "dev", "--set", f"mail={email('devon')}")
@@ -235,7 +235,7 @@ class Quorid:
         self.run("group", "add", GROUP, name)
 
     def status(self) -> Json:
-        return self.cluster.run_json("delivery", "show", APP)
+        return self.cluster.run_json("provisioning", "show", APP)
 
     def wait_for_failure(self, reason: str) -> None:
         wait_for(lambda: reason in str(self.status()["failures"]), f"a failed object: {reason}")

@@ -47,33 +47,35 @@ def existing_users(sender: Sender) -> None:
     app.create(Kind.USER, {"userName": "robot"})
     sender.add_app("ledger", "clerks")
     sender.add_scim("ledger", app.url, "--paused")
-    expect_in("the test finds who has an account", sender.run("delivery", "test", "ledger"), "2 (ida, jon)")
-    sender.run("delivery", "resume", "ledger")
+    expect_in("the test finds who has an account", sender.run("provisioning", "test", "ledger"), "2 (ida, jon)")
+    sender.run("provisioning", "resume", "ledger")
     sender.wait_until("ledger", lambda status: status["existing"] == 2, "the first run")
-    listed = sorted(line.split()[0] for line in sender.run("delivery", "existing", "ledger").splitlines())
+    listed = sorted(line.split()[0] for line in sender.run("provisioning", "existing", "ledger").splitlines())
     expect("so does the first run", listed, ["ida", "jon"])
 
     sender.run("modify", "ledger", "--set", "scim_adopts=true")
     sender.wait_until("ledger", lambda status: status["existing"] == 1, "the adoption")
-    sender.run("delivery", "receipt", "jon", "--wait")
+    sender.run("provisioning", "status", "jon", "--wait")
     expect("an adoption leaves alone who is outside", app.users[jon]["active"], True)
     sender.run("disable", "jon")
     sender.wait_until("ledger", lambda status: status["failed"], "the search for jon")
-    code, receipt = sender.attempt("delivery", "receipt", "jon")
+    code, receipt = sender.attempt("provisioning", "status", "jon")
     expect(
         "a user with his address is not confirmed",
         (code, "`j.doe`" in receipt, app.users[jon]["active"]),
         (7, True, True),
     )
     expect_in(
-        "it can be ticked off", sender.run("delivery", "tick", "jon", "ledger"), "ledger (scim): marked as done by"
+        "it can be ticked off",
+        sender.run("provisioning", "mark-done", "jon", "ledger"),
+        "ledger (scim): marked as done by",
     )
-    sender.run("delivery", "tick", "jon", "ledger", "--undo")
+    sender.run("provisioning", "mark-done", "jon", "ledger", "--undo")
     app.users[jon]["active"] = False
     expect_in(
-        "or deactivated there", sender.run("delivery", "receipt", "jon", "--wait"), "ledger (scim): has confirmed"
+        "or deactivated there", sender.run("provisioning", "status", "jon", "--wait"), "ledger (scim): has confirmed"
     )
-    sender.run("delivery", "remove", "ledger")
+    sender.run("provisioning", "delete", "ledger")
 
 
 def oauth(sender: Sender) -> None:
@@ -81,7 +83,7 @@ def oauth(sender: Sender) -> None:
     endpoint = TokenEndpoint(app, sender.token)
     sender.add_people("callers", "kim", "lou")
     sender.add_app("phone", "callers")
-    options = ["--token-address", endpoint.url, "--client-id", "quorid", "--scope", "scim"]
+    options = ["--token-url", endpoint.url, "--client-id", "quorid", "--scope", "scim"]
     sender.add_scim("phone", app.url, *options)
     wait_for(lambda: app.state().members("callers") == ["kim", "lou"], "a delivery by OAuth")
     # The test of `provisioning create` gets a token of its own.
@@ -90,8 +92,8 @@ def oauth(sender: Sender) -> None:
     sender.run("disable", "kim", "--wait")
     expect("and replaced when it is refused", (app.state().active, sender.status("phone")["last_error"]), (["lou"], ""))
     endpoint.login = app.token = "another"
-    expect_in("a wrong secret is named", sender.attempt("delivery", "test", "phone")[1], "invalid_client")
-    sender.run("delivery", "remove", "phone")
+    expect_in("a wrong secret is named", sender.attempt("provisioning", "test", "phone")[1], "invalid_client")
+    sender.run("provisioning", "delete", "phone")
 
 
 def brake(sender: Sender) -> None:
@@ -102,7 +104,7 @@ def brake(sender: Sender) -> None:
     sender.add_people("subagency", *temps[12:])
     sender.run("group", "add", "agency", "--group", "subagency", "--for", "1h")
     sender.add_app("crm", "seats")
-    sender.add_scim("crm", app.url, "--brake-creation")
+    sender.add_scim("crm", app.url, "--limit-creations")
     sender.settle("crm")
 
     sender.run("group", "add", "seats", "--group", "agency", "--for", "1h")
@@ -110,25 +112,25 @@ def brake(sender: Sender) -> None:
     sender.run("modify", temps[0], "--set", "title=Temp")
     sender.run("create", "ned", "Ned")
     sender.run("group", "add", "seats", "ned")
-    sender.run("delivery", "receipt", "ned", "--wait")
+    sender.run("provisioning", "status", "ned", "--wait")
     expect(
         "mass creation waits, and one joiner does not",
         (status["held_creations"], app.state().active),
         (24, ["max", "ned"]),
     )
-    expect("a smaller number approves nothing", sender.attempt("delivery", "approve", "crm", "23")[0], 2)
-    sender.run("delivery", "approve", "crm", "24")
+    expect("a smaller number approves nothing", sender.attempt("provisioning", "approve", "crm", "23")[0], 2)
+    sender.run("provisioning", "approve", "crm", "24")
     wait_for(lambda: app.state().members("seats") == ["max", "ned", *temps], "the approved creations")
 
     # The inner membership ends first, and the sender sees both ends only afterwards.
-    sender.run("delivery", "pause", "crm")
+    sender.run("provisioning", "pause", "crm")
     sender.run("group", "add", "agency", "--group", "subagency", "--for", "1s")
     sender.run("group", "add", "seats", "--group", "agency", "--for", "1s")
     wait_for(lambda: "the time is over" in sender.run("history", "group:seats"), "the ends")
-    sender.run("delivery", "resume", "crm")
+    sender.run("provisioning", "resume", "crm")
     wait_for(lambda: app.state().active == ["max", "ned"], "the end of nested memberships, without the brake")
     sender.settle("crm")
-    sender.run("delivery", "remove", "crm")
+    sender.run("provisioning", "delete", "crm")
 
 
 def header(sender: Sender) -> None:
@@ -136,13 +138,17 @@ def header(sender: Sender) -> None:
     hook.fault = lambda request: request.headers["X-Key"] != "open sesame" and request.answer(403)
     file = sender.folder / "header"
     file.write_text("X-Key: open sesame\n")
-    hook.secret = sender.run("delivery", "create", "flows", "--webhook", hook.url, "--header-file", str(file)).strip()
-    expect_in("a webhook carries its header", sender.run("delivery", "test", "flows"), "accepted")
+    hook.secret = sender.run(
+        "provisioning", "create", "flows", "--webhook", hook.url, "--header-file", str(file)
+    ).strip()
+    expect_in("a webhook carries its header", sender.run("provisioning", "test", "flows"), "accepted")
     texts = [sender.run("changes", "--since", "0"), sender.run("lookup", "flows"), str(sender.status("flows"))]
     expect("which no output has", [text for text in texts if "sesame" in text], [])
     for wrong in ("Host: example.org", "X-Key: one\nX-Other: two", "sesame"):
         file.write_text(wrong)
-        expect(f"{wrong!r} is refused", sender.attempt("delivery", "header", "flows", "--header-file", str(file))[0], 2)
-    sender.run("delivery", "header", "flows", "--remove")
-    expect_in("it can be removed", sender.attempt("delivery", "test", "flows")[1], "403")
-    sender.run("delivery", "remove", "flows")
+        expect(
+            f"{wrong!r} is refused", sender.attempt("provisioning", "header", "flows", "--header-file", str(file))[0], 2
+        )
+    sender.run("provisioning", "header", "flows", "--remove")
+    expect_in("it can be removed", sender.attempt("provisioning", "test", "flows")[1], "403")
+    sender.run("provisioning", "delete", "flows")

@@ -34,10 +34,10 @@ class Sender:
         return Scim(f"http://127.0.0.1:{self._port}/{app}/v2", self.token)
 
     def add_app(self, app: str, group: str) -> None:
-        self.run("app", "add", app, "--redirect-uri", f"https://{app}.example.org/callback", "--group", group)
+        self.run("app", "create", app, "--redirect-uri", f"https://{app}.example.org/callback", "--group", group)
 
     def add_scim(self, app: str, url: str, *options: str) -> None:
-        self.run("delivery", "add", app, "--scim", url, "--secret-file", str(self.token_file), *options)
+        self.run("provisioning", "create", app, "--scim", url, "--secret-file", str(self.token_file), *options)
 
     def add_people(self, group: str, *names: str) -> None:
         """Creates persons, and a group of them."""
@@ -45,7 +45,7 @@ class Sender:
         self.directory.create("Group", displayName=group, members=[{"value": it} for it in ids])
 
     def status(self, app: str) -> Json:
-        status: Json = self.cluster.run_json("delivery", "show", app)
+        status: Json = self.cluster.run_json("provisioning", "show", app)
         return status
 
     def wait_until(self, app: str, condition: Callable[[Json], object], what: str) -> Json:

@@ -35,7 +35,7 @@ def test(sender: Sender) -> None:
         sender.add_people(app, f"{app}.1", f"{app}.2", f"{app}.3")
         sender.add_app(app, app)
         trap(Case(sender, app))
-        sender.run("delivery", "remove", app)
+        sender.run("provisioning", "delete", app)
 
 
 class Case:
@@ -83,7 +83,7 @@ def a_removal_that_is_misread(case: Case) -> None:
     app = App(case.sender.token)
     case.connect(app)
     case.run("group", "remove", case.app, case.people[0])
-    case.run("delivery", "receipt", case.people[0], "--wait")
+    case.run("provisioning", "status", case.people[0], "--wait")
     expect("members whom a removal by value took along are back", app.state().members(case.app), case.people[1:])
 
 
@@ -107,7 +107,7 @@ def an_adopted_group_without_patch(case: Case) -> None:
     case.wait_for_failure()
     expect("no PUT replaces members that are hidden", member_ids(app.groups[group]), [own])
     app.hides_members = False
-    case.run("delivery", "resume", case.app)
+    case.run("provisioning", "resume", case.app)
     wait_for(lambda: app.state().members(case.app) == [*case.people, "own"], "members beside those that are shown")
 
 
@@ -163,7 +163,7 @@ def two_users_with_her_address(case: Case) -> None:
         code, receipt = case.sender.attempt("disable", case.people[0], "--wait", "--timeout", "1s")
         expect("without a filter, each is found", (code, "has NOT confirmed" in receipt), (7, True))
         app.users[user]["active"] = False
-    case.run("delivery", "receipt", case.people[0], "--wait")
+    case.run("provisioning", "status", case.people[0], "--wait")
 
 
 def a_deactivation_that_hangs(case: Case) -> None:
@@ -196,14 +196,14 @@ def a_membership_whose_result_was_lost(case: Case) -> None:
     case.connect(app)
     # With a second receiver, the leader sees changes during the pause, so they are not urgent afterwards.
     hook = Hook()
-    hook.secret = case.run("delivery", "add", case.app, "--webhook", hook.url).strip()
+    hook.secret = case.run("provisioning", "create", case.app, "--webhook", hook.url).strip()
     has_stopped, has_overtaken = threading.Event(), threading.Event()
 
     def stop_the_sender(request: Request) -> bool:
         if request.command != "PATCH":
             return False
         app.fault = None
-        case.run("delivery", "pause", case.app, "--protocol", "scim")
+        case.run("provisioning", "pause", case.app, "--protocol", "scim")
         try:
             app.accept(request)
         finally:
@@ -224,10 +224,10 @@ def a_membership_whose_result_was_lost(case: Case) -> None:
     case.run("disable", joiner)
     # The next round finds her user, and ends before her membership.
     app.fault = overtake
-    case.run("delivery", "resume", case.app, "--protocol", "scim")
+    case.run("provisioning", "resume", case.app, "--protocol", "scim")
     has_overtaken.wait()
     for person in (other, joiner):
-        case.run("delivery", "receipt", person, "--wait")
+        case.run("provisioning", "status", person, "--wait")
     expect("a later round removes it", app.state().members(case.app), case.people[2:])
 
 
@@ -243,7 +243,7 @@ def a_list_without_end(case: Case) -> None:
 
 def follow_advice(case: Case, why: str) -> None:
     """Runs the command that `provisioning test` prints after this reason."""
-    _, output = case.sender.attempt("delivery", "test", case.app)
+    _, output = case.sender.attempt("provisioning", "test", case.app)
     expect(f"the test says: {why}", why in output, True)
     case.run(*output.split(f"{why}; run: quorid ")[1].splitlines()[0].split())
 
@@ -283,5 +283,5 @@ def a_target_that_shows_no_user(case: Case) -> None:
     code, _ = case.sender.attempt("disable", case.people[0], "--wait", "--timeout", "1s")
     expect("its 404 confirms nothing", (code, app.state().active), (7, case.people))
     follow_advice(case, "it returns none of the users that were provisioned to it")
-    case.run("delivery", "receipt", case.people[0], "--wait")
+    case.run("provisioning", "status", case.people[0], "--wait")
     expect("with the options, a PUT deactivates the user", app.state().active, case.people[1:])

@@ -140,7 +140,7 @@ def active_directory(migration: Migration, samba: Samba) -> None:
         expect(f"accountExpires={date} is followed", len(migration.values("cy", "expires")), expected)
 
     nested = f"(memberOf:1.2.840.113556.1.4.1941:={samba.dns['outer']})"
-    migration.run("--delete", "--people", nested)
+    migration.run("--delete", "--user-filter", nested)
     expect("a filter selects the nested members of a group", migration.users(), {"alima", "ben"})
 
     migration.run("--without-tls", url="ldap://127.0.0.1", code=2, says="leave out --without-tls")
@@ -153,7 +153,7 @@ def incomplete_results(migration: Migration, slapd: Slapd) -> None:
     migration.cluster.run("create", "local", "Only in Quorid")
     before = migration.users()
     migration.run("--delete", bind=False, code=2, says="does not return all of its entries")
-    migration.run("--delete", "--people", "(uid=nobody)", code=2, says="returned no users")
+    migration.run("--delete", "--user-filter", "(uid=nobody)", code=2, says="returned no users")
 
     referral = ["objectClass: referral", "objectClass: extensibleObject", f"ref: ldap://127.0.0.1:1/ou=emea,{BASE}"]
     slapd.change(f"ou=emea,{BASE}", "add", *referral)

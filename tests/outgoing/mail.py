@@ -130,8 +130,8 @@ scope = "smtp"
 
 def test(cluster: Cluster, proxy: Tinyproxy) -> None:
     cluster.run("group", "create", "senders")
-    api = cluster.run_json("app", "add", "dovecot", "--api", "smtp://localhost", "--scope", "smtp=senders")
-    client = cluster.run_json("app", "add", "mailer", "--calls", "dovecot")
+    api = cluster.run_json("app", "create", "dovecot", "--api", "smtp://localhost", "--scope", "smtp=senders")
+    client = cluster.run_json("app", "create", "mailer", "--calls", "dovecot")
     cluster.run("group", "add", "senders", "mailer")
     secret_file = cluster.processes.folder / "mail.secret"
     secret_file.write_text(f"{client['client_secret']}\n")

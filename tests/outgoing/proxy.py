@@ -65,7 +65,7 @@ def restart(cluster: Cluster, variables: dict[str, str]) -> None:
 def test(cluster: Cluster, proxy: Tinyproxy) -> None:
     receiver = Receiver(cluster)
     port = receiver.server_port
-    cluster.run("delivery", "add", "audit", "--webhook", f"https://localhost:{port}/hook")
+    cluster.run("provisioning", "create", "audit", "--webhook", f"https://localhost:{port}/hook")
 
     for what, variables in [
         ("HTTPS_PROXY alone leaves loopback direct", {"HTTPS_PROXY": proxy.variables()["HTTPS_PROXY"]}),
@@ -73,14 +73,14 @@ def test(cluster: Cluster, proxy: Tinyproxy) -> None:
         ("the setting switches the proxy off", {**proxy.variables(), "QUORID_OUTGOING_PROXY": "none"}),
     ]:
         restart(cluster, variables)
-        cluster.run("delivery", "test", "audit")
+        cluster.run("provisioning", "test", "audit")
         expect(what, proxy.tunnels(port), 0)
 
     restart(cluster, proxy.variables(f"wrong-{PASSWORD}"))
     cluster.run("create", "zoe", "Zoe")
     refusal = f"proxy 127.0.0.1:{proxy.port}: it answered 40"
-    wait_for(lambda: refusal in cluster.run("delivery", "show", "audit"), "the proxy's refusal")
-    printed = cluster.run("delivery", "show", "audit")
+    wait_for(lambda: refusal in cluster.run("provisioning", "show", "audit"), "the proxy's refusal")
+    printed = cluster.run("provisioning", "show", "audit")
     expect("with a wrong password, nothing arrives", any("zoe" in request for request in receiver.requests), False)
 
     refused = proxy.tunnels(port)
@@ -95,4 +95,4 @@ def test(cluster: Cluster, proxy: Tinyproxy) -> None:
     printed += (cluster.processes.folder / "s1.log").read_text()
     expect("the log names the proxy", f"through the proxy http://...@127.0.0.1:{proxy.port}" in printed, True)
     expect("no log or message has its password", PASSWORD in printed, False)
-    cluster.run("delivery", "remove", "audit")
+    cluster.run("provisioning", "delete", "audit")

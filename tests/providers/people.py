@@ -67,7 +67,7 @@ def test(cluster: Cluster, upstream: Upstream) -> None:
     follow("quorid provider test")
     follow("quorid provider modify partner --scope")
     follow("quorid group create guests")
-    cluster.run("app", "add", f"wiki-{name}", "--redirect-uri", CALLBACK, "--group", f"guests-{name}")
+    cluster.run("app", "create", f"wiki-{name}", "--redirect-uri", CALLBACK, "--group", f"guests-{name}")
     Visit(upstream, "member").assert_refused("No account here is linked")
 
     follow("quorid provider modify partner --domain")

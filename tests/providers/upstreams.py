@@ -67,7 +67,7 @@ class Quorid(Upstream):
             name, mail = self.login_name(person), f"mail={self.mail(person)}"
             partner.run("create", name, REAL_NAME, "--set", mail, "--password-stdin", typed=PASSWORD)
             partner.run("group", "add", group, name)
-        app = partner.run_json("app", "add", "customer", "--everybody", "--redirect-uri", self.redirect_uri)
+        app = partner.run_json("app", "create", "customer", "--everybody", "--redirect-uri", self.redirect_uri)
         self.client_id, self.secret = app["client_id"], app["client_secret"]
 
     def browser(self) -> Browser:

@@ -60,7 +60,7 @@ def test(cluster: Cluster) -> None:
     server, keys = ApiServer(cluster), cluster.processes.folder / "jwks.json"
     keys.write_text(server.call("/openid/v1/jwks"))
     values = {"https://kubernetes.default.svc": server.url, "jwks.json": str(keys)}
-    cluster.run("app", "add", "billing", "--everybody", "--api", "https://billing.example.org")
+    cluster.run("app", "create", "billing", "--everybody", "--api", "https://billing.example.org")
     cluster.follow_page("quorid provider create k8s", values, PAGE)
     printed = cluster.follow_page("quorid app create reports --calls billing --workload", {}, PAGE)
     [curl] = [line for line in printed.replace("\\\n", "").splitlines() if line.strip().startswith("curl")]

@@ -63,7 +63,7 @@ def test_options(site: Site, crm: PythonSaml) -> None:
     expect("and takes no relay state from a link", ana.page.has_form("RelayState"), False)
 
     site.follow("quorid app modify crm --saml-attribute")
-    site.run("app", "add", "crm", "--subject", "mail")
+    site.run("app", "modify", "crm", "--subject", "mail")
     site.run("group", "add", "sales", "ana", "--for", "1h")
     mail = ["ana@example.org"]
     expect("an app gets only its attributes", log_in(), {"NameID": mail, "mail": mail, "teams": ["team-sales"]})
@@ -78,7 +78,7 @@ def test_options(site: Site, crm: PythonSaml) -> None:
 def second_factor(site: Site, crm: PythonSaml) -> None:
     site.run("create", "ida", "Ida", "--set", "mail=ida@example.org", "--password-stdin", typed=PASSWORD)
     site.run("group", "add", "sales", "ida")
-    site.run("factor", "require", "--app", "crm", "--yes")
+    site.run("mfa", "require", "--app", "crm", "--yes")
     ida = site.browser("ida")
     crm.begin(ida)
     expect_page("an app that requires a second factor gets nobody without one", ida, 200, "multi-factor authentication")
@@ -92,7 +92,7 @@ def second_factor(site: Site, crm: PythonSaml) -> None:
     ida.submit(code=app.next_code())
     expect("with one, the response has the requested context", crm.finish(ida)["NameID"], ["ida@example.org"])
     crm.settings["security"] |= {"requestedAuthnContext": True}
-    site.run("factor", "waive", "--app", "crm")
+    site.run("mfa", "waive", "--app", "crm")
 
 
 def verify_by_xmlsec1(site: Site, response: bytes) -> None:
@@ -133,7 +133,7 @@ def replace_key(site: Site, crm: PythonSaml, log_in: Callable[[], object]) -> No
     expect("now that has no other", certificates(crm.metadata_url), [following])
     expect("a key in use stays", fails(lambda: site.follow("quorid sso saml-key remove", ids), RuntimeError), True)
     for line in site.run("app", "list", "--output", "json").splitlines():
-        site.run("app", "add", json.loads(line)["name"], "--saml-key", new)
+        site.run("app", "modify", json.loads(line)["name"], "--saml-key", new)
     site.follow("quorid sso saml-key remove", ids)
     expect(
         "the old one is gone", (site.read(metadata).count("<md:KeyDescriptor"), fails(log_in, Exception)), (1, False)
@@ -142,9 +142,8 @@ def replace_key(site: Site, crm: PythonSaml, log_in: Callable[[], object]) -> No
 
 def presets(site: Site) -> None:
     site.run("group", "create", "engineers", "--member", "ana")
-    aws = ("app", "add", "aws", "--preset", "aws", "--tenant")
     for tenant in ("999", "1111-1111-1111"):
-        refused = site.attempt(*aws, tenant)
+        refused = site.attempt("app", "create", "aws", "--preset", "aws", "--tenant", tenant)
         expect(f"{tenant} is no account of AWS", (refused.returncode, "12-digit" in refused.stderr), (2, True))
     site.follow("quorid app create aws")
     sent = site.cluster.run_json("app", "preview", "aws", "ana")["assertion"]
@@ -153,6 +152,7 @@ def presets(site: Site) -> None:
     expect(
         "AWS gets its role", sent, {"NameID": site.ana, f"{prefix}/Role": [role], f"{prefix}/RoleSessionName": ["ana"]}
     )
+    aws = ("app", "modify", "aws", "--preset", "aws", "--tenant")
     expect("the same tenant again causes no warning", "replaces" in site.attempt(*aws, "123456789012").stderr, False)
     second_role = role.replace("123456789012", "210987654321")
     warned = re.findall(r"replaces the attribute (\S+);", site.attempt(*aws, "210987654321").stderr)
@@ -164,8 +164,8 @@ def presets(site: Site) -> None:
     sent = site.cluster.run_json("app", "preview", "aws", "ana")["assertion"]
     expect("the warning's advice keeps both", sorted(sent[f"{prefix}/Role"]), [role, second_role])
     for name, attribute in [("github", "emails"), ("sentry", "email")]:
-        for tenant in ("mistyped", "example"):
-            added = site.cluster.run_json("app", "add", name, "--everybody", "--preset", name, "--tenant", tenant)
+        for verb, tenant in [("create", "mistyped"), ("modify", "example")]:
+            added = site.cluster.run_json("app", verb, name, "--everybody", "--preset", name, "--tenant", tenant)
         expect("another tenant replaces the consumer", ["example" in it for it in added["redirect_uris"]], [True])
         sent = site.cluster.run_json("app", "preview", name, "ana")["assertion"]
         expect(f"{name} gets the address", sent[attribute], ["ana@example.org"])

@@ -54,13 +54,13 @@ def test(site: Site, crm: PythonSaml) -> None:
     query = {"client_id": "crm", "response_type": "code", "scope": "openid"}
     ana.open(f"{issuer}/oauth2/authorize?{urlencode(query)}")
     expect_page("a SAML app gets no code", ana, 400, "client id")
-    site.run("app", "add", "wiki", "--everybody", "--redirect-uri", "https://wiki.example.org/callback")
+    site.run("app", "create", "wiki", "--everybody", "--redirect-uri", "https://wiki.example.org/callback")
     ana.open(f"{issuer}/saml/start?app=wiki")
     expect_page("nor another app an assertion", ana, 400, "")
-    site.run("app", "remove", "wiki")
+    site.run("app", "delete", "wiki")
 
     for options in (["--saml-attribute", "m={mail}"], ["--public"], ["--preset", "grafana", "--url", crm.url]):
-        expect(f"a SAML app refuses {options[0]}", site.attempt("app", "add", "crm", *options).returncode, 2)
+        expect(f"a SAML app refuses {options[0]}", site.attempt("app", "modify", "crm", *options).returncode, 2)
 
     crm.begin(ana, force_authn=True)
     expect_page("ForceAuthn ignores the session", ana, 200, 'name="password"')

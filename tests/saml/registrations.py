@@ -37,7 +37,7 @@ class Lab(PythonSaml):
         super().__init__(site, "lab", attributeConsumingService=service)
 
     def add(self, metadata: Path) -> str:
-        added = self.site.attempt("app", "add", self.name, "--metadata", str(metadata), "--group", "sales")
+        added = self.site.attempt("app", self.verb, self.name, "--metadata", str(metadata), "--group", "sales")
         if added.returncode:
             raise RuntimeError(added.stderr)
         self.warnings = added.stderr
@@ -92,7 +92,7 @@ def export(site: Site, lab: Lab, erp: Pysaml2, ana: Browser) -> None:
 
     # A file that lacks a setting would pass the check too.
     for app in (lab, erp):
-        site.run("app", "remove", app.name)
+        site.run("app", "delete", app.name)
         site.run("purge", app.name, "--yes")
     site.run("apply", file)
     expect("the file makes an app with the same attributes", lab.log_in(ana), sent)
@@ -111,9 +111,9 @@ def large_metadata(site: Site, lab: Lab) -> None:
         file.write_text(metadata.replace("<md:SPSSODescriptor", f"{ROLE.format(claims=claims)}<md:SPSSODescriptor"))
 
     write(1024)
-    refused = site.attempt("app", "add", "fs", "--everybody", "--metadata", str(file))
+    refused = site.attempt("app", "create", "fs", "--everybody", "--metadata", str(file))
     expect("huge metadata is refused with the limit", (refused.returncode, "1024 KiB" in refused.stderr), (2, True))
     write(80)
-    added = site.cluster.run_json("app", "add", "fs", "--everybody", "--metadata", str(file))
+    added = site.cluster.run_json("app", "create", "fs", "--everybody", "--metadata", str(file))
     found = file.stat().st_size > 80 * 1024, added["redirect_uris"]
     expect("indented metadata as large as that of AD FS is read", found, (True, [f"{lab.url}/acs"]))

@@ -45,7 +45,7 @@ def prepare(quorid: Callable[..., str]) -> tuple[str, str]:
     """Creates the user `ana`, an app and a SCIM client with the admin command `quorid`. Returns their secrets."""
     quorid("create", "ana", "Ana Lima", "--password-stdin", typed=oidc_client.PASSWORD)
     app_options = ("--everybody", "--redirect-uri", oidc_client.REDIRECT_URI, "--output=json")
-    app = json.loads(quorid("app", "add", "load", *app_options))
+    app = json.loads(quorid("app", "create", "load", *app_options))
     quorid("service", "create", "writer")
     quorid("group", "create", "writers", "--set", "role=operator")
     quorid("group", "add", "writers", "writer")

@@ -97,7 +97,7 @@ class Response:
 def set_up(cluster: Cluster, app_name: str = "bench") -> Provider:
     """Sets up single sign-on, and registers an app."""
     cluster.run("sso", "init", cluster.issuer)
-    app = cluster.run_json("app", "add", app_name, "--everybody", "--redirect-uri", REDIRECT_URI)
+    app = cluster.run_json("app", "create", app_name, "--everybody", "--redirect-uri", REDIRECT_URI)
     return Provider(
         name="Quorid",
         ports=tuple(cluster.ports.values()),

@@ -185,7 +185,7 @@ class FarCluster(Cluster):
         self.authority = certificates / "ca.crt"
         self.environment = {}
         self.run("cert", "ca", "--out", str(certificates))
-        self.run("cert", "operator", "admin", "--ca", str(certificates))
+        self.run("cert", "admin", "admin", "--ca", str(certificates))
         members = [f"{it}={address(n)}:{PEER_PORT},{address(n)}:{CLIENT_PORT}" for n, it in enumerate(SERVERS)]
         for host, name in enumerate(SERVERS):
             self.run("cert", "server", name, "--host", address(host), "--host", "127.0.0.1", "--ca", str(certificates))
@@ -250,8 +250,8 @@ def light_load(cluster: FarCluster, seconds: int) -> dict[str, Any]:
     names = (person["login_name"] for person in people)
     provider = set_up(cluster)
     cluster.run("group", "create", "staff")
-    cluster.run("app", "add", "billing", "--api", "https://billing.example.org", "--scope", "billing:read=staff")
-    machine = cluster.run_json("app", "add", "reports", "--calls", "billing")
+    cluster.run("app", "create", "billing", "--api", "https://billing.example.org", "--scope", "billing:read=staff")
+    machine = cluster.run_json("app", "create", "reports", "--calls", "billing")
     cluster.run("group", "add", "staff", "reports")
     clients = {place: Client(cluster, LoginClient(provider, 0), machine) for place in PLACES}
     # Clusters that began together must not hash their passwords at the same moments.

@@ -62,7 +62,7 @@ hash='{SSHA}Ozgqy3YmIygzI69TVTZNa5tJXKdzYWx0'
 start_quorid_servers() {
     local name initial=() port=()
     "$quorid" cert ca --out certs >/dev/null
-    "$quorid" cert operator admin --ca certs >/dev/null
+    "$quorid" cert admin admin --ca certs >/dev/null
     for name in s1 s2 s3; do
         "$quorid" cert server "$name" --host 127.0.0.1 --ca certs >/dev/null
         port+=("$(free_port)" "$(free_port)")

@@ -276,7 +276,7 @@ def main() -> None:
     with tempfile.TemporaryDirectory() as folder, Processes(Path(folder)) as processes:
         os.environ |= {"XDG_CACHE_HOME": folder, "XDG_CONFIG_HOME": folder, "LDAPTLS_CACERT": f"{folder}/ca.crt"}
         run(program, "cert", "ca", "--out", folder)
-        run(program, "cert", "operator", "admin", "--ca", folder)
+        run(program, "cert", "admin", "admin", "--ca", folder)
         run(program, "cert", "server", "s1", "--host", "127.0.0.1", "--ca", folder)
         servers = [start_quorid(processes, program, users)]
         if not arguments.alone:

@@ -246,7 +246,7 @@ class Server:
         return LoginClient(app, 0).open_app(self.session)
 
     def add(self, name: str, *options: str) -> dict[str, Any]:
-        return dict(self.cluster.run_json("app", "add", name, *options))
+        return dict(self.cluster.run_json("app", "create", name, *options))
 
     @cached_property
     def api(self) -> dict[str, Any]:

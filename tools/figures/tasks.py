@@ -59,7 +59,7 @@ def fill(cluster: Cluster, password_file: Path) -> None:
     cluster.run("group", "create", "sales", "--member=ben")
     cluster.run("group", "create", "staff", "--member=ana", "--member=group:sales")
     cluster.run("group", "create", "payroll", "--set=owned_by=olga", "--set=takes_requests=true")
-    cluster.run("app", "add", "gitea", "--url=https://git.example.org", "--group=staff")
+    cluster.run("app", "create", "gitea", "--url=https://git.example.org", "--group=staff")
     password_file.write_text(PASSWORD)
     as_ana = ["--user=ana", f"--user-password-file={password_file}"]
     cluster.run("group", "request", "payroll", "--reason=I close the quarter", *as_ana)

@@ -153,8 +153,8 @@ def create(sender: Sender, rows: list[Row]) -> None:
     token_file = str(sender.token_file)
 
     def connect(row: Row) -> None:
-        sender.run("app", "add", row.app, "--redirect-uri", f"https://{row.app}.example.org/callback", *opening)
-        sender.run("delivery", "create", row.app, "--scim", row.url, "--secret-file", token_file, *row.options)
+        sender.run("app", "create", row.app, "--redirect-uri", f"https://{row.app}.example.org/callback", *opening)
+        sender.run("provisioning", "create", row.app, "--scim", row.url, "--secret-file", token_file, *row.options)
 
     for_each(rows, connect)
 
@@ -228,7 +228,7 @@ def check_status(sender: Sender, rows: list[Row]) -> None:
 
 def check_test(sender: Sender, rows: list[Row]) -> None:
     def run(row: Row) -> None:
-        code, output = sender.attempt("delivery", "test", row.app)
+        code, output = sender.attempt("provisioning", "test", row.app)
         row.record("test", code == 0, output)
 
     for_each(rows, run)
@@ -238,7 +238,7 @@ def check_comparison(sender: Sender, rows: list[Row]) -> None:
     """A comparison reads from each mock, and sends nothing else."""
     earlier = {row.app: len(row.mock.exchanges) for row in rows if row.mock}
     mocked = [row for row in rows if row.mock and row.app not in REFUSALS]
-    for_each(mocked, lambda row: sender.run("delivery", "compare", row.app))
+    for_each(mocked, lambda row: sender.run("provisioning", "compare", row.app))
 
     def observe(row: Row) -> tuple[bool, object]:
         assert row.mock

@@ -67,7 +67,7 @@ class App(ABC):
 
     def register(self, *options: str) -> dict[str, Any]:
         """Registers the program, and returns the settings to paste into it."""
-        return self.cluster.run_json("app", "add", self.name, "--url", self.url, "--group", "engineers", *options)
+        return self.cluster.run_json("app", "create", self.name, "--url", self.url, "--group", "engineers", *options)
 
     def register_logout(self, address: str) -> None:
         """Allows the program to send people to this address after a logout."""

@@ -28,7 +28,7 @@ class LdapCluster:
         client = HOME / ".config/quorid"
         client.mkdir(parents=True)
         quorid("cert", "ca", "--out", certs)
-        quorid("cert", "operator", "admin", "--ca", certs)
+        quorid("cert", "admin", "admin", "--ca", certs)
         for name, address in ADDRESSES.items():
             quorid("cert", "server", name, "--host", address, "--ca", certs)
         servers = ", ".join(f'"{address}:7400"' for address in ADDRESSES.values())
