@@ -322,16 +322,11 @@ add() { # args: server
     take_in "$1" '' "add $1"
 }
 
-# Prints --yes, because nobody would see a question of the command. Older versions ask none, and lack the option.
-yes_for() { # args: subcommand of `cluster`
-    [[ $("$program" cluster "$1" --help) != *--yes* ]] || echo --yes
-}
-
 replace() { # args: lost server, its successor
     local new=${2-${1-}}
     [[ ${1-} ]] || fail 'a server is missing' 'hosts.sh replace LOST [SERVER]'
     known "$new" && need_program && as_operator
-    take_in "$new" "--replace $1 $(yes_for invite)" "replace $1 --name $new $(yes_for replace)"
+    take_in "$new" "--replace $1 --yes" "replace $1 --name $new --yes"
 }
 
 remove() { # args: server...
