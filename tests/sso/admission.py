@@ -90,9 +90,9 @@ class Table:
         for kind in classes:
             guards = [kind(self.cluster, self.folder)]
             if self.is_direct and issubclass(kind, ForwardAuth):
-                below, old = (kind(self.cluster, self.folder, f"{kind.name}-{it}") for it in ("below-path", "0.2.0"))
-                below.path, old.has_old_lines = "/wiki", True
-                guards += [below, old]
+                below = kind(self.cluster, self.folder, f"{kind.name}-below-path")
+                below.path = "/wiki"
+                guards.append(below)
             for guard in guards:
                 guard.start()
                 self.passed[guard] = []
@@ -101,11 +101,10 @@ class Table:
 
     def run(self) -> None:
         guards = list(self.passed)
-        printed = [it for it in guards if not (isinstance(it, ForwardAuth) and it.has_old_lines)]
-        proxies: list[Guard] = [it for it in printed if isinstance(it, ForwardAuth)]
+        proxies: list[Guard] = [guard for guard in guards if isinstance(guard, ForwardAuth)]
         self.cluster.run("disable", "leaver")
         self.check(guards, self.stranger, self.member, self.outsider, self.forging_stranger)
-        self.check(printed, self.forging_member)
+        self.check(guards, self.forging_member)
         self.check(proxies, self.hop_headers, self.scripts, self.sizes)
         self.check(sorted(guards, key=lambda it: it.stays_in_s), self.disabled)
         self.cluster.stop()
@@ -237,8 +236,6 @@ class Table:
 def check_person(guard: Guard, name: str) -> None:
     known, person = guard.person(), {"login name": name, **PERSONS[name]}
     known["groups"].sort()
-    if isinstance(guard, Nginx) and guard.has_old_lines:
-        known = {"login name": known["login name"]}
     assert known == {key: person[key] for key in known}, known
 
 

@@ -18,7 +18,6 @@ from testkit.apps.site_stub import Site
 from testkit.browser import Browser, BrowserError
 from testkit.paths import TOP
 
-HERE = Path(__file__).resolve().parent
 PAGE = TOP / "docs/operations/reverse-proxy.md"
 
 
@@ -53,15 +52,10 @@ class ForwardAuth(Guard):
     can_refresh = True
     # Path below which the application lives.
     path = ""
-    # Whether the proxy has the lines that version 0.2.0 printed.
-    has_old_lines = False
 
     def start(self) -> None:
         self.url, self.site = f"https://127.0.0.1:{self.port}{self.path}", Site()
         lines = self.register("--preset", self.preset)["settings"]
-        if self.has_old_lines:
-            values = {"{url}": self.url, "{issuer}": self.cluster.issuer, "{client_id}": self.name}
-            lines = replaced((HERE / f"released/{self.preset}.txt").read_text(), values)
         self.protect(lines.replace("APPLICATION", self.site.address))
 
     def start_front(self, server: str) -> None:
@@ -176,10 +170,7 @@ class Nginx(ForwardAuth):
 def documented(below: str, values: dict[str, str]) -> str:
     """Returns the block of the page that follows the text `below`."""
     [block] = re.findall(rf"{re.escape(below)}\n\n((?:    .*\n)+)", PAGE.read_text())
-    return replaced(textwrap.dedent(block), values)
-
-
-def replaced(text: str, values: dict[str, str]) -> str:
+    text: str = textwrap.dedent(block)
     for old, new in values.items():
         text = text.replace(old, new)
     return text
