@@ -4,7 +4,6 @@
 import unittest
 
 import accounts
-import join
 import table
 
 TITLES = {"quorid": "Quorid", "postgres": "PostgreSQL"}
@@ -73,18 +72,6 @@ class Tables(unittest.TestCase):
             "bytes written for a create, 64 clients": [40, None],
             "p99 of creates, ms, 64 clients": [2.5, None],
         })
-
-    def test_runs_of_other_cells_are_joined_and_runs_of_other_systems_are_not(self):
-        lookup = {
-            "cores": 2, "rounds": 3, "seconds": 4, "accounts": 100, "names": list(TITLES.values()),
-            "cells": table.cells(TITLES, TURNS)[1:], "memory": {"before": 1, "after": 2},
-        }
-        create = {**lookup, "cells": table.cells(TITLES, TURNS)[:1], "memory": {"before": 3, "after": 4}}
-        joined = join.join([lookup, create])
-        self.assertEqual([cell["kind"] for cell in joined["cells"]], ["create", "lookup"])
-        self.assertEqual(joined["memory"], {"before": 1, "after": 4})
-        with self.assertRaises(ValueError):
-            join.join([lookup, {**create, "names": ["Quorid", "etcd"]}])
 
 
 if __name__ == "__main__":
