@@ -295,11 +295,11 @@ tests:
   - name: a feature level that was forgotten
     interval: 10s
     input_series:
-      - { series: 'quorid_feature_level_supported{job="quorid", instance="n1"}', values: '5x9000' }
-      - { series: 'quorid_feature_level{job="quorid", instance="n1"}', values: '4x9000' }
+      - { series: 'quorid_feature_level_supported{job="quorid", instance="n1"}', values: '5x18000' }
+      - { series: 'quorid_feature_level{job="quorid", instance="n1"}', values: '4x18000' }
     promql_expr_test:
       - expr: count by (alertname) (ALERTS{alertstate="firing"})
-        eval_time: 25h
+        eval_time: 49h
         exp_samples: [{ labels: '{alertname="QuoridFeatureLevelLow"}', value: 1 }]
 
   - name: a server that is behind

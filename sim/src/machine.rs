@@ -39,7 +39,7 @@ pub(crate) struct SimMachine {
     entropy: Arc<SimRandomByteSource>,
     pub(crate) observer: SimulationRunRecorder,
     pub(crate) middlebox: SimNetworkMiddlebox,
-    /// Whether the server simulates an older version, which supports the first feature level only.
+    /// Whether the server simulates the previous release, which lacks the highest feature level.
     older: Arc<AtomicBool>,
     /// Whether the server process runs.
     pub(crate) is_running: Arc<AtomicBool>,
@@ -132,7 +132,7 @@ impl SimMachine {
         self.observer.restarted(self.name);
         let disk = self.disk.power_on();
         self.config.supports = if self.older.load(Ordering::Relaxed) {
-            FeatureLevel::BASE
+            FeatureLevel::OLDEST_SERVED
         } else {
             FeatureLevel::SUPPORTED
         };

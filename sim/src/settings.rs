@@ -40,7 +40,7 @@ pub(crate) struct SimulationSettings {
     pub(crate) certificates: PathBuf,
     /// Folder of the servers' real files, which only backups write.
     pub(crate) data: PathBuf,
-    /// Indexes of the servers that simulate an older version at first. Until their upgrade they support only the first
+    /// Indexes of the servers that simulate an older version at first. Until their upgrade they lack the highest
     /// feature level.
     pub(crate) older: Vec<usize>,
     /// Whether the directory requires a login. Then test clients send some requests as accounts with roles.

@@ -11,7 +11,7 @@ use quorid_api::{
     AccountName, Attribute, AttributeEdit, ChangeSsoRequest, Client, Error, NewAccount, Reason,
     SettingChange, TokenName, UpdateAccount,
 };
-use quorid_directory::{DirectorySetting, FeatureLevel};
+use quorid_directory::DirectorySetting;
 use quorid_history::chance::SeededRandomGenerator;
 use serde_json::Value as Json;
 use tokio::time::{sleep, timeout};
@@ -96,12 +96,11 @@ impl SimSsoWorkload {
         self.operator.clone()
     }
 
-    /// Sets up single sign-on once the feature level allows it. Gives up when `there_is_time` returns false.
+    /// Sets up single sign-on, and retries after failures. Gives up when `there_is_time` returns false.
     pub(crate) async fn set_up_when_possible(&mut self, there_is_time: impl Fn() -> bool) {
         while there_is_time() {
             match timeout(SETUP_TIMEOUT, self.set_up()).await {
-                Ok(Ok(true)) => break,
-                Ok(Ok(false)) => {}
+                Ok(Ok(())) => break,
                 Ok(Err(error)) => note!("single sign-on is not set up: {error}"),
                 Err(_) => note!("single sign-on is not set up in time"),
             }
@@ -118,22 +117,13 @@ impl SimSsoWorkload {
         }
     }
 
-    /// Sets up single sign-on in the simulated cluster. Returns false if the feature level of the
-    /// directory is too low.
-    async fn set_up(&mut self) -> Result<bool, Error> {
-        let address = format!("{}:{CLIENT_PORT}", self.server());
-        let status = self.operator.server_status(&address, false, 0).await?;
-        if status.level < FeatureLevel::SSO.0 {
-            return Ok(false);
-        }
+    async fn set_up(&mut self) -> Result<(), Error> {
         // The clients with roles have only passwords. Raising the level to 16 undoes this.
-        if status.level >= FeatureLevel::SECOND_FACTORS.0 {
-            let waiver = SettingChange {
-                name: DirectorySetting::RolesNeedSecondFactor.as_str().to_owned(),
-                value: Some(0),
-            };
-            self.operator.change_settings(vec![waiver], None).await?;
-        }
+        let waiver = SettingChange {
+            name: DirectorySetting::RolesNeedSecondFactor.as_str().to_owned(),
+            value: Some(0),
+        };
+        self.operator.change_settings(vec![waiver], None).await?;
         let issuer = ChangeSsoRequest {
             issuer: ISSUER.to_owned(),
             ..ChangeSsoRequest::default()
@@ -171,7 +161,7 @@ impl SimSsoWorkload {
                 Err(error) => return Err(error),
             }
         }
-        Ok(true)
+        Ok(())
     }
 
     fn server(&mut self) -> &'static str {

@@ -18,7 +18,7 @@ use crate::{
         factor::ProviderLogin,
         token::{NewTokenSpec, TokenId},
     },
-    engine::{command::ObjectSelector, level::FeatureLevel},
+    engine::command::ObjectSelector,
     model::{
         edit::AttributeEdit,
         id::ObjectId,
@@ -100,16 +100,6 @@ pub enum Step {
     /// A provider no longer admits a linked person, which ends their logins and tokens. A bound
     /// account also loses its SSH keys.
     Revoke(Link),
-}
-
-impl Step {
-    pub(crate) fn level(&self) -> FeatureLevel {
-        if matches!(self, Self::Revoke(_)) {
-            FeatureLevel::BOUND_ACCOUNTS
-        } else {
-            FeatureLevel::PROVIDERS
-        }
-    }
 }
 
 /// A flag of a provider by which an operator lifts a restriction.

@@ -24,7 +24,7 @@ pub(crate) mod secret_path;
 use std::fmt;
 
 use crate::{
-    engine::{command::ObjectSelector, level::FeatureLevel},
+    engine::command::ObjectSelector,
     model::{
         Revision, Time,
         id::ObjectId,
@@ -308,57 +308,6 @@ pub struct Report {
     pub is_gone: bool,
     /// Copies to store or to remove.
     pub copies: Vec<CopyChange>,
-}
-
-impl Report {
-    /// Removes what servers at this level would not store.
-    pub fn limit_to(&mut self, level: FeatureLevel) {
-        if level < FeatureLevel::KNOWN_ACCOUNTS {
-            self.remove_known_accounts();
-        }
-        if level < FeatureLevel::EVIDENCE {
-            self.remove_evidence();
-        }
-    }
-
-    fn remove_known_accounts(&mut self) {
-        self.progress.shows_by_id = false;
-        self.progress.shows_in_lists = false;
-        for copy in self.copies.iter_mut().flat_map(|change| &mut change.copy) {
-            copy.others.clear();
-            copy.conflicts.clear();
-            copy.sent.clear();
-        }
-    }
-
-    fn remove_evidence(&mut self) {
-        let progress = &mut self.progress;
-        progress.lacks = Features::default();
-        progress.is_synchronized = false;
-        progress.held_creations = 0;
-        progress.allowed_creations = 0;
-        progress.restored = Revision(0);
-        for copy in self.copies.iter_mut().flat_map(|change| &mut change.copy) {
-            copy.checked = Revision(0);
-            copy.namesake.clear();
-            copy.has_conflict = false;
-            copy.claim.clear();
-            copy.unowned = 0;
-        }
-    }
-
-    pub(crate) fn level(&self) -> FeatureLevel {
-        let fits = |level: &FeatureLevel| {
-            let mut limited = self.clone();
-            limited.limit_to(*level);
-            limited == *self
-        };
-        let older = [FeatureLevel::DELIVERIES, FeatureLevel::EVIDENCE];
-        older
-            .into_iter()
-            .find(fits)
-            .unwrap_or(FeatureLevel::KNOWN_ACCOUNTS)
-    }
 }
 
 /// Lets the leader ask SCIM receivers anew whether a person is out.

@@ -8,7 +8,6 @@ use crate::{
     engine::{
         event::StateChangeEvent,
         execute::{ExecutionError, OperationExecution, RuleResult, reject},
-        level::FeatureLevel,
         rejection::Rejection,
         view::StateView,
     },
@@ -259,14 +258,13 @@ impl SourceStep {
         }
     }
 
-    pub(crate) fn level(&self) -> FeatureLevel {
-        if let Self::Set(settings) = self
-            && let Some(ldap) = &settings.ldap
-            && !ldap.ignored.is_empty()
-        {
-            return FeatureLevel::SAFE_DEFAULTS;
-        }
-        FeatureLevel::SOURCES
+    /// Whether this step stores an LDAP source that ignores some attributes.
+    pub(crate) fn ignores_attributes(&self) -> bool {
+        let Self::Set(settings) = self else {
+            return false;
+        };
+        let ldap = settings.ldap.as_ref();
+        ldap.is_some_and(|ldap| !ldap.ignored.is_empty())
     }
 }
 

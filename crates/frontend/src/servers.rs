@@ -13,7 +13,7 @@ use quorid_service::{
 use tokio::{sync::Mutex, time::Instant};
 
 pub use self::messages::view;
-use super::{Frontend, backups::PlaceKind};
+use super::Frontend;
 
 /// Maximum age of the cached server status. Other servers get one status request in this time, however many clients ask
 /// for the status.
@@ -89,15 +89,8 @@ impl Frontend {
         self.service.cluster().described_by(Box::new(move || {
             let frontend = frontend.upgrade()?;
             let own = frontend.own_report().ok()?;
-            let directory = frontend
-                .backups
-                .all()
-                .remove(&PlaceKind::Directory)
-                .unwrap_or_default();
             Some(ServerStatusForPeers {
                 status: own.status.encode_to_vec(),
-                backup_directory: directory.location,
-                backup_error: directory.error,
                 site: own.site.encode_to_vec(),
             })
         }));

@@ -97,6 +97,8 @@ pub struct ClusterNodeConfig {
     /// The highest feature level that this server supports. Tests and simulations set a lower level
     /// to imitate an older server.
     pub supports: FeatureLevel,
+    /// Time after its start for which this server keeps the level from rising automatically.
+    pub raise_level_after: Duration,
     /// Path of the data directory, for messages to operators.
     pub data_dir: PathBuf,
     /// Minimum free space on the disk of the data directory, in bytes. Below it, the server counts
@@ -123,6 +125,11 @@ pub struct ClusterNodeConfig {
 }
 
 impl ClusterNodeConfig {
+    /// The lowest feature level at which this server serves clients.
+    pub(crate) fn oldest_served(&self) -> FeatureLevel {
+        FeatureLevel::OLDEST_SERVED.min(self.supports)
+    }
+
     pub(super) fn is_first(&self) -> bool {
         self.initial_servers
             .first()

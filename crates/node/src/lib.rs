@@ -54,7 +54,7 @@ use quorid_runtime::{
     timeout::AdaptiveTimeout,
     traces::{self, TwoStageTraceSpan},
 };
-use quorid_state::{DirectoryStore, ReadView, encode_command};
+use quorid_state::{DirectoryStore, ReadView, encode_command_for};
 use quorid_storage::{DurableRaftLog, Fault};
 use tokio::{
     sync::watch,
@@ -253,6 +253,8 @@ struct RunningRaftNodeInner {
     cluster: watch::Receiver<Arc<ObservedCluster>>,
     /// Locked while the cluster's membership is changed, so that only one change runs at a time.
     changing: Arc<tokio::sync::Mutex<()>>,
+    level_hold: membership::levels::LevelHold,
+    started_with_old_data: bool,
     fault: watch::Receiver<Option<Fault>>,
     /// The task that runs all other tasks of this node. They end when it is aborted.
     supervisor: AbortHandle,
@@ -262,7 +264,11 @@ impl RaftNode {
     /// Appends a command to the replicated log. Returns its outcome once the command is on the disks of a majority and
     /// this server has applied it. If the command was executed before, returns the first outcome.
     pub async fn propose(&self, command: Command) -> Result<CommandReply, ServerUnavailable> {
-        self.propose_encoded(encode_command(&command).into()).await
+        self.propose_encoded(self.encode(&command)).await
+    }
+
+    fn encode(&self, command: &Command) -> Bytes {
+        encode_command_for(command, self.config().oldest_served()).into()
     }
 
     async fn propose_encoded(&self, command: Bytes) -> Result<CommandReply, ServerUnavailable> {

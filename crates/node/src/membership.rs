@@ -13,4 +13,5 @@
 pub mod addresses;
 pub(crate) mod changes;
 pub(crate) mod joint_consensus;
+pub(crate) mod levels;
 pub(crate) mod member_registry;

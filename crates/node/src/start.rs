@@ -3,6 +3,7 @@
 pub(crate) mod bootstrap;
 pub(crate) mod fetch_state;
 pub(crate) mod new_cluster;
+mod old_data;
 pub(crate) mod own_identity;
 pub(crate) mod start_refusal;
 
@@ -227,6 +228,11 @@ impl StartingClusterNode {
             );
         }
         StartRefusal::check_log(&identity, &state, &store.durable())?;
+        let stored_level = old_data::stored_level(&store, &log, &outside.threads).await?;
+        let has_old_data = stored_level.is_some_and(|level| level < config.oldest_served());
+        if has_old_data {
+            old_data::check_peers(&config, &identity, &dialer).await?;
+        }
         warn_of_repeated_replay(gate.identity(), &state, &store)?;
         let roll = Arc::clone(gate.roll());
         roll.begin(OwnClusterMemberIdentity {
@@ -316,6 +322,7 @@ impl StartingClusterNode {
             clock: outside.clock,
             leases,
             fault,
+            has_old_data,
         };
         Ok(RaftNode::run(
             config,
@@ -389,6 +396,7 @@ struct Engine {
     leases: Arc<Leases>,
     /// Gets the reason why the server cannot continue.
     fault: watch::Sender<Option<Fault>>,
+    has_old_data: bool,
 }
 
 /// Starts the Raft log of a new cluster with its initial members.
@@ -429,6 +437,7 @@ impl RaftNode {
             clock,
             leases,
             fault,
+            has_old_data,
         } = engine;
         let state = ObservedCluster::of(cluster_id, &raft.server_metrics().pick(Clone::clone));
         let (state, cluster) = watch::channel(Arc::new(state));
@@ -616,6 +625,8 @@ impl RaftNode {
                 waiting: Arc::default(),
                 cluster,
                 changing,
+                level_hold: gate.level_hold(),
+                started_with_old_data: has_old_data,
                 fault: faults,
                 supervisor,
                 is_stalled: Default::default(),

@@ -18,7 +18,6 @@ use tracing::warn;
 
 use super::{
     ScimRequest,
-    active::own_hold,
     attribute_paths::ScimResourceType,
     draft::{PatchKind, ScimDraftChanges, ScimResourceDraft},
     entry::{part, text},
@@ -125,7 +124,7 @@ impl ScimRequest {
         let mut draft = ScimResourceDraft::new(reading.schema(), of, &client, None);
         draft.apply_resource(PatchKind::Replace, &resource)?;
         let changes = draft.changes()?.without_unknown_references(&reading, of)?;
-        let changes = changes.with_hold(own_hold(&reading, &client)?.as_ref(), None);
+        let changes = changes.with_hold(&client, None);
         let new = CreateRequest {
             members: selectors(
                 &reading,
@@ -185,9 +184,8 @@ impl ScimRequest {
             let client = self.client(&reading)?;
             let mut draft = ScimResourceDraft::new(reading.schema(), of, &client, Some(&object));
             change.apply(&mut draft)?;
-            let hold = own_hold(&reading, &client)?;
             let changes = draft.changes()?.without_unknown_references(&reading, of)?;
-            let mut changes = changes.with_hold(hold.as_ref(), Some(&object));
+            let mut changes = changes.with_hold(&client, Some(&object));
             let mut left_out = std::mem::take(&mut changes.left_out);
             let is_active = changes.is_active;
             // A PATCH is atomic, except that no invalid value may keep a person in who has left, or out who is back.
@@ -312,7 +310,7 @@ impl ScimRequest {
         // Only admins delete a user with a role, but the leaver must not stay in until one does.
         if refusal.status == StatusCode::FORBIDDEN
             && of == ScimResourceType::User
-            && let Some(hold) = own_hold(&reading, &self.client(&reading)?)?
+            && let hold = Hold::Scim(self.client(&reading)?)
             && self.deactivate(id, &hold).await.is_ok()
         {
             warn!("SCIM: account {id} has a role, so it was disabled instead of deleted");

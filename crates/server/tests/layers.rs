@@ -291,6 +291,31 @@ fn the_path_of_a_request_opens_no_files() {
     }
 }
 
+/// Levels below the oldest served one only replay old entries.
+#[test]
+fn only_the_rules_and_the_state_know_old_feature_levels() {
+    let allowed = [
+        "BASE",
+        "OLDEST_SERVED",
+        "SAFE_DEFAULTS",
+        "SUPPORTED",
+        "default",
+    ];
+    for entry in fs::read_dir(crates()).expect("a folder") {
+        let name = entry.expect("an entry").file_name().display().to_string();
+        if name == "directory" || name == "state" {
+            continue;
+        }
+        for path in files(crates().join(name).join("src")) {
+            let text = fs::read_to_string(&path).unwrap_or_default();
+            for rest in text.split("FeatureLevel::").skip(1) {
+                let is_allowed = allowed.iter().any(|level| rest.starts_with(level));
+                assert!(is_allowed, "{}: {rest:.30}", path.display());
+            }
+        }
+    }
+}
+
 /// The tasks in `serve` may run on the thread of consensus.
 #[test]
 fn a_running_server_uses_files_only_through_the_thread_pool() {

@@ -3,12 +3,13 @@
 
 mod flows;
 pub(crate) mod invitations;
+mod levels;
 
 use std::{collections::BTreeMap, sync::Arc};
 
 use quorid_directory::{
-    Action, CommonName, DirectorySetting, FeatureLevel, HolderName, HolderRevocation, Operation,
-    RequestId, Revision, SettingChange, Time,
+    Action, CommonName, DirectorySetting, HolderName, HolderRevocation, Operation, RequestId,
+    Revision, SettingChange, Time,
 };
 use quorid_net::named_server::NamedServer;
 use quorid_node::{
@@ -281,9 +282,6 @@ impl Cluster<'_> {
         name: &str,
         kept: Option<Time>,
     ) -> Result<(), ServiceError> {
-        if self.service.node.read()?.level()? < FeatureLevel::REVOCATIONS {
-            return Ok(());
-        }
         let now = self.service.clock.now();
         let until = kept.map_or(now, |issued| Time(issued.0.saturating_sub(1)));
         let holder = HolderName::Server(CommonName::of_certificate(name));
@@ -439,46 +437,6 @@ impl Cluster<'_> {
         // This server has already applied the new revocation, so it returns the revocations from
         // its own state without asking the Raft leader.
         revoked_in(&self.service.node.read()?)
-    }
-
-    /// Raises the feature level of the directory, so that newer commands are allowed. Without `to`,
-    /// raises it to the highest level that all servers support. Returns the new level.
-    pub async fn raise_level(
-        self,
-        caller: &Caller,
-        to: Option<FeatureLevel>,
-    ) -> Result<AtRevision<FeatureLevel>, ServiceError> {
-        let principal = self
-            .service
-            .permissions()
-            .authorize_cluster_change(caller)
-            .await?;
-        let line = self
-            .service
-            .audit()
-            .cluster_line(caller, &principal, "raise_level", "");
-        let command = |to| {
-            self.service.command(
-                &caller.address,
-                principal.clone(),
-                None,
-                Operation::RaiseLevel { to },
-            )
-        };
-        let raise = async {
-            self.keep_used_flows(caller, &principal, to).await?;
-            let (value, outcome) = self.service.node.raise_level(to, command).await?;
-            let revision = outcome.revision;
-            match outcome.result {
-                Ok(_) => Ok(AtRevision { value, revision }),
-                Err(rejection) => Err(ServiceError::rejected(rejection, revision)),
-            }
-        };
-        let tell = |raised: &AtRevision<FeatureLevel>, line: &mut AuditLine| {
-            line.revision = raised.revision.0;
-            line.display_name = format!("level {}", raised.value.0);
-        };
-        self.service.audit().execute(line, raise, tell).await
     }
 
     /// Checks that the client may let this server send a test mail, and writes that to the audit log.

@@ -5,10 +5,9 @@ pub(crate) mod staged_members;
 pub(crate) mod timed_members;
 
 use quorid_directory::{
-    Action, AttributeSyntax, AttributeValue, DirectoryObject, FeatureLevel, GROUP_NAME,
-    GroupMemberEdits, GroupMembership, HashChange, ObjectId, ObjectKind, ObjectSelector,
-    ObjectView as _, Operation, Origin, PasswordAction, Principal, RequestId, SourceMembers, Time,
-    UniqueValueKey,
+    Action, AttributeSyntax, AttributeValue, DirectoryObject, GROUP_NAME, GroupMemberEdits,
+    GroupMembership, HashChange, ObjectId, ObjectKind, ObjectSelector, ObjectView as _, Operation,
+    Origin, PasswordAction, Principal, RequestId, SourceMembers, Time, UniqueValueKey,
     delegation::{Authority, authority},
 };
 use quorid_runtime::turns::{SEARCHES, turn};
@@ -171,10 +170,6 @@ impl Groups<'_> {
     }
 
     /// Proposes to create or change a group, together with its members.
-    ///
-    /// Below feature level 7, the members are set by a second command. If that command is refused,
-    /// a new group is deleted again, but changed attributes of an existing group stay. A dry run
-    /// for a new group then only checks that the members exist, because the group itself does not.
     pub(super) async fn propose_with_members(
         self,
         caller: &Caller,
@@ -187,63 +182,9 @@ impl Groups<'_> {
             // The future is boxed, because it would enlarge that of every create.
             return Box::pin(self.propose_staged(caller, principal, operation, members)).await;
         }
-        let needed = FeatureLevel::MEMBERS_WITH_GROUP;
-        if operation.level() < needed || self.service.node.read()?.level()? >= needed {
-            return self
-                .service
-                .propose(caller, principal, request, operation)
-                .await;
-        }
-        let members = take_members(&mut operation);
-        // Checks that all members exist before the group is changed. The later command that sets
-        // the members is rarely refused for another reason.
-        self.service.read_barrier(caller).await?;
-        let view = self.service.node.read()?;
-        let visibility = self
-            .service
-            .permissions()
-            .visibility(caller, &view, &principal)?;
-        for member in members.add.iter().chain(&members.remove) {
-            find_existing(&view, &visibility, member)?;
-        }
-        drop(view);
-        let is_new = matches!(operation, Operation::Create { .. });
-        let first = self
-            .service
-            .propose(caller, principal.clone(), request, operation);
-        let first = first.await?;
-        if caller.dry_run && is_new {
-            return Ok(first);
-        }
-        let group = &first.value.object;
-        let (target, version) = (ObjectSelector::GroupId(group.id), group.version);
-        let change = Operation::Change {
-            target: target.clone(),
-            expected_version: None,
-            edits: Vec::new(),
-            verifier: HashChange::Keep,
-            members: Some(members),
-        };
-        match self
-            .service
-            .propose(caller, principal.clone(), None, change)
+        self.service
+            .propose(caller, principal, request, operation)
             .await
-        {
-            Err(refused @ ServiceError::Rejected { .. }) if is_new => {
-                let removal = Operation::Delete {
-                    target,
-                    expected_version: Some(version),
-                };
-                // An error from deleting the new group is ignored: the client needs the reason why
-                // the members were refused.
-                drop(self.service.propose(caller, principal, None, removal).await);
-                Err(refused)
-            }
-            // A dry run stores nothing, so only the result of the first of the two commands has the
-            // group's new attributes.
-            Ok(_) if caller.dry_run => Ok(first),
-            answer => answer,
-        }
     }
 
     /// Returns up to `limit` groups that follow the group `after`. Groups are sorted by name.

@@ -8,8 +8,7 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use parking_lot::RwLock;
 use quorid_directory::{
-    Action, AdminCertificate, Certificates, CommonName, FeatureLevel, HolderName, Operation,
-    StateView as _, Time,
+    Action, AdminCertificate, Certificates, CommonName, HolderName, Operation, StateView as _, Time,
 };
 use quorid_node::{Freshness, IfNotLeader};
 use zeroize::Zeroizing;
@@ -51,11 +50,6 @@ impl<'a> ClusterCertificates<'a> {
     /// Returns the certificates as this server knows them.
     pub fn stored(self) -> Result<Certificates, ServiceError> {
         Ok(self.service.node.read()?.certificates()?)
-    }
-
-    /// Whether the feature level allows changes.
-    pub fn are_supported(self) -> Result<bool, ServiceError> {
-        Ok(self.service.node.read()?.level()? >= FeatureLevel::CERTIFICATES)
     }
 
     /// Returns the current certificates to an admin.

@@ -54,7 +54,7 @@ use self::{
 };
 pub use self::{
     engine::{
-        command::{PartlyDecodedLogCommand, decode_command, encode_command},
+        command::{PartlyDecodedLogCommand, decode_command, encode_command, encode_command_for},
         level::{first_level, level_of_membership},
         membership::MembershipServerIds,
         outcome::{decode_reply, encode_reply},

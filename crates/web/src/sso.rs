@@ -564,9 +564,7 @@ async fn respond(
         SsoEndpoint::Discovery => {
             let mut document = discovery(&request.sso.issuer, &request.sso.public_keys);
             document["ui_locales_supported"] = Language::all().map(Language::tag).collect();
-            if matches!(web.service.sso().has_app_options(), Ok(true)) {
-                extend_discovery(&mut document, &request.sso.issuer);
-            }
+            extend_discovery(&mut document, &request.sso.issuer);
             return cacheable_response(document);
         }
         SsoEndpoint::Keys => return Box::pin(public_keys(&request)).await,

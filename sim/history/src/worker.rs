@@ -247,7 +247,14 @@ impl<W: TestClientEnvironment> TestClient<W> {
                 attribute: format!("of_site_{}", self.chance.in_range(0..=ATTRIBUTES)),
             },
             103..=104 => TestClientRequest::RaiseLevel,
-            0..=17 => TestClientRequest::Edit {
+            // The previous release does not know this attribute.
+            0..=5 => TestClientRequest::Edit {
+                request,
+                account: self.which(),
+                attribute: "source_attributes",
+                value: Some("title".to_owned()),
+            },
+            6..=17 => TestClientRequest::Edit {
                 request,
                 account: self.which(),
                 attribute: "title",

@@ -90,8 +90,10 @@ pub fn decide_with<V: StateView>(
     revision: Revision,
     command: &Command,
 ) -> Result<Decision, V::Error> {
-    let needed = command.level();
-    if needed > view.level()? && !is_planted(PlantedBug::FieldIgnored) {
+    if let Some(needed) = command.operation.required_level()
+        && needed > view.level()?
+        && !is_planted(PlantedBug::FieldIgnored)
+    {
         return reject_for_level(retention, view, revision, command.time, needed);
     }
     let fingerprint = command.fingerprint();

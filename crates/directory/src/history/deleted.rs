@@ -101,11 +101,7 @@ pub(crate) fn tombstone<V: StateView>(
     stamp: &ChangeMetadata,
     object: &DirectoryObject,
 ) -> Result<Option<Tombstone>, V::Error> {
-    let kept_ms = if view.level()? < FeatureLevel::TOMBSTONES {
-        0
-    } else {
-        view.setting(DirectorySetting::Tombstones)?
-    };
+    let kept_ms = view.setting(DirectorySetting::Tombstones)?;
     if kept_ms == 0 {
         return Ok(None);
     }
@@ -164,7 +160,7 @@ fn reserved_until<V: StateView>(
     key: &UniqueValueKey,
     since: Time,
 ) -> Result<Option<Time>, V::Error> {
-    if key.attribute != LOGIN_NAME || view.level()? < FeatureLevel::TOMBSTONES {
+    if key.attribute != LOGIN_NAME {
         return Ok(None);
     }
     let ms = view.setting(DirectorySetting::ReservedNames)?;

@@ -278,7 +278,7 @@ fn an_older_flag_gets_the_owner_that_the_history_shows() {
             }
         }
         site.operate(edit_ana(set("title", "Later")));
-        let to = FeatureLevel::HOLDS;
+        let to = FeatureLevel(15);
         site.operate(Operation::RaiseLevel { to });
 
         site.operate(hold("import:other"));
@@ -290,7 +290,7 @@ fn an_older_flag_gets_the_owner_that_the_history_shows() {
 fn an_admin_can_add_a_hold_to_an_older_flag() {
     let mut site = Site::at(FeatureLevel(14));
     assert_eq!(site.run(OKTA, disable()), Ok(()));
-    let to = FeatureLevel::HOLDS;
+    let to = FeatureLevel(15);
     site.operate(Operation::RaiseLevel { to });
 
     site.operate(disable());

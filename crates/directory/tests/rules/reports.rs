@@ -76,7 +76,7 @@ impl Site {
 
     fn at_level_14() -> Self {
         Self::new(Log {
-            directory: MemoryState::at_level(FeatureLevel::AUDITORS),
+            directory: MemoryState::at_level(FeatureLevel(14)),
             ..Log::new()
         })
     }
@@ -640,6 +640,6 @@ fn the_role_auditor_needs_the_level_at_which_all_servers_protect_its_members() {
     let level = |role| change(by_group_name("staff"), vec![set("role", role)]).level();
     assert_eq!(
         [level("reader"), level("auditor")],
-        [FeatureLevel::BASE, FeatureLevel::AUDITORS]
+        [FeatureLevel::BASE, FeatureLevel(14)]
     );
 }

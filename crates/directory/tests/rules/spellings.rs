@@ -113,7 +113,7 @@ fn owners_of_two_spellings_from_a_lower_level_keep_their_own() {
         log.run(create(id, name)).expect("created");
         log.run(set_mail(name, address)).expect("set");
     }
-    let to = FeatureLevel::SPELLINGS;
+    let to = FeatureLevel(13);
     log.directory.apply(&StateChangeEvent::LevelRaised { to });
     for (id, name, address) in accounts {
         assert_eq!(search(log, "login_name", name), [id]);

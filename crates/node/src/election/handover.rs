@@ -96,20 +96,23 @@ impl RaftNode {
     }
 
     /// Prefers the longest log among current voters, and otherwise the most applied entries.
-    fn best_voter(&self) -> Option<(ClusterMember, Option<Lag>)> {
+    fn best_voter(&self) -> Option<(ClusterMember, Lag)> {
         let replication = self
             .raft()
             .data_metrics()
             .pick(|now| now.replication.clone())?;
-        let rank = |(id, lag): &(u64, Option<Lag>)| {
+        let rank = |(id, lag): &(u64, Lag)| {
             let synced = replication
                 .get(id)
                 .copied()
                 .flatten()
                 .map_or(0, |last| last.index);
-            let behind = lag.filter(|lag| !lag.is_current());
-            let index = behind.map_or(synced, |lag| lag.applied.min(synced));
-            (behind.is_none(), index, lag.map(|lag| Reverse(lag.time)))
+            let index = if lag.is_current() {
+                synced
+            } else {
+                lag.applied.min(synced)
+            };
+            (lag.is_current(), index, Reverse(lag.time))
         };
         let voters = self.inner.peers.followers().voters();
         let (id, lag) = voters.into_iter().max_by_key(rank)?;
@@ -130,6 +133,6 @@ impl RaftNode {
         let own = self.inner.contact.tracker().lag();
         let election = Duration::from_millis(self.config().timing.election_min_ms);
         let (member, lag) = self.best_voter()?;
-        (own.time > election && lag?.applied > own.applied + own.entries / 2).then_some(member)
+        (own.time > election && lag.applied > own.applied + own.entries / 2).then_some(member)
     }
 }

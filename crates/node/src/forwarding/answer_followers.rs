@@ -11,7 +11,7 @@ use std::{
 
 use bytes::Bytes;
 use quorid_directory::{ClientAddress, FeatureLevel, ObjectId, Operation, Revision, Time};
-use quorid_state::{PartlyDecodedLogCommand, encode_command, encode_reply};
+use quorid_state::{PartlyDecodedLogCommand, encode_command_for, encode_reply};
 use quorid_storage::Fault;
 use tonic::Status;
 
@@ -134,7 +134,6 @@ pub(crate) async fn read_lease(
     })
 }
 
-/// Servers before 0.4 send no vote.
 fn witness(server: u64, vote: Option<quorid_state::proto::Vote>) -> Option<Witness> {
     let vote = wire::vote_from(vote).ok()?;
     Some(Witness { server, vote })
@@ -181,7 +180,8 @@ pub(crate) fn stamp_command(
     now: Time,
 ) -> Result<Bytes, Fault> {
     let read = PartlyDecodedLogCommand::read(&command)?;
-    if read.level() > supports {
+    let level = read.level();
+    if level > supports {
         // A command from a newer version (with a higher feature level) is passed on unchanged. It
         // is refused when it is applied, so its time and object id do not matter.
         return Ok(command);
@@ -193,7 +193,7 @@ pub(crate) fn stamp_command(
         let renewed = uuid::Builder::from_unix_timestamp_millis(now.0, random);
         *id = ObjectId::new(renewed.into_uuid());
     }
-    Ok(encode_command(&command).into())
+    Ok(encode_command_for(&command, level).into())
 }
 
 /// Converts errors into the gRPC status codes that `peer.proto` defines.

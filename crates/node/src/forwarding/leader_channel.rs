@@ -228,7 +228,7 @@ impl RequestToLeaderForwarder {
         })
     }
 
-    /// Returns this server's read lease. If that fails, as at a leader before 0.5, it expires.
+    /// Returns this server's read lease. If that fails, it expires.
     pub(crate) async fn return_lease(
         &self,
         node: &RaftNode,
@@ -314,13 +314,8 @@ impl RequestToLeaderForwarder {
         self.failed.fetch_add(1, Ordering::Relaxed);
         let (name, why) = (&leader.server.name, status_text(&status));
         debug!("a request to the leader {name} for a client of this server failed: {why}");
-        let not_here = || node.not_leader(Some(leader.id));
-        Err(if status.code() == Code::Unimplemented {
-            // The leader runs an older version, which does not know this gRPC call. The client has to connect to the
-            // leader itself.
-            ForwardedRequestError::Final(not_here())
-        } else if status.code() == Code::FailedPrecondition {
-            ForwardedRequestError::Retry(not_here())
+        Err(if status.code() == Code::FailedPrecondition {
+            ForwardedRequestError::Retry(node.not_leader(Some(leader.id)))
         } else {
             ForwardedRequestError::Retry(lost())
         })

@@ -11,7 +11,6 @@ use bytes::Bytes;
 use futures_util::FutureExt as _;
 use quorid_directory::{Command, CommandReply, PlantedBug, Revision, is_planted};
 use quorid_runtime::seams::BoxFuture;
-use quorid_state::encode_command;
 use tokio::{
     sync::watch,
     time::{Duration, Instant, timeout, timeout_at},
@@ -86,7 +85,7 @@ impl RaftNode {
         command: Command,
     ) -> BoxFuture<'_, Result<CommandReply, ServerUnavailable>> {
         Box::pin(async move {
-            let command = Bytes::from(encode_command(&command));
+            let command = self.encode(&command);
             let mut search = LeaderDiscoveryRetryLoop::of(self);
             loop {
                 let proposed = match search.next().await? {

@@ -210,6 +210,7 @@ fn config() -> ClusterNodeConfig {
         join: false,
         form_alone: false,
         supports: FeatureLevel::SUPPORTED,
+        raise_level_after: Duration::ZERO,
         data_dir: "/data".into(),
         disk_reserve_bytes: 0,
         timing: RaftTimingPreset::Lan.timing(),

@@ -14,7 +14,7 @@ use openraft::{
     async_runtime::watch::WatchReceiver as _,
     errors::{ChangeMembershipError, ClientWriteError, Fatal, RaftError},
 };
-use quorid_directory::{Command, CommandOutcome, FeatureLevel, Time};
+use quorid_directory::{FeatureLevel, Time};
 use quorid_net::{named_server::NamedServer, tls::lacks_host};
 use quorid_storage::Fault;
 use tokio::{sync::MutexGuard, time::timeout};
@@ -356,57 +356,11 @@ impl RaftNode {
         }
     }
 
-    /// Raises the feature level of the directory by proposing the command that `command` creates.
-    /// First, every member must confirm that it supports the level. Without `to`, the new level is
-    /// the highest one that all members support. Returns the level and the outcome.
-    pub async fn raise_level(
-        &self,
-        to: Option<FeatureLevel>,
-        command: impl FnOnce(FeatureLevel) -> Command,
-    ) -> Result<(FeatureLevel, CommandOutcome), MembershipError> {
-        let _one = self.begin_change().await?;
-        let to = self.common_level(to).await?;
-        let reply = self.propose(command(to)).await?;
-        Ok((to, reply.outcome))
-    }
-
-    /// Checks that all servers support the level `to`. Without one, returns the highest that they
-    /// do.
-    pub async fn common_level(
-        &self,
-        to: Option<FeatureLevel>,
-    ) -> Result<FeatureLevel, MembershipError> {
-        let state = self.state();
-        let asked = join_all(state.servers.iter().map(|member| self.supported_by(member)));
-        let mut lowest = self.config().supports;
-        for (member, supports) in state.servers.iter().zip(asked.await) {
-            let why = match supports {
-                Ok(supports) if to.is_none_or(|to| to <= supports) => {
-                    lowest = lowest.min(supports);
-                    continue;
-                }
-                Ok(supports) => format!(
-                    "supports level {supports} at most; install a newer version of quorid there first"
-                ),
-                Err(why) => why,
-            };
-            let name = member.server.name.clone();
-            return Err(MembershipError::LevelNotSupported { name, why });
-        }
-        Ok(to.unwrap_or(lowest))
-    }
-
-    /// Asks a cluster member for the highest feature level that it supports. The error describes why the level is not
-    /// known.
-    async fn supported_by(&self, member: &ClusterMember) -> Result<FeatureLevel, String> {
-        if member.id == self.state().this {
-            return Ok(self.config().supports);
-        }
-        Ok(bootstrap::level(self.greet_member(member).await?.level))
-    }
-
     /// Greets another member. The error continues a sentence that begins with its name.
-    async fn greet_member(&self, member: &ClusterMember) -> Result<HelloResponse, String> {
+    pub(super) async fn greet_member(
+        &self,
+        member: &ClusterMember,
+    ) -> Result<HelloResponse, String> {
         let server = &member.server;
         let hello = bootstrap::hello(self.config(), self.dialer(), server).await;
         let hello = hello.map_err(|status| {
@@ -472,7 +426,7 @@ impl RaftNode {
                 "it has not found this cluster among its initial servers; try again, or start it with --join".to_owned(),
             ));
         }
-        let supports = bootstrap::level(hello.level);
+        let supports = FeatureLevel(hello.level);
         let level = self.read()?.level()?;
         if supports < level {
             return Err(not_ready(format!(
@@ -543,7 +497,7 @@ impl RaftNode {
 
     /// Confirms that this server leads and that no other change of members is incomplete. No other change begins until
     /// the returned guard is dropped.
-    async fn begin_change(&self) -> Result<MutexGuard<'_, ()>, MembershipError> {
+    pub(super) async fn begin_change(&self) -> Result<MutexGuard<'_, ()>, MembershipError> {
         let locked = self.inner.changing.try_lock();
         let locked = locked.map_err(|_| MembershipError::InProgress)?;
         self.read_barrier().await?;

@@ -32,7 +32,7 @@ use crate::{
         succession::Succession,
     },
     forwarding::answer_followers::WeakRaftNodeHandle,
-    membership::member_registry::ClusterMemberRegistry,
+    membership::{levels::LevelHold, member_registry::ClusterMemberRegistry},
     reads::last_vote::LastRaftVoteToPersist,
     replication::{
         disk_space::FreeDiskSpaceMonitor, divergence::DivergenceDetector, lag::LagTracker,
@@ -57,6 +57,7 @@ struct PeerServiceInner {
     own: proto::InitialServer,
     initial_servers: Vec<proto::InitialServer>,
     supports: FeatureLevel,
+    level_hold: LevelHold,
     identity: Arc<OwnServerIdentityStore>,
     given: Arc<LastRaftVoteToPersist>,
     succession: Arc<Succession>,
@@ -99,6 +100,7 @@ impl PeerService {
             own: wire::initial_server_message(&config.own),
             initial_servers: config.initial_messages(),
             supports: config.supports,
+            level_hold: LevelHold::begin(config.raise_level_after),
             identity: Arc::new(OwnServerIdentityStore::new(
                 config.own.name.clone(),
                 disk,
@@ -118,6 +120,10 @@ impl PeerService {
         Self {
             inner: Arc::new(inner),
         }
+    }
+
+    pub(crate) fn level_hold(&self) -> LevelHold {
+        self.inner.level_hold
     }
 
     /// The gRPC service that the server offers at its peer port.

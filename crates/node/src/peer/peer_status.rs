@@ -7,7 +7,7 @@ use std::{sync::Arc, time::Duration};
 
 use futures_util::future::join_all;
 use tokio::time::timeout;
-use tonic::{Code, Status};
+use tonic::Status;
 
 use super::{peer_service::IntoGrpcStatus as _, wire::proto};
 use crate::{RaftNode, start::bootstrap::status_text};
@@ -21,10 +21,6 @@ pub(crate) const ANSWER_TIMEOUT: Duration = Duration::from_millis(500);
 pub struct ServerStatusForPeers {
     /// An encoded `ServerStatus` message of the public API.
     pub status: Vec<u8>,
-    /// Directory for the scheduled backups of the server; empty if backups are not scheduled.
-    pub backup_directory: String,
-    /// Error of the server's last scheduled backup; empty if the backup succeeded.
-    pub backup_error: String,
     /// An encoded `SiteReport` message of the public API.
     pub site: Vec<u8>,
 }
@@ -51,9 +47,9 @@ impl RaftNode {
                 .vote_connection_client(other.id, &other.server);
             let answer = timeout(ANSWER_TIMEOUT, client.describe(proto::DescribeRequest {}));
             let said = match answer.await {
-                Ok(Ok(answer)) => Ok(description(answer.into_inner())),
-                Ok(Err(status)) if status.code() == Code::Unimplemented => {
-                    Err("the version that it runs does not report status".to_owned())
+                Ok(Ok(answer)) => {
+                    let proto::DescribeResponse { status, site } = answer.into_inner();
+                    Ok(ServerStatusForPeers { status, site })
                 }
                 Ok(Err(status)) => Err(status_text(&status)),
                 Err(_) => Err(format!(
@@ -73,31 +69,7 @@ pub(crate) async fn answer(node: RaftNode) -> Result<proto::DescribeResponse, St
     let threads = Arc::clone(&node.inner.threads);
     let describe = move || node.inner.describe.get().and_then(|describe| describe());
     let described = threads.run_in_pool(describe).await.or_internal()?;
-    let ServerStatusForPeers {
-        status,
-        backup_directory,
-        backup_error,
-        site,
-    } = described.ok_or_else(|| Status::unavailable("this server is starting or stopping"))?;
-    Ok(proto::DescribeResponse {
-        status,
-        backup_directory,
-        backup_error,
-        site,
-    })
-}
-
-fn description(answer: proto::DescribeResponse) -> ServerStatusForPeers {
-    let proto::DescribeResponse {
-        status,
-        backup_directory,
-        backup_error,
-        site,
-    } = answer;
-    ServerStatusForPeers {
-        status,
-        backup_directory,
-        backup_error,
-        site,
-    }
+    let ServerStatusForPeers { status, site } =
+        described.ok_or_else(|| Status::unavailable("this server is starting or stopping"))?;
+    Ok(proto::DescribeResponse { status, site })
 }

@@ -298,9 +298,6 @@ async fn ask(
                 is_low,
             }))
         }
-        // The other server runs an older version, which does not know this gRPC call. It counts as
-        // having free disk space.
-        Err(status) if status.code() == Code::Unimplemented => Some(VoterDiskSpaceStatus::Room),
         Err(_) => None,
     }
 }

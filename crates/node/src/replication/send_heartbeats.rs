@@ -51,7 +51,7 @@ impl HeartbeatSender {
         &mut self,
         request: &RaftAppendRequest,
         write_delay: Duration,
-    ) -> Result<(RaftStreamAppendResult, Option<Lag>), RaftRpcError> {
+    ) -> Result<(RaftStreamAppendResult, Lag), RaftRpcError> {
         if !request.entries.is_empty() {
             let what = "a heartbeat must not contain entries";
             return Err(RPCError::Network(NetworkError::from_string(what)));
@@ -66,7 +66,7 @@ impl HeartbeatSender {
         let response = response
             .map_err(Unreachable::from_string)?
             .ok_or_else(|| Unreachable::from_string("the server closed the heartbeat stream"))?;
-        let lag = response.lag.map(wire::lag_from);
+        let lag = wire::lag_from(response.lag.unwrap_or_default());
         let outcome = outcome(&message, response)?;
         self.stream = Some(stream);
         Ok((outcome, lag))

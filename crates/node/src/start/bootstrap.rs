@@ -277,6 +277,9 @@ pub(crate) fn check(
             ours: ROW_FORMATS,
         });
     }
+    if FeatureLevel(answer.level) < config.oldest_served() {
+        return Err(StartRefusal::OlderPeer { other });
+    }
     if answer.formed {
         let former_id = (answer.asker_id != 0).then_some(answer.asker_id);
         // A member that knows no leader may have just started, with an outdated list of members, so
@@ -383,7 +386,7 @@ pub(crate) async fn enlist(
         name: fresh.name.clone(),
     };
     match timeout(HELLO_TIMEOUT, client.enlist(order)).await {
-        Ok(answer) => Ok(level(answer?.into_inner().level)),
+        Ok(answer) => Ok(FeatureLevel(answer?.into_inner().level)),
         Err(_) => Err(Status::deadline_exceeded("no answer")),
     }
 }
@@ -413,11 +416,6 @@ pub(crate) fn hello_request(
         initial_servers: config.initial_messages(),
         to: other.name.clone(),
     }
-}
-
-/// The feature level in another server's answer. Versions without feature levels send 0.
-pub(crate) fn level(said: u32) -> FeatureLevel {
-    FeatureLevel(said).max(FeatureLevel::BASE)
 }
 
 /// The message of a gRPC status with its causes, such as a TLS error.

@@ -143,6 +143,12 @@ pub enum StartRefusal {
         /// The format versions that this server reads.
         ours: FormatVersionRange,
     },
+    /// Another server runs a release before the previous one.
+    #[error("{other} runs a version before 0.5, which cannot share a cluster with this one")]
+    OlderPeer {
+        /// Name of the server with the older version.
+        other: String,
+    },
     /// The data directory belongs to a server with another name than the configured one.
     #[error("the data directory belongs to server {found}, but this server is {name}")]
     OtherName {
@@ -174,6 +180,10 @@ pub enum StartRefusal {
 }
 
 impl StartRefusal {
+    /// How to upgrade a cluster from a release before the previous one.
+    pub(crate) const UPGRADE_STEP: &str =
+        "take a backup, stop all servers, install this version on each, and start them again";
+
     /// Fails if an earlier run of this server has stored in its identity that it must not start again.
     pub fn check_identity(identity: &ServerIdentity) -> Result<(), Self> {
         let ServerIdentity {
@@ -273,6 +283,7 @@ impl StartRefusal {
                     .to_owned()
             }
             Self::Format { .. } => "run the same version of quorid on all servers".to_owned(),
+            Self::OlderPeer { .. } => Self::UPGRADE_STEP.to_owned(),
             Self::OtherName { .. } => "correct --name or --data-dir".to_owned(),
             Self::NotListed { .. } => "add it to the list, or correct --name".to_owned(),
             Self::Alone { name, .. } => format!(

@@ -60,6 +60,8 @@ pub(super) struct TestCluster {
     /// Highest feature level that each server supports, by the server's number. Servers that are not listed support all
     /// levels.
     supports: BTreeMap<usize, FeatureLevel>,
+    /// Setting `raise_level_after` of the servers that have one, by the server's number.
+    pub(super) holds: BTreeMap<usize, Duration>,
     /// Number of log entries before the last checkpoint that a server keeps.
     pub(super) keep: u64,
     /// Interval of checkpoints, which a server uses from its next start on.
@@ -202,6 +204,7 @@ impl TestCluster {
             servers,
             running: BTreeMap::new(),
             supports: BTreeMap::new(),
+            holds: BTreeMap::new(),
             keep: 100_000,
             checkpoint_interval: Duration::from_millis(200),
             store: StateStoreOptions::default(),
@@ -226,6 +229,7 @@ impl TestCluster {
             join: false,
             form_alone: self.servers.len() == 1,
             supports: self.supports.get(&number).copied().unwrap_or_default(),
+            raise_level_after: self.holds.get(&number).copied().unwrap_or_default(),
             data_dir: self.folder.path().join(&self.servers[number].name),
             disk_reserve_bytes: 0,
             timing: self.timing,

@@ -1,14 +1,17 @@
 //! Tests of the directory's feature level, in clusters whose servers have two versions.
 
 use quorid_directory::{
-    ClientAddress, Command, CommandOutcome, CommonName, FeatureLevel, Operation, Principal, Time,
+    ClientAddress, Command, CommandOutcome, CommonName, FeatureLevel, Operation, Principal,
+    Rejection, Time,
 };
 use quorid_runtime::seams::{Clock as _, SystemClock};
 use quorid_storage::Fault;
 use tokio::time::{sleep, timeout};
 
-use super::harness::{DEADLINE, TestCluster, new_request, wait};
-use crate::{MembershipError, RaftNode, ServerStartError, tests::membership::joining};
+use super::harness::{DEADLINE, TestCluster, create, new_request, wait};
+use crate::{
+    MembershipError, RaftNode, ServerStartError, StartRefusal, tests::membership::joining,
+};
 
 fn raise(to: FeatureLevel) -> Command {
     Command {
@@ -52,11 +55,11 @@ fn in_the_way<T: std::fmt::Debug>(result: Result<T, MembershipError>) -> (String
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
 async fn a_level_is_raised_once_every_server_supports_it() {
     let mut cluster = TestCluster::new(3).await;
-    cluster.supports_of(1, FeatureLevel::BASE);
+    cluster.supports_of(1, FeatureLevel::OLDEST_SERVED);
     cluster.start(&[0, 1, 2]).await;
     let (_, leader) = cluster.leader().await;
     cluster.write(0..10).await;
-    assert_eq!(level(&leader), FeatureLevel::BASE);
+    assert_eq!(level(&leader), FeatureLevel::OLDEST_SERVED);
     let newer = FeatureLevel(FeatureLevel::SUPPORTED.0 + 1);
     for to in [Some(FeatureLevel::SUPPORTED), Some(newer)] {
         let (name, text) = in_the_way(raised(&cluster, to).await);
@@ -64,7 +67,7 @@ async fn a_level_is_raised_once_every_server_supports_it() {
         assert!(text.contains("install a newer version"), "{text}");
     }
     let (same, _) = raised(&cluster, None).await.expect("nothing to do");
-    assert_eq!(same, FeatureLevel::BASE);
+    assert_eq!(same, FeatureLevel::OLDEST_SERVED);
 
     // The feature level cannot be raised while a server is unreachable, because that server may run
     // an older version.
@@ -101,7 +104,7 @@ async fn a_server_that_does_not_support_the_feature_level_cannot_be_a_member() {
     node.shutdown().await.expect("stopped");
     drop(node);
     cluster.kill(old);
-    cluster.supports_of(old, FeatureLevel::BASE);
+    cluster.supports_of(old, FeatureLevel::OLDEST_SERVED);
     let (_runtime, start) = cluster.starting(cluster.config(old)).await;
     let refused = timeout(DEADLINE, start).await.expect("in time");
     let error = refused.expect("no panic").err().expect("refused");
@@ -110,7 +113,7 @@ async fn a_server_that_does_not_support_the_feature_level_cannot_be_a_member() {
 
     // A server with an older version waits to be added to the cluster.
     let mut config = joining(&fourth, &cluster);
-    config.supports = FeatureLevel::BASE;
+    config.supports = FeatureLevel::OLDEST_SERVED;
     let (_runtime, _start) = cluster.starting(config).await;
     let text = loop {
         let refused = leader.add_server(fourth.clone(), false).await;
@@ -127,7 +130,7 @@ async fn a_server_that_does_not_support_the_feature_level_cannot_be_a_member() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
 async fn a_server_stops_when_the_feature_level_exceeds_its_own() {
     let mut cluster = TestCluster::new(3).await;
-    cluster.supports_of(1, FeatureLevel::BASE);
+    cluster.supports_of(1, FeatureLevel::OLDEST_SERVED);
     cluster.start(&[0, 1, 2]).await;
     let (_, leader) = cluster.leader().await;
     // An empty state has no level of its own.
@@ -145,7 +148,7 @@ async fn a_server_stops_when_the_feature_level_exceeds_its_own() {
     if let Ok(status) = older.status() {
         assert_eq!(
             status.level,
-            FeatureLevel::BASE,
+            FeatureLevel::OLDEST_SERVED,
             "nothing of it was applied"
         );
     }
@@ -154,4 +157,90 @@ async fn a_server_stops_when_the_feature_level_exceeds_its_own() {
         (running == [FeatureLevel::SUPPORTED; 2]).then_some(running)
     });
     others.await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 4)]
+async fn any_server_keeps_the_next_level_from_being_due() {
+    let mut cluster = TestCluster::new(3).await;
+    cluster.supports_of(1, FeatureLevel::OLDEST_SERVED);
+    cluster.start(&[0, 1, 2]).await;
+    let first = cluster.running[&0].node.clone();
+    cluster.all_at(cluster.write(0..1).await).await;
+    assert!(!first.is_next_level_due().await, "one runs the old version");
+
+    cluster.kill(1);
+    assert!(!first.is_next_level_due().await, "one is down");
+
+    cluster.supports_of(1, FeatureLevel::SUPPORTED);
+    cluster
+        .holds
+        .insert(1, std::time::Duration::from_secs(3_600));
+    cluster.start(&[1]).await;
+    first.common_level(None).await.expect("all answer");
+    assert!(!first.is_next_level_due().await, "one holds it back");
+
+    cluster.kill(1);
+    cluster.holds.clear();
+    cluster.start(&[1]).await;
+    assert!(first.is_next_level_due().await);
+}
+
+/// Starts three servers that stand in for version 0.4.
+async fn old_cluster() -> TestCluster {
+    let mut cluster = TestCluster::new(3).await;
+    for number in 0..3 {
+        cluster.supports_of(number, FeatureLevel(14));
+    }
+    cluster.start(&[0, 1, 2]).await;
+    cluster.all_at(cluster.write(0..5).await).await;
+    cluster
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 4)]
+async fn a_rolling_upgrade_from_an_older_release_is_refused_with_the_step() {
+    let mut cluster = old_cluster().await;
+    cluster.kill(1);
+    cluster.supports_of(1, FeatureLevel::SUPPORTED);
+
+    let (_runtime, start) = cluster.starting(cluster.config(1)).await;
+
+    let refused = timeout(DEADLINE, start).await.expect("in time");
+    let error = refused.expect("no panic").err().expect("refused");
+    assert!(
+        matches!(
+            error,
+            ServerStartError::Refused(StartRefusal::OlderPeer { .. })
+        ),
+        "{error}"
+    );
+    assert!(
+        error
+            .hint()
+            .is_some_and(|hint| hint.contains("stop all servers"))
+    );
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 4)]
+async fn old_data_takes_no_new_command_and_needs_only_a_majority_to_be_raised() {
+    let mut cluster = old_cluster().await;
+    for number in 0..3 {
+        cluster.kill(number);
+        cluster.supports_of(number, FeatureLevel::SUPPORTED);
+    }
+
+    cluster.start(&[0, 2]).await;
+
+    let (_, leader) = cluster.leader().await;
+    assert!(leader.started_with_old_data());
+    let result = leader
+        .propose(create(9))
+        .await
+        .expect("applied")
+        .outcome
+        .result;
+    assert!(
+        matches!(result, Err(Rejection::FeatureLevel { .. })),
+        "{result:?}"
+    );
+    leader.check_majority_upgraded().await.expect("a majority");
 }

@@ -235,6 +235,17 @@ impl RunningServer {
         )
         .with_audit_log(audit.clone());
         let service = Arc::new(service);
+        drop(
+            threads
+                .connection_runtime()
+                .spawn(service.raise_level_when_due()),
+        );
+        // No client is answered and no other job runs below the oldest served level.
+        tokio::select! {
+            biased;
+            migrated = service.cluster().wait_migrated() => migrated?,
+            fault = node.fatal() => return Err(fault.into()),
+        }
         answers_challenges.get_or_init(|| Arc::downgrade(&service));
         service.count_follower_attempts();
         service.logins().answer_peers();
@@ -481,6 +492,7 @@ fn node_config(config: &ValidatedServerConfig) -> ClusterNodeConfig {
         join: config.join,
         form_alone: config.form_alone,
         supports: config.supports,
+        raise_level_after: config.raise_level_after,
         data_dir: config.data_dir.clone(),
         disk_reserve_bytes: config.disk_reserve_bytes,
         timing: config.timing,

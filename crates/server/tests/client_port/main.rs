@@ -11,6 +11,7 @@ mod exchange;
 mod guessing;
 mod last_logins;
 mod ldap;
+mod levels;
 mod monitoring;
 mod overload;
 mod public_name;

@@ -163,6 +163,7 @@ impl TestServer {
     }
 
     /// Starts a test server that supports no higher feature level than this one, like an older version.
+    /// Below the oldest served level, it only stands in for the release that stored old data.
     pub(crate) async fn start_at_level(level: FeatureLevel) -> Self {
         let [server] = start_servers(AccessMode::Closed, |_| {}, level).await;
         server
@@ -176,6 +177,15 @@ impl TestServer {
 
     /// Like [`Self::upgraded`], and calls `meanwhile` while the server is stopped.
     pub(crate) async fn restarted(self, meanwhile: impl FnOnce(&NamedServer)) -> Self {
+        self.restarted_with(|_| {}, meanwhile).await
+    }
+
+    /// Like [`Self::restarted`], with other settings.
+    pub(crate) async fn restarted_with(
+        self,
+        change: impl Fn(&mut ServerSettings),
+        meanwhile: impl FnOnce(&NamedServer),
+    ) -> Self {
         let state = Arc::clone(&self.server.cluster().borrow());
         let members = [state.leader_member().expect("a leader").server.clone()];
         self.server.stop().await.expect("stopped");
@@ -183,7 +193,7 @@ impl TestServer {
         let (own, network) = (&members[0], Arc::new(PreboundPortsTestNetwork::default()));
         network.hold_at(&own.peer_address).await;
         network.hold_at(&own.client_address).await;
-        let settings = (AccessMode::Closed, |_: &mut ServerSettings| {});
+        let settings = (AccessMode::Closed, change);
         let outside = (network, Arc::clone(&self.clock), Arc::clone(&self.threads));
         let level = FeatureLevel::SUPPORTED;
         let server = start_server(settings, &self.ca, outside, own, &members, level).await;

@@ -34,7 +34,7 @@ mod tried_addresses;
 
 use std::sync::Arc;
 
-use quorid_directory::{FeatureLevel, TokenId};
+use quorid_directory::TokenId;
 use quorid_storage::Fault;
 
 pub use self::{
@@ -72,18 +72,6 @@ impl DirectoryService {
     #[must_use]
     pub fn sso(&self) -> Sso<'_> {
         Sso { service: self }
-    }
-}
-
-impl Sso<'_> {
-    /// Whether all servers know DPoP, pushed requests and logins with several APIs.
-    pub fn has_app_options(self) -> Result<bool, Fault> {
-        Ok(self.service.node.read()?.level()? >= FeatureLevel::APP_OPTIONS)
-    }
-
-    /// Whether all servers know named levels, and refresh tokens in the form of a JWT.
-    fn has_step_up(self) -> Result<bool, Fault> {
-        Ok(self.service.node.read()?.level()? >= FeatureLevel::STEP_UP)
     }
 }
 

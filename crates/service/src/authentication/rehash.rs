@@ -6,8 +6,8 @@
 //! account that may no longer log in. If there is no Raft leader, the next login tries again.
 
 use quorid_directory::{
-    Action, ClearTextPassword, DirectoryObject, FeatureLevel, HashChange, ObjectSelector,
-    Operation, Principal, StoredHash,
+    Action, ClearTextPassword, DirectoryObject, HashChange, ObjectSelector, Operation, Principal,
+    StoredHash,
 };
 use quorid_passwords::PasswordHashPriority;
 use tracing::info;
@@ -37,12 +37,6 @@ impl Passwords<'_> {
             None => checked.is_some_and(|checked| !self.state.passwords.is_up_to_date(&checked)),
         };
         if !foreign || caller.dry_run || !self.service.node.knows_leader(caller.if_not_leader) {
-            return None;
-        }
-        // Below this feature level, passwords are not rehashed, because a new hash would count as a
-        // new password and end the logins that were verified before.
-        let level = self.service.node.read().and_then(|view| view.level());
-        if !level.is_ok_and(|level| level >= FeatureLevel::REHASH_KEEPS_VERSION) {
             return None;
         }
         // The future that replaces the password hash is boxed, because it rarely runs but would

@@ -3,9 +3,9 @@
 use std::collections::BTreeSet;
 
 use quorid_directory::{
-    AccountToken, ClientAddress, DirectoryObject, DirectorySetting, FeatureLevel, LoginMethod,
-    LoginRequirement, ObjectId, ObjectSelector, ObjectView as _, PresentedToken, Rejection, Role,
-    StateView as _, Time, TokenId, TokenPurpose, TokenSelector, roles_of,
+    AccountToken, ClientAddress, DirectoryObject, DirectorySetting, LoginMethod, LoginRequirement,
+    ObjectId, ObjectSelector, ObjectView as _, PresentedToken, Rejection, Role, StateView as _,
+    Time, TokenId, TokenPurpose, TokenSelector, roles_of,
 };
 use quorid_runtime::access::AccessDenied;
 
@@ -169,14 +169,8 @@ impl Sessions<'_> {
         else {
             return Ok(None);
         };
-        let (view, now) = (self.service.node.read()?, self.service.clock.now());
-        let needed = if session.is_expired(now) {
-            FeatureLevel::GRANT_STATES
-        } else {
-            FeatureLevel::CONTINUED_SESSIONS
-        };
-        let is_continued =
-            view.level()? >= needed && !session.is_finished(view.login_epoch()?, now);
+        let epoch = self.service.node.read()?.login_epoch()?;
+        let is_continued = !session.is_finished(epoch, self.service.clock.now());
         Ok(is_continued.then_some(session.id))
     }
 

@@ -45,11 +45,6 @@ impl Cluster<'_> {
                 members: None,
             });
         }
-        // Lower levels have no `client_flow`.
-        if level < FeatureLevel::STATED_ACCESS && !operations.is_empty() {
-            let to = FeatureLevel::STATED_ACCESS;
-            operations.insert(0, Operation::RaiseLevel { to });
-        }
         for operation in operations {
             service
                 .execute(caller, principal.clone(), None, operation)

@@ -4,9 +4,9 @@
 //! crash a server with little memory at every start.
 
 use quorid_directory::{
-    DirectoryLimit, FeatureLevel, GroupMemberEdits, ObjectSelector, ObjectView as _, Operation,
-    Principal, Rejection, RequestId, StagedChange, StagedChangeCommit, StagedChangeId,
-    StagedChangePhase, StagedChangeStep, StateView as _,
+    DirectoryLimit, GroupMemberEdits, ObjectSelector, ObjectView as _, Operation, Principal,
+    Rejection, RequestId, StagedChange, StagedChangeCommit, StagedChangeId, StagedChangePhase,
+    StagedChangeStep, StateView as _,
 };
 use quorid_node::IfNotLeader;
 use quorid_runtime::turns::{SEARCHES, turn};
@@ -39,8 +39,7 @@ impl Groups<'_> {
         let [added, removed] = members_of(operation);
         let is_long = added.len() + removed.len() > UNSTAGED_MEMBERS_MAX;
         Ok(request.is_none()
-            && (is_long || added.len() * self.groups_per_member(added)? > UNSTAGED_WORK_MAX)
-            && self.service.node.read()?.level()? >= FeatureLevel::STAGED_CHANGES)
+            && (is_long || added.len() * self.groups_per_member(added)? > UNSTAGED_WORK_MAX))
     }
 
     /// Estimates in how many groups each of these new members is already. Returns 0 for so few that it cannot matter.

@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use quorid_directory::{
     AttributeEdit, AttributeSyntax, AttributeValue, DirectoryObject, FAMILY_NAME, FOLLOWS_CLAIM,
-    FeatureLevel, GIVEN_NAME, LOGIN_NAME, LoginName, MAIL, OauthSyntax, ObjectId, ObjectView as _,
-    PROVIDER_LINK, Principal, REAL_NAME, Rejection, Schema, SearchKey, is_privileged,
+    GIVEN_NAME, LOGIN_NAME, LoginName, MAIL, OauthSyntax, ObjectId, ObjectView as _, PROVIDER_LINK,
+    Principal, REAL_NAME, Rejection, Schema, SearchKey, is_privileged,
     providers::{Link, Permission, Refusal, Step, followed_claims},
 };
 use quorid_oidc::provider::Identity;
@@ -36,10 +36,7 @@ impl Providers<'_> {
         identity: &Identity,
         link: &Link,
     ) -> Result<(), Error> {
-        // Below this level, no operator could allow guests.
-        let has_level = self.service.node.read()?.level()? >= FeatureLevel::BOUND_ACCOUNTS;
-        let is_refused_guest = has_level
-            && identity.is_guest(&provider.settings)
+        let is_refused_guest = identity.is_guest(&provider.settings)
             && !Permission::Guests.is_set_on(&provider.account);
         let refusal = match identity.check_admitted(&provider.settings) {
             Err(refusal) => refusal,
@@ -54,7 +51,6 @@ impl Providers<'_> {
             .logins()
             .failed(caller, owner, LoginWay::Provider, LoginFailure::NotAdmitted);
         if let Some(owner) = owner
-            && has_level
             && (is_refused_guest || identity.is_excluded(&provider.settings))
         {
             let steps = revocation(&self.service.node.read()?, &provider.account, link, &owner)?;

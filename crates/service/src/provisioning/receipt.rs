@@ -5,7 +5,7 @@
 use std::{collections::BTreeSet, time::Duration};
 
 use quorid_directory::{
-    Action, ChangeAuthor, DirectoryHistoryReader as _, DirectoryObject, FeatureLevel, LOGIN_NAME,
+    Action, ChangeAuthor, DirectoryHistoryReader as _, DirectoryObject, LOGIN_NAME,
     LOGOUT_NOTICE_ADDRESS, ObjectId, ObjectKind, ObjectSelector, ObjectView as _, Operation,
     REDIRECT_URI, RequestId, Revision, StateView as _, Time,
     access::{OpenTo, open_to},
@@ -242,7 +242,7 @@ impl Deliveries<'_> {
     /// Lets the leader ask these apps about a person.
     async fn ask(self, account: ObjectId, apps: Vec<ObjectId>) -> Result<(), ServiceError> {
         let service = self.service;
-        if !apps.is_empty() && service.node.read()?.level()? >= FeatureLevel::EVIDENCE {
+        if !apps.is_empty() {
             let command = service.own_command(Operation::AskReceivers(Question { account, apps }));
             service
                 .propose_command(IfNotLeader::Forward, command)

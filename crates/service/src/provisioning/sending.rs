@@ -3,8 +3,8 @@
 use std::{collections::BTreeSet, time::Duration};
 
 use quorid_directory::{
-    ChangeRecord, DirectoryObject, FeatureLevel, HistoryRecord, LOGIN_NAME, MAIL, ObjectId,
-    ObjectKind, ObjectView as _, Operation, Revision, StateView as _, Time,
+    ChangeRecord, DirectoryObject, HistoryRecord, LOGIN_NAME, MAIL, ObjectId, ObjectKind,
+    ObjectView as _, Operation, Revision, StateView as _, Time,
     provisioning::{
         Consequences, Item, Options, Plan, Receiver, ReceiverId, RemoteCopy, Report, Scope,
         ended_members, is_urgent,
@@ -225,9 +225,8 @@ impl Deliveries<'_> {
     }
 
     /// Stores a report. Returns the receiver's new `revision`, or `None` if somebody else has changed it first.
-    pub async fn report(self, mut report: Report) -> Result<Option<Revision>, ServiceError> {
+    pub async fn report(self, report: Report) -> Result<Option<Revision>, ServiceError> {
         let (service, id) = (self.service, report.receiver);
-        report.limit_to(service.node.read()?.level()?);
         let command = service.own_command(Operation::ReportDeliveries(Box::new(report)));
         let revision = service
             .propose_command(IfNotLeader::Refuse, command)
@@ -245,11 +244,6 @@ impl Deliveries<'_> {
 impl ReceiverView {
     pub(super) fn scope(&self) -> Result<Scope<'_, ReadView>, Fault> {
         Scope::of(&self.view, &self.app, &self.receiver, self.now)
-    }
-
-    /// Whether the feature level allows copies that only record what was read.
-    pub fn keeps_evidence(&self) -> Result<bool, Fault> {
-        Ok(self.view.level()? >= FeatureLevel::EVIDENCE)
     }
 
     /// Revision of this state.

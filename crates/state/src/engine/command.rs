@@ -14,8 +14,19 @@ use crate::{
     proto,
 };
 
-/// Encodes a command for a Raft log entry.
+/// Encodes a command for a Raft log entry, for a directory of any level.
 pub fn encode_command(command: &Command) -> Vec<u8> {
+    encode_command_for(command, FeatureLevel::BASE)
+}
+
+/// Encodes a command so that a directory below the level `floor` rejects it. The exception is the
+/// command that raises the level.
+pub fn encode_command_for(command: &Command, floor: FeatureLevel) -> Vec<u8> {
+    let level = if matches!(command.operation, Operation::RaiseLevel { .. }) {
+        FeatureLevel::BASE
+    } else {
+        command.operation.required_level().unwrap_or(floor)
+    };
     let operation = match command.operation.as_members_only() {
         Some(change) => Some(proto::command::Operation::Members(proto::ChangeMembers {
             group: change.group.store(),
@@ -31,7 +42,7 @@ pub fn encode_command(command: &Command) -> Vec<u8> {
         client: command.client.store(),
         principal: command.principal.store(),
         operation,
-        level: command.level().store(),
+        level: level.store(),
     }
     .encode_to_vec()
 }

@@ -15,8 +15,8 @@ pub fn level_of_membership(membership: &[u8]) -> Result<FeatureLevel, Fault> {
     ))
 }
 
-/// The highest feature level that all initial servers of a cluster support. So a new cluster does
-/// not need an operator to raise the level.
+/// The highest feature level that all initial servers of a cluster support. A new cluster
+/// begins at this level.
 pub fn first_level(supported: impl Iterator<Item = FeatureLevel>) -> FeatureLevel {
     supported
         .min()

@@ -118,14 +118,13 @@ pub(super) async fn page(request: &SsoHttpRequest) -> Result<BrowserReply, Servi
     let answer = request.parameter("answer");
     if request.is_post && !answer.is_empty() && login::has_sent_form(request, &visitor.form_token) {
         let allow = answer == "allow";
-        let decided = (&code, &device);
         service
             .sso()
             .decide_device_login(
                 &visitor.caller,
                 keys,
                 &visitor.user,
-                decided,
+                &device,
                 api.as_ref(),
                 allow,
             )

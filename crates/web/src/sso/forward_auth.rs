@@ -18,8 +18,7 @@ use self::target::Target;
 use super::{SsoHttpRequest, errors::oauth_error};
 use crate::html::{cookies, problem};
 
-/// Cookie on the application's host with the encrypted id of the latest grant. Servers of version 0.2 know only this
-/// one. Apps may share a host, so each also has its own: [`app_cookie`].
+/// Cookie that browsers may still hold for a stored grant. New grants get an [`app_cookie`].
 const HOST_COOKIE: &str = "__Host-quorid-app";
 /// Cookie with a random secret of the browser, to which its logins are bound.
 const LOGIN_COOKIE: &str = "__Host-quorid-login";
@@ -217,8 +216,7 @@ async fn finish(
         StatusCode::FOUND,
         [(header::LOCATION, address.into_bytes())],
     );
-    let expected =
-        (!forward_auth.is_legacy(&state, browser)).then(|| forward_auth.nonce(browser, &state));
+    let expected = Some(forward_auth.nonce(browser, &state));
     let code = sso.verify_code(
         keys,
         app,
@@ -249,9 +247,8 @@ async fn finish(
             ));
         }
     };
-    let headers = [app_cookie(app).as_str(), HOST_COOKIE]
-        .map(|name| (header::SET_COOKIE, cookies::set(name, &sealed)));
-    Ok((AppendHeaders(headers), onward).into_response())
+    let cookie = cookies::set(&app_cookie(app), &sealed);
+    Ok(([(header::SET_COOKIE, cookie)], onward).into_response())
 }
 
 fn browser_secret(headers: &HeaderMap) -> Option<&str> {

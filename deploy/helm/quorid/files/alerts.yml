@@ -212,9 +212,9 @@ groups:
           runbook_url: https://github.com/quorid/quorid/blob/main/docs/operations/monitoring.md#quoridsourceoverdue
       - alert: QuoridFeatureLevelLow
         expr: min by (job) (quorid_feature_level_supported) > max by (job) (quorid_feature_level)
-        for: 1d
+        for: 2d
         labels: { severity: info }
         annotations:
           summary: "{{ $labels.job }}: all servers support feature level {{ $value }}, but the directory is at a lower level"
-          description: Once you are sure that no server will be downgraded, raise the level with quorid cluster raise-level.
+          description: The level has not risen automatically. Once you no longer need to roll back, run quorid cluster raise-level.
           runbook_url: https://github.com/quorid/quorid/blob/main/docs/operations/monitoring.md#quoridfeaturelevellow

@@ -4,8 +4,8 @@
 use std::collections::BTreeMap;
 
 use quorid_directory::{
-    Command, DirectoryObject, DirectorySetting, FeatureLevel, LOGIN_NAME, ObjectChangeKind,
-    ObjectId, Operation, Retention, Schema, StateChangeEvent, Time, UniqueValueKey,
+    Command, DirectoryObject, DirectorySetting, LOGIN_NAME, ObjectChangeKind, ObjectId, Operation,
+    Retention, Schema, StateChangeEvent, Time, UniqueValueKey,
 };
 
 /// Deleted accounts and groups and reserved login names, with the times at which their retention ends.
@@ -79,7 +79,7 @@ impl DeletedObjectRetentionModel {
         })
     }
 
-    pub(super) fn note(&mut self, level: FeatureLevel, event: &StateChangeEvent) {
+    pub(super) fn note(&mut self, event: &StateChangeEvent) {
         if let StateChangeEvent::SettingChanged(change) = event {
             let value = change.value().unwrap_or(change.setting().default_value());
             self.settings.insert(change.setting(), value);
@@ -88,7 +88,7 @@ impl DeletedObjectRetentionModel {
             let before = self.objects.insert(object.id, object.clone());
             let renamed = before.filter(|before| login_name(before) != login_name(object));
             if let Some(before) = renamed {
-                self.reserve(level, &before);
+                self.reserve(&before);
             }
             self.deleted.remove(&object.id);
             self.reserved.remove(&login_name(object));
@@ -97,11 +97,11 @@ impl DeletedObjectRetentionModel {
             && let Some(object) = self.objects.remove(id)
         {
             let kept_ms = self.setting(DirectorySetting::Tombstones);
-            if level > FeatureLevel::BASE && kept_ms > 0 {
+            if kept_ms > 0 {
                 let until = Time(self.clock.0.saturating_add(kept_ms));
                 self.deleted.insert(*id, (object, until));
             } else {
-                self.reserve(level, &object);
+                self.reserve(&object);
             }
         }
         if let StateChangeEvent::ChangeRecorded { record, .. } = event
@@ -114,9 +114,9 @@ impl DeletedObjectRetentionModel {
     }
 
     /// Reserves the login name of an account that was renamed or deleted.
-    fn reserve(&mut self, level: FeatureLevel, before: &DirectoryObject) {
+    fn reserve(&mut self, before: &DirectoryObject) {
         let ms = self.setting(DirectorySetting::ReservedNames);
-        if before.kind.is_account() && level > FeatureLevel::BASE && ms > 0 {
+        if before.kind.is_account() && ms > 0 {
             let until = Time(self.clock.0.saturating_add(ms));
             self.reserved.insert(login_name(before), (before.id, until));
         }

@@ -211,8 +211,7 @@ impl DirectoryModelFromCommittedLog {
     }
 
     fn note(&mut self, index: u64, request: RequestId, event: &StateChangeEvent) {
-        let level = as_of(Some(&self.levels), index).copied();
-        self.retention.note(level.unwrap_or_default(), event);
+        self.retention.note(event);
         let mut object = |id: ObjectId, now: Option<&DirectoryObject>| {
             let timeline = self.objects.entry(id).or_default();
             timeline.push((index, now.cloned()));

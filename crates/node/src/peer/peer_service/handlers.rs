@@ -100,6 +100,7 @@ impl Peer for PeerService {
             asker_id,
             leader_id,
             level: self.inner.supports.0,
+            holds_level: self.inner.level_hold.is_active(),
             own: Some(self.inner.own.clone()),
             mark: self.inner.roll.mark(),
             roll: self.inner.roll.message(),

@@ -24,8 +24,7 @@ pub(crate) struct FollowerLags {
 struct State {
     voters: Vec<u64>,
     elected: Option<Instant>,
-    /// Servers before 0.5 report no lag.
-    responses: BTreeMap<u64, (Instant, Option<Lag>)>,
+    responses: BTreeMap<u64, (Instant, Lag)>,
 }
 
 impl FollowerLags {
@@ -42,7 +41,7 @@ impl FollowerLags {
         state.voters = voters;
     }
 
-    pub(crate) fn record(&self, follower: u64, lag: Option<Lag>) {
+    pub(crate) fn record(&self, follower: u64, lag: Lag) {
         self.state
             .lock()
             .responses
@@ -54,8 +53,8 @@ impl FollowerLags {
         self.state.lock().responses.remove(&follower);
     }
 
-    /// The other voters that respond, with their lag if they report it.
-    pub(crate) fn voters(&self) -> Vec<(u64, Option<Lag>)> {
+    /// The other voters that respond, with their lag.
+    pub(crate) fn voters(&self) -> Vec<(u64, Lag)> {
         let state = self.state.lock();
         let recent = |id: &u64| {
             let (time, lag) = state.responses.get(id)?;
@@ -70,10 +69,7 @@ impl FollowerLags {
         let Some(elected) = self.state.lock().elected else {
             return Duration::ZERO;
         };
-        let times = self
-            .voters()
-            .into_iter()
-            .map(|(_, lag)| lag.unwrap_or_default().time);
+        let times = self.voters().into_iter().map(|(_, lag)| lag.time);
         let lag = times.min().unwrap_or_default().min(elected.elapsed());
         (lag.saturating_sub(CURRENT_MAX) / LAG_PER_DELAY).min(DELAY_MAX)
     }

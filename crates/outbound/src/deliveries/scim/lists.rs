@@ -160,8 +160,8 @@ impl Lists {
             let id = match owner {
                 Some(id) => id,
                 None => match namesake_of(&view, user)? {
-                    Some(person) if view.keeps_evidence()? => person.id,
-                    Some(_) | None => continue,
+                    Some(person) => person.id,
+                    None => continue,
                 },
             };
             let copy = changed.get(&id).cloned().or(view.copy(&id)?);

@@ -5,7 +5,7 @@ use quorid_api::proto::{
     AddTimedMembersRequest, GetGroupRequest, ListChangesRequest, changes_client::ChangesClient,
     groups_client::GroupsClient,
 };
-use quorid_directory::{ChangeMetadata, FeatureLevel, LoginName};
+use quorid_directory::{ChangeMetadata, LoginName};
 use quorid_runtime::access::AccessMode;
 use serde_json::Value;
 
@@ -49,31 +49,29 @@ async fn last_author(testbed: &SsoTestbed) -> [String; 2] {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_server_ends_a_membership_and_has_no_address() {
-    for level in [FeatureLevel(13), FeatureLevel::SUPPORTED] {
-        let testbed = SsoTestbed::with(vec![TestServer::start_at_level(level).await]).await;
+    let testbed = SsoTestbed::start().await;
 
-        let line = end_membership(&testbed).await;
+    let line = end_membership(&testbed).await;
 
-        assert_eq!(line["actor"], "server");
-        assert_eq!(line.get("address"), None);
-        assert_eq!(last_author(&testbed).await, ["server", ""]);
-        let request = GetGroupRequest {
-            name: GROUP.to_owned(),
-            ..GetGroupRequest::default()
-        };
-        let mut groups = GroupsClient::new(testbed.operator.clone());
-        let group = groups.get_group(request).await.expect("found").into_inner();
-        assert_eq!([group.update_actor, group.update_address], ["server", ""]);
-        let mut ldap = LdapTestClient::operator(&testbed.servers[0]).await;
-        let request = search(LDAP_BASE, LdapSearchScope::Subtree, "(cn=on-call)", &["+"]);
-        let found = ldap
-            .ask_with(LdapOp::SearchRequest(request), Vec::new())
-            .await;
-        assert_eq!(
-            values(&found.entries[0], "modifiersName"),
-            ["cn=server,ou=system,dc=example,dc=org"]
-        );
-    }
+    assert_eq!(line["actor"], "server");
+    assert_eq!(line.get("address"), None);
+    assert_eq!(last_author(&testbed).await, ["server", ""]);
+    let request = GetGroupRequest {
+        name: GROUP.to_owned(),
+        ..GetGroupRequest::default()
+    };
+    let mut groups = GroupsClient::new(testbed.operator.clone());
+    let group = groups.get_group(request).await.expect("found").into_inner();
+    assert_eq!([group.update_actor, group.update_address], ["server", ""]);
+    let mut ldap = LdapTestClient::operator(&testbed.servers[0]).await;
+    let request = search(LDAP_BASE, LdapSearchScope::Subtree, "(cn=on-call)", &["+"]);
+    let found = ldap
+        .ask_with(LdapOp::SearchRequest(request), Vec::new())
+        .await;
+    assert_eq!(
+        values(&found.entries[0], "modifiersName"),
+        ["cn=server,ou=system,dc=example,dc=org"]
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]

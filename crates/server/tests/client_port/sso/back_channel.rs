@@ -348,10 +348,6 @@ async fn logins_from_before_level_14_stay_and_their_session_gets_its_deadline() 
     testbed.operator = server.connect_as_operator().await;
     testbed.http[0].0 = server.connect_http().await;
     testbed.servers.push(server);
-    crate::support::cluster(&testbed.operator)
-        .raise_level(RaiseLevelRequest { level: 14 })
-        .await
-        .expect("raised");
 
     // The notice of this change shows that the leader's pass after the new level is over.
     let cli = listen(&testbed, "cli").await;

@@ -10,7 +10,6 @@ use quorid_api::proto::{
     Receiver, control_receiver_request::Control, deliveries_client::DeliveriesClient,
     groups_client::GroupsClient,
 };
-use quorid_directory::FeatureLevel;
 use serde_json::json;
 use tokio::{
     net::TcpListener,
@@ -65,7 +64,7 @@ async fn receipt(testbed: &SsoTestbed) -> Vec<bool> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_active_namesake_is_confirmed_at_no_level_and_reported_from_level_14() {
+async fn an_active_namesake_is_reported_and_not_confirmed() {
     let user = json!({"id": "7", "userName": "ana", "active": true});
     let list = json!({"totalResults": 1, "Resources": [user]}).to_string();
     let app = service_fn(move |request: Request<Incoming>| {
@@ -85,8 +84,7 @@ async fn an_active_namesake_is_confirmed_at_no_level_and_reported_from_level_14(
         }
     });
 
-    let server = TestServer::start_at_level(FeatureLevel(13)).await;
-    let mut testbed = SsoTestbed::with(vec![server]).await;
+    let testbed = SsoTestbed::start().await;
     let mut staff = group("staff", None);
     staff
         .group
@@ -106,12 +104,6 @@ async fn an_active_namesake_is_confirmed_at_no_level_and_reported_from_level_14(
     testbed.set("ana", "disabled", "true").await;
     assert!(!receipt(&testbed).await.contains(&true));
 
-    let server = testbed.servers.remove(0).upgraded().await;
-    testbed.operator = server.connect_as_operator().await;
-    testbed.servers.push(server);
-    let raise = RaiseLevelRequest { level: 14 };
-    let raised = cluster(&testbed.operator).raise_level(raise).await;
-    raised.expect("raised");
     control(&testbed, Control::Compare(()), |status| {
         status.existing == 1
     })

@@ -134,37 +134,33 @@ async fn guessed_user_codes_are_delayed_like_wrong_passwords() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_codes_of_a_device_stay_dead_after_a_rotation_and_a_revocation() {
-    for level in [FeatureLevel(12), FeatureLevel::SUPPORTED] {
-        let testbed = SsoTestbed::with(vec![TestServer::start_at_level(level).await]).await;
-        if level == FeatureLevel::SUPPORTED {
-            allow_devices(&testbed).await;
-        }
-        let (cli, http) = (&testbed.cli, testbed.http());
-        let codes = begin(&testbed).await;
-        answer(&testbed, &codes, "Log in").await;
-        let first = poll(&testbed, &codes).await;
-        let (status, second) = cli.refresh(http, &first["refresh_token"]).await;
-        assert_eq!(status, 200, "{level}: {second}");
-        assert_eq!(poll(&testbed, &codes).await["error"], "expired_token");
+    let testbed = SsoTestbed::start().await;
+    allow_devices(&testbed).await;
+    let (cli, http) = (&testbed.cli, testbed.http());
+    let codes = begin(&testbed).await;
+    answer(&testbed, &codes, "Log in").await;
+    let first = poll(&testbed, &codes).await;
+    let (status, second) = cli.refresh(http, &first["refresh_token"]).await;
+    assert_eq!(status, 200, "{second}");
+    assert_eq!(poll(&testbed, &codes).await["error"], "expired_token");
 
-        let form = encoded(&[("token", second["refresh_token"].as_str().expect("a token"))]);
-        http.post_as(cli, "/oauth2/revoke", &form).await;
-        testbed.create_person("ben").await;
-        let path = format!(
-            "/device?user_code={}",
-            codes["user_code"].as_str().expect("a code")
-        );
-        let (status, page) = testbed.browser().log_in(&path, "ben").await.page();
-        assert_eq!(status, 404, "{level}: {page}");
-        for tokens in [first, second] {
-            assert_eq!(cli.refresh(http, &tokens["refresh_token"]).await.0, 400);
-        }
+    let form = encoded(&[("token", second["refresh_token"].as_str().expect("a token"))]);
+    http.post_as(cli, "/oauth2/revoke", &form).await;
+    testbed.create_person("ben").await;
+    let path = format!(
+        "/device?user_code={}",
+        codes["user_code"].as_str().expect("a code")
+    );
+    let (status, page) = testbed.browser().log_in(&path, "ben").await.page();
+    assert_eq!(status, 404, "{page}");
+    for tokens in [first, second] {
+        assert_eq!(cli.refresh(http, &tokens["refresh_token"]).await.0, 400);
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn after_an_upgrade_only_an_app_with_device_logins_keeps_the_flow() {
-    let server = TestServer::start_at_level(FeatureLevel(13)).await;
+    let server = TestServer::start_at_level(FeatureLevel::OLDEST_SERVED).await;
     let mut testbed = SsoTestbed::with(vec![server]).await;
     let codes = begin(&testbed).await;
     answer(&testbed, &codes, "Log in").await;

@@ -227,10 +227,13 @@ async fn a_login_ends_at_a_long_address_or_else_at_the_start_page() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_cookie_of_version_0_2_is_found_among_large_and_foreign_ones() {
+async fn the_host_cookie_of_a_stored_grant_is_found_among_large_and_foreign_ones() {
     let (bed, mut ana) = start().await;
     ana.log_in(PAGE).await;
-    ana.cookies.retain(|name, _| name == "__Host-quorid-app");
+    let is_of_app = |name: &String| name.starts_with("__Host-quorid-app");
+    let mut cookies = std::mem::take(&mut ana.cookies).into_iter();
+    let (_, grant) = cookies.find(|(name, _)| is_of_app(name)).expect("a cookie");
+    ana.cookies.insert("__Host-quorid-app".to_owned(), grant);
     for number in 0..8 {
         ana.cookies
             .insert(format!("Folder{number}"), "Entwürfe".repeat(440));

@@ -1,7 +1,6 @@
 //! Lifetime of ID tokens and signing algorithm, which each app can have for itself.
 
 use quorid_api::proto::{RaiseLevelRequest, cluster_client::ClusterClient};
-use quorid_directory::FeatureLevel;
 use serde_json::{Value, json};
 
 use super::{
@@ -57,40 +56,4 @@ async fn announced_algorithms(testbed: &SsoTestbed) -> Value {
         .get("/.well-known/openid-configuration")
         .await;
     document(&discovery).1["id_token_signing_alg_values_supported"].take()
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn an_issuer_without_a_key_for_es256_gets_one_when_the_feature_level_is_raised() {
-    let old = TestServer::start_at_level(FeatureLevel::SSO).await;
-    let mut testbed = SsoTestbed::with(vec![old]).await;
-    let mut browser = testbed.browser_of_ana().await;
-    let before = testbed.tokens(&testbed.gitea, &mut browser, &[]).await;
-    let server = testbed.servers.remove(0).upgraded().await;
-    testbed.http = vec![SsoTestHttpClient(server.connect_http().await)];
-    testbed.operator = server.connect_as_operator().await;
-    let rotated = server
-        .server
-        .service()
-        .sso()
-        .rotate_signing_keys(&threads())
-        .await;
-    rotated.expect("nothing is due");
-    testbed.servers.push(server);
-    assert_eq!(announced_algorithms(&testbed).await, json!(["RS256"]));
-
-    let mut cluster = ClusterClient::new(testbed.operator.clone());
-    let raised = cluster.raise_level(RaiseLevelRequest::default()).await;
-    raised.expect("raised");
-    assert_eq!(
-        announced_algorithms(&testbed).await,
-        json!(["RS256", "ES256"])
-    );
-    testbed.set("gitea", "signing_algorithm", "ES256").await;
-    let (gitea, http) = (&testbed.gitea, testbed.http());
-    let (_, after) = gitea.refresh(http, &before["refresh_token"]).await;
-    for (tokens, algorithm) in [(before, "RS256"), (after, "ES256")] {
-        let (found, _) = algorithm_and_minutes(&testbed, &tokens["id_token"]).await;
-        assert_eq!(found, algorithm);
-        assert_eq!(http.user_info(&tokens["access_token"]).await.0, 200);
-    }
 }

@@ -1,6 +1,6 @@
 //! Chooses the API and the scopes that a request asks for (RFC 8707).
 //!
-//! **Invariant:** a client without `calls_api` may send any `resource` and any scope, as apps of version 0.2 do, and
+//! **Invariant:** a client without `calls_api` may send any `resource` and any scope, and
 //! they are ignored. Only the address of a registered API is refused.
 
 use quorid_directory::{
@@ -146,7 +146,7 @@ impl Sso<'_> {
         request.optional_scopes = requested.optional;
         let asked = requested.rest;
         let apis = named_apis(&self.service.node.read()?, &app.account, &asked)?;
-        if apis.len() < 2 || !self.has_app_options()? {
+        if apis.len() < 2 {
             request.api = self.choose_login_api(app, flow, &asked)?;
             return Ok(());
         }

@@ -6,8 +6,8 @@ use std::{
 };
 
 use quorid_directory::{
-    FeatureLevel, LoginPageAppearance, ObjectView as _, Operation, Revision,
-    SigningKeyRotationStep, Site, SsoConfiguration, SsoSigningKey, StateView as _, is_app,
+    LoginPageAppearance, ObjectView as _, Operation, Revision, SigningKeyRotationStep, Site,
+    SsoConfiguration, SsoSigningKey, StateView as _, is_app,
 };
 use quorid_oidc::{
     ClusterSecret, JwtSigningAlgorithm, JwtSigningKey, OidcIssuerUrl, SignatureNonces, generate_key,
@@ -271,7 +271,7 @@ impl Sso<'_> {
             site,
             version,
         };
-        for algorithm in self.signing_algorithms()? {
+        for algorithm in JwtSigningAlgorithm::ALL {
             new.publish_key(self.new_signing_key(algorithm, &secret, threads).await?);
         }
         self.add_saml_keys(&mut new, saml_keys_min, &secret, threads)
@@ -292,9 +292,6 @@ impl Sso<'_> {
         let mut site = stored.map(|stored| stored.site.clone()).unwrap_or_default();
         let next = Revision(self.service.node.read()?.revision()?.0 + 1);
         change.site.apply(&mut site, next);
-        if !self.has_site_settings()? {
-            return Ok(site);
-        }
         // Earlier backups lack the new cluster secret.
         if stored.is_none() || change.renews_keys {
             site.backup_due = Some(next);
@@ -336,26 +333,11 @@ impl Sso<'_> {
             .ok_or(SsoUpdateError::IconsTooLarge)
     }
 
-    /// Returns the algorithms for which the feature level of the directory allows keys.
-    fn signing_algorithms(self) -> Result<Vec<JwtSigningAlgorithm>, Fault> {
-        let level = self.service.node.read()?.level()?;
-        let is_allowed = |algorithm: &JwtSigningAlgorithm| {
-            FeatureLevel::of_signing_algorithm(algorithm.as_str()) <= level
-        };
-        Ok(JwtSigningAlgorithm::ALL
-            .into_iter()
-            .filter(is_allowed)
-            .collect())
-    }
-
     /// Encrypts the present cluster secret and its predecessors with a new one, so that authenticator apps keep working.
     fn earlier_secrets(self, new: &ClusterSecret) -> Result<Vec<Vec<u8>>, ServiceError> {
         let SsoAvailability::Ready(sso) = self.availability()? else {
             return Ok(Vec::new());
         };
-        if self.service.node.read()?.level()? < FeatureLevel::SECOND_FACTORS {
-            return Ok(Vec::new());
-        }
         let all = sso.earlier_secrets.iter().chain([&*sso.secret]);
         let surplus =
             (sso.earlier_secrets.len() + 1).saturating_sub(SsoConfiguration::EARLIER_SECRETS_MAX);
@@ -447,7 +429,7 @@ impl Sso<'_> {
         if self.service.node.check_leader().is_err() {
             return Ok(());
         }
-        for algorithm in self.signing_algorithms()? {
+        for algorithm in JwtSigningAlgorithm::ALL {
             self.rotate_keys_of(algorithm, threads).await?;
         }
         Ok(())

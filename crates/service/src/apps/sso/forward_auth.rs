@@ -20,8 +20,6 @@ const PLAIN: &str = "forward authentication login";
 const COMPRESSED: &str = "forward authentication address";
 /// Longer addresses are compressed. The state grows on its way through the login, and nginx has 4 KiB for headers.
 const PLAIN_BYTES_MAX: usize = 1024;
-/// Time in which a login must end that a server of version 0.2 has begun, as at such a server.
-const LEGACY_LOGIN_MS: u64 = 60 * 60 * 1_000;
 
 /// The service's operations for forward authentication.
 #[derive(Clone, Copy)]
@@ -68,20 +66,11 @@ impl ForwardAuth<'_> {
         if let Some(compressed) = secret.open(COMPRESSED, state) {
             return String::from_utf8(zstd::decode_all(compressed.as_slice()).ok()?).ok();
         }
-        Some(Plain::open(self.issuer, state)?.address)
+        let plain: Plain = serde_json::from_slice(&secret.open(PLAIN, state)?).ok()?;
+        Some(plain.address)
     }
 
-    /// Whether a server of version 0.2 has recently begun this login, for this browser. Its code has no nonce.
-    ///
-    /// Beginning such a login again would never end behind a balancer that sends each beginning to that version.
-    #[must_use]
-    pub fn is_legacy(self, state: &str, browser: &str) -> bool {
-        Plain::open(self.issuer, state)
-            .is_some_and(|state| state.is_legacy(browser, self.sso.service.clock.now().0))
-    }
-
-    /// Returns the nonce that binds a code to one login of one browser (RFC 9700, section 4.5.3.2). PKCE would do the
-    /// same, but servers of version 0.2 could not complete the login during an upgrade.
+    /// Returns the nonce that binds a code to one login of one browser (RFC 9700, section 4.5.3.2).
     #[must_use]
     pub fn nonce(self, browser: &str, state: &str) -> String {
         let login = format!("{browser}{state}");
@@ -129,39 +118,11 @@ impl ForwardAuth<'_> {
     }
 }
 
-/// State with a short address. Servers of version 0.2 need `browser` and `since_ms` to complete the login.
+/// State with a short address. Only `address` is read; servers of version 0.5 require the rest.
 #[derive(Serialize, Deserialize)]
 struct Plain {
     address: String,
     browser: String,
     since_ms: u64,
-    /// False if a server of version 0.2 has begun the login.
-    #[serde(default)]
     has_nonce: bool,
-}
-
-impl Plain {
-    fn open(issuer: &CurrentIssuer, state: &str) -> Option<Self> {
-        serde_json::from_slice(&issuer.secret.open(PLAIN, state)?).ok()
-    }
-
-    fn is_legacy(&self, browser: &str, now_ms: u64) -> bool {
-        !self.has_nonce && self.browser == browser && now_ms < self.since_ms + LEGACY_LOGIN_MS
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn only_a_recent_login_of_version_0_2_in_its_own_browser_needs_no_nonce() {
-        let sealed = r#"{"address":"/","browser":"a","since_ms":0}"#;
-        let mut state: Plain = serde_json::from_str(sealed).unwrap();
-        assert!(state.is_legacy("a", 1));
-        assert!(!state.is_legacy("b", 1));
-        assert!(!state.is_legacy("a", LEGACY_LOGIN_MS));
-        state.has_nonce = true;
-        assert!(!state.is_legacy("a", 1));
-    }
 }

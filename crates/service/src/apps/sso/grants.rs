@@ -12,10 +12,9 @@ mod token_exchange;
 use std::sync::Arc;
 
 use quorid_directory::{
-    AccountToken, ApiAccess, DirectoryObject, FeatureLevel, InvalidGrant, NewTokenSpec,
-    OauthAppGrant, ObjectId, ObjectSelector, ObjectView as _, Operation, StateView as _, TokenId,
-    TokenLabel, TokenPurpose, TokenScope, TokenSecret, ValidGrant, access::Refusal, check_grant,
-    client::Flow, lifetime,
+    AccountToken, ApiAccess, DirectoryObject, InvalidGrant, NewTokenSpec, OauthAppGrant, ObjectId,
+    ObjectSelector, ObjectView as _, Operation, StateView as _, TokenId, TokenLabel, TokenPurpose,
+    TokenScope, TokenSecret, ValidGrant, access::Refusal, check_grant, client::Flow, lifetime,
 };
 use quorid_oidc::{
     ApiRequest, OauthGrantToRedeem, OauthScopeSet, OauthTokenResponse, OidcUserClaims,
@@ -307,10 +306,6 @@ impl Sso<'_> {
         }
         apps.sort_by(|(a, _), (b, _)| a.registration.name.cmp(&b.registration.name));
         Ok(apps)
-    }
-
-    pub(super) fn has_grant_states(self) -> Result<bool, Fault> {
-        Ok(self.service.node.read()?.level()? >= FeatureLevel::GRANT_STATES)
     }
 
     pub(super) fn active_grant(

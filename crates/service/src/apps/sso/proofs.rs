@@ -6,15 +6,14 @@ use quorid_oidc::{OauthAccessTokenClaims, OauthError, OauthErrorCode, ProofKey, 
 use super::{AuthenticatedClient, GrantError, Issuer, Sso};
 
 impl Sso<'_> {
-    /// Verifies the values of a request's header `DPoP`. They are ignored while an older server would take a bound token as a
-    /// bearer's.
+    /// Verifies the values of a request's header `DPoP`.
     pub fn verify_proof(
         self,
         sso: &Issuer,
         headers: &[&[u8]],
         target: ProofTarget<'_>,
     ) -> Result<Option<ProofKey>, GrantError> {
-        if headers.is_empty() || !self.has_app_options()? {
+        if headers.is_empty() {
             return Ok(None);
         }
         Ok(ProofKey::verify(

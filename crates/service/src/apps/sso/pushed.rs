@@ -21,9 +21,6 @@ impl Sso<'_> {
         sent: &OauthAuthorizationRequest,
     ) -> Result<Value, GrantError> {
         let invalid = |text: &str| OauthError::new(OauthErrorCode::InvalidRequest, text);
-        if !self.has_app_options()? {
-            return Err(invalid("Pushed requests need feature level 14.").into());
-        }
         if sent.pushed_uri().is_some() {
             return Err(invalid("A pushed request must not have a request_uri.").into());
         }
@@ -101,10 +98,6 @@ impl Sso<'_> {
         if app.account.is_set(NEEDS_PUSHED_REQUESTS) {
             let text = "This app must push its authorization requests (RFC 9126).";
             return Err(OauthError::new(OauthErrorCode::InvalidRequest, text).into());
-        }
-        // No proof counts below that level, so the code could not be redeemed.
-        if request.proof_key.is_some() && !self.has_app_options()? {
-            request.proof_key = None;
         }
         self.choose_login_apis(app, sent, request)
     }

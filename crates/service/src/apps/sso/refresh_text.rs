@@ -10,9 +10,7 @@
 use std::iter::successors;
 
 use data_encoding::{BASE64URL_NOPAD, HEXLOWER};
-use quorid_directory::{
-    AccountToken, FeatureLevel, PresentedToken, TokenId, TokenSecret, TokenSecretDigest,
-};
+use quorid_directory::{AccountToken, PresentedToken, TokenId, TokenSecret, TokenSecretDigest};
 use quorid_oidc::{ProofKey, SecretFromOauthClient};
 use quorid_storage::Fault;
 use serde_json::{Value, json};
@@ -86,27 +84,15 @@ impl RefreshToken {
     }
 }
 
-impl Sso<'_> {
-    /// The refresh token of a grant, as its app gets it.
-    pub(super) fn refresh_text(
-        self,
-        sso: &CurrentIssuer,
-        id: TokenId,
-        secret: &TokenSecret,
-    ) -> Result<SecretFromOauthClient, Fault> {
-        let text = secret.text(id);
-        if self.service.node.read()?.level()? < FeatureLevel::TAGGED_REFRESH_TOKENS {
-            return Ok(SecretFromOauthClient::new(text.to_string()));
-        }
-        let tag = tag(
-            sso,
-            &PresentedToken {
-                id,
-                digest: secret.digest(),
-            },
-        );
-        Ok(SecretFromOauthClient::new(format!("{}_{tag}", *text)))
-    }
+/// The refresh token of a grant, as its app gets it.
+pub(super) fn issue(
+    sso: &CurrentIssuer,
+    id: TokenId,
+    secret: &TokenSecret,
+) -> SecretFromOauthClient {
+    let digest = secret.digest();
+    let tag = tag(sso, &PresentedToken { id, digest });
+    SecretFromOauthClient::new(format!("{}_{tag}", *secret.text(id)))
 }
 
 /// Binds a refresh token to a key. The salt is fixed, so that a retry gets the same text.

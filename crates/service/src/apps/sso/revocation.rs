@@ -138,9 +138,6 @@ impl Sso<'_> {
         caller: &Caller,
         token: &AccountToken,
     ) -> Result<(), ServiceError> {
-        if !self.has_grant_states()? {
-            return self.end_login(caller, token).await;
-        }
         let operation = Operation::ReleaseGrant { grant: token.id };
         self.end_by(caller, token, operation).await
     }

@@ -1,6 +1,6 @@
 //! Reads and changes the settings of the site, and encrypts their secrets.
 
-use quorid_directory::{BackupSchedule, FeatureLevel, Revision, Site, SiteMail, StateView as _};
+use quorid_directory::{BackupSchedule, Revision, Site, SiteMail, StateView as _};
 use quorid_storage::Fault;
 use zeroize::Zeroizing;
 
@@ -89,10 +89,5 @@ impl Sso<'_> {
         Some(Zeroizing::new(
             String::from_utf8_lossy(&secret).into_owned(),
         ))
-    }
-
-    /// Whether all servers know the settings of the site.
-    pub fn has_site_settings(self) -> Result<bool, Fault> {
-        Ok(self.service.node.read()?.level()? >= FeatureLevel::SITE)
     }
 }

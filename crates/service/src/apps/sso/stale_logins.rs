@@ -61,10 +61,7 @@ impl Sso<'_> {
     ) -> Result<Duration, ServiceError> {
         let node = &self.service.node;
         let earlier = running.take();
-        if node.check_leader().is_err()
-            || !self.has_grant_states()?
-            || node.read()?.sso_version()?.is_none()
-        {
+        if node.check_leader().is_err() || node.read()?.sso_version()?.is_none() {
             return Ok(IDLE_PAUSE);
         }
         let view = node.read()?;
@@ -102,7 +99,6 @@ impl Sso<'_> {
         let node = &self.service.node;
         let token = node.read()?.token(id)?;
         if let Some(token) = token.filter(|token| !token.is_ended_grant())
-            && self.has_grant_states()?
             && node.knows_leader(IfNotLeader::Forward)
             && self.has_stale_logins(&token.account)?
             && let Err(error) = self

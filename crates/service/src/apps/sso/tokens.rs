@@ -115,7 +115,7 @@ impl Sso<'_> {
             Some(key) if app.registration.is_public => refresh_text::bind(sso, &refresh_token, key),
             Some(_) | None => refresh_token,
         };
-        let refresh_token = if has_keycloak_format(&app.account) && self.has_step_up()? {
+        let refresh_token = if has_keycloak_format(&app.account) {
             refresh_text::wrap(sso, &refresh_token, &claims.client_id, &active)
         } else {
             refresh_token

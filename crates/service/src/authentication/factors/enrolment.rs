@@ -1,7 +1,7 @@
 //! Adding second factors to the account of the person who is logged in.
 
 use quorid_directory::{
-    DirectoryObject, Effect, FactorCredential, FeatureLevel, NewSecondFactor, Operation, REAL_NAME,
+    DirectoryObject, Effect, FactorCredential, NewSecondFactor, Operation, REAL_NAME,
     SecondFactorKind, StateView as _, TokenId, TokenLabel, TokenSecretDigest, check_factor_change,
     has_second_factor,
 };
@@ -97,7 +97,7 @@ impl Factors<'_> {
         let step = step.ok_or(SecondFactorError::WrongCode)?;
         let mut factor = self.totp_factor(&seed)?;
         factor.credential.next_step = step + 1;
-        factor.credential.is_unconfirmed = self.lacks_receipt(user, receipt)?;
+        factor.credential.is_unconfirmed = !self.is_receipt_of(receipt, &user.account.id)?;
         self.add_factor(caller, user, Some(factor)).await
     }
 
@@ -158,7 +158,7 @@ impl Factors<'_> {
         receipt: &str,
     ) -> Result<RecoveryCodeTexts, SecondFactorError> {
         let state = self.open_enrolment(SecondFactorStep::PasskeyEnrolment, user, challenge)?;
-        let is_unconfirmed = self.lacks_receipt(user, receipt)?;
+        let is_unconfirmed = !self.is_receipt_of(receipt, &user.account.id)?;
         let factor = self.finish_registration(&state, response, label, is_unconfirmed)?;
         self.add_factor(caller, user, Some(factor)).await
     }
@@ -194,13 +194,6 @@ impl Factors<'_> {
                 ..FactorCredential::default()
             },
         }
-    }
-
-    /// Whether a new factor must be marked as added without a password link.
-    fn lacks_receipt(self, user: &SessionUser, receipt: &str) -> Result<bool, SecondFactorError> {
-        let level = self.service.node.read()?.level()?;
-        Ok(level >= FeatureLevel::CONFIRMED_FACTORS
-            && !self.is_receipt_of(receipt, &user.account.id)?)
     }
 
     /// Replaces the person's recovery codes. Returns an empty list if the person has no second factor.

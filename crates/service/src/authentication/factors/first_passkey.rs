@@ -1,7 +1,7 @@
 //! A passkey instead of a first password, by a password link.
 
 use quorid_directory::{
-    AttributeEdit, FeatureLevel, FirstPasskey, LOGIN_NAME, Operation, Principal, TokenPurpose,
+    AttributeEdit, FirstPasskey, LOGIN_NAME, Operation, Principal, TokenPurpose,
 };
 use quorid_runtime::access::AccessDenied;
 
@@ -16,13 +16,7 @@ impl Factors<'_> {
     /// passkeys.
     #[must_use]
     pub fn first_passkey_prompt(self, link: &PasswordResetLinkAccount) -> Option<PasskeyPrompt> {
-        let level = self
-            .service
-            .node
-            .read()
-            .and_then(|view| view.level())
-            .ok()?;
-        if !link.is_newcomer || level < FeatureLevel::PASSKEY_ACCOUNTS {
+        if !link.is_newcomer {
             return None;
         }
         let mut challenge = self.begin_registration(&link.account, true).ok()?;

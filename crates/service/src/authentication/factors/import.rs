@@ -1,9 +1,9 @@
 //! Imports the credentials that people and apps had at another identity server.
 
 use quorid_directory::{
-    DirectoryObject, FORMER_SUBJECT, FeatureLevel, Import, ImportedAccount, ImportedCredentials,
-    LoginName, NewTokenSpec, ObjectId, ObjectKind, ObjectSelector, ObjectView as _, Operation,
-    PresentedToken, RequestId, TokenLabel, TokenPurpose, TokenScope,
+    DirectoryObject, FORMER_SUBJECT, Import, ImportedAccount, ImportedCredentials, LoginName,
+    NewTokenSpec, ObjectId, ObjectKind, ObjectSelector, ObjectView as _, Operation, PresentedToken,
+    RequestId, TokenLabel, TokenPurpose, TokenScope,
     providers::{Link, is_provider},
 };
 use quorid_factors::{PasskeyAssertion, RegisteredPasskey, TotpSeed};
@@ -175,17 +175,6 @@ impl Factors<'_> {
         service.read_barrier(caller).await?;
         let operation = {
             let view = service.node.read()?;
-            // An older server would store the secret, and then refuse it.
-            let level = if allows_short || lifetime_ms.is_some() {
-                FeatureLevel::MIGRATIONS
-            } else {
-                FeatureLevel::IMPORTS
-            };
-            if view.level()? < level {
-                return Err(ImportError::Invalid(format!(
-                    "custom client secrets need feature level {level}"
-                )));
-            }
             let app = view
                 .find(app)?
                 .map_err(|why| ServiceError::rejected(why, service.revision()))?;

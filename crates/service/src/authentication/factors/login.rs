@@ -1,8 +1,8 @@
 //! Logins in a browser: by password, by password and second factor, or by a passkey alone.
 
 use quorid_directory::{
-    AccountToken, DirectoryObject, DirectorySetting, FeatureLevel, LoginRequirement, NewTokenSpec,
-    ObjectId, ObjectSelector, ObjectView as _, Operation, PresentedToken, Principal, Rejection,
+    AccountToken, DirectoryObject, DirectorySetting, LoginRequirement, NewTokenSpec, ObjectId,
+    ObjectSelector, ObjectView as _, Operation, PresentedToken, Principal, Rejection,
     SecondFactorKind, SecondFactorLogin, SecondFactorProof, StateView as _, TokenId, TokenLabel,
     TokenPurpose, TokenScope, has_second_factor, providers::Link,
 };
@@ -493,15 +493,13 @@ impl Factors<'_> {
             self.new_browser_token(None, TokenPurpose::RememberedDevice, browser, remembered_ms)
         });
         let (device, device_text) = device.unzip();
-        let level = self.service.node.read()?.level()?;
         let operation = Operation::LogIn(Box::new(SecondFactorLogin {
             account,
             proof,
             session,
             device,
             link,
-            confirms: level >= FeatureLevel::CONFIRMED_FACTORS
-                && self.is_receipt_of(&browser.receipt, &account)?,
+            confirms: self.is_receipt_of(&browser.receipt, &account)?,
         }));
         self.service
             .propose_any(caller, principal, None, operation)

@@ -110,8 +110,8 @@ impl Factors<'_> {
         let person = view
             .object(&account)?
             .filter(|person| is_linked && self.service.passwords().may_log_in(person) && has_second_factor(person))
-            // A refusal by the provider changes the account. Servers of version 0.3 seal no revision.
-            .filter(|person| person.version <= state.revision || state.revision == Revision(0));
+            // A refusal by the provider changes the account.
+            .filter(|person| person.version <= state.revision);
         let principal = Principal::Token {
             id: TokenId::from_bytes(secret),
             account: link.provider,

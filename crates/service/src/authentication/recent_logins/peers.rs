@@ -27,10 +27,7 @@ impl Logins<'_> {
             } else {
                 Vec::new()
             };
-            RecentLoginsResponse {
-                knows_ranges: true,
-                ..response(&logins, &hours)
-            }
+            response(&logins, &hours)
         }));
     }
 
@@ -53,7 +50,7 @@ impl Logins<'_> {
     ) -> (Vec<RecentLoginsResponse>, Vec<String>) {
         let (mut answers, mut missing) = (Vec::new(), Vec::new());
         for (name, answer) in self.service.node.logins_of_others(&request).await {
-            match answer.filter(|answer| answer.knows_ranges || request.range.is_none()) {
+            match answer {
                 Some(answer) => answers.push(answer),
                 None => missing.push(name),
             }
@@ -77,7 +74,7 @@ pub(super) fn response(
     RecentLoginsResponse {
         logins: logins.iter().map(message).collect(),
         hours: hours.collect(),
-        knows_ranges: false,
+        knows_ranges: true,
     }
 }
 

@@ -52,7 +52,6 @@ pub(super) async fn groups(
 ) -> Result<(PageSection, Option<PageSection>), ServiceError> {
     let to = Url::AppGroups(app.id).to_string();
     let open_to = reading.open_to(app).await?;
-    let stays_closed = reading.level()? >= FeatureLevel::STATED_ACCESS;
     let is_app = App::parse(app).kinds().contains(&Kind::App);
     let lead = match (&open_to, open_to.groups().len()) {
         (OpenTo::Everybody, _) if is_app => {
@@ -64,11 +63,8 @@ pub(super) async fn groups(
         }
         (_, 0) => "No user has access, because no group is assigned.",
         _ if !is_app => "Only members of these groups get tokens for the API.",
-        (_, 1) if stays_closed => {
-            "Only members of this group have access. If you remove the group, no user has access."
-        }
         (_, 1) => {
-            "Only members of this group have access. If you remove the group, all users have access."
+            "Only members of this group have access. If you remove the group, no user has access."
         }
         _ => "Only members of these groups have access.",
     };

@@ -23,12 +23,12 @@ async fn rotate(apis: &Apis, token: &Value) -> Value {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn only_a_refresh_token_that_was_issued_revokes_its_grant() {
-    // The last case stands for a token from before the level was raised.
-    for (level, copied_bytes) in [(13, UNTAGGED), (14, 97), (14, UNTAGGED)] {
-        let apis = Apis::at_level(level).await;
+    // Apps still hold tokens without a tag, which releases before 0.4 issued.
+    for copied_bytes in [97, UNTAGGED] {
+        let apis = Apis::start().await;
         let tokens = apis.log_in(&apis.cli, &[]).await;
         let issued = text(&tokens["refresh_token"]);
-        assert_eq!(issued.len() > UNTAGGED, level == 14);
+        assert!(issued.len() > UNTAGGED);
         let first = json!(issued[..copied_bytes]);
         let forged = made_up(&apis.claims(&tokens).await["grant_id"], 0);
         let mut latest = first.clone();
@@ -44,7 +44,7 @@ async fn only_a_refresh_token_that_was_issued_revokes_its_grant() {
             assert_eq!(
                 apis.cli.refresh(apis.http(), &token).await.0,
                 400,
-                "level {level}"
+                "{copied_bytes} bytes"
             );
         }
     }

@@ -243,21 +243,6 @@ async fn each_api_of_a_login_gets_its_consent_and_its_second_factor() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn below_level_14_a_login_has_one_api_and_discovery_promises_nothing_new() {
-    let apis = Apis::at_level(13).await;
-    let end = apis
-        .browser_of_ana()
-        .await
-        .open(&apis.gitea.authorization(&BOTH))
-        .await;
-    assert_eq!(end.error(), "invalid_target");
-    let discovery = apis.http().get("/.well-known/openid-configuration").await;
-    assert!(!discovery.body().contains("dpop") && !discovery.body().contains("pushed"));
-    let tokens = apis.log_in(&apis.gitea, &BOTH[..1]).await;
-    assert_eq!(text(&tokens["token_type"]), "Bearer");
-}
-
-#[tokio::test(flavor = "multi_thread")]
 async fn a_refresh_that_names_no_api_gets_one_that_the_person_still_has() {
     let apis = Apis::start().await;
     let app = &apis.gitea;

@@ -323,15 +323,6 @@ async fn a_code_is_bound_by_the_thumbprint_in_its_request() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn below_level_14_a_proof_is_ignored() {
-    let apis = Apis::at_level(13).await;
-    let proof = Key::new(1).proof(&apis, TOKEN);
-    for proof in [&proof, "none"] {
-        assert_eq!(machine_token(&apis, &[proof]).await["token_type"], "Bearer");
-    }
-}
-
-#[tokio::test(flavor = "multi_thread")]
 async fn neither_a_retry_nor_an_introspection_gets_around_the_key_of_a_public_app() {
     let apis = Apis::start().await;
     let app = &apis.cli;

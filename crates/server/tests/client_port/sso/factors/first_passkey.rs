@@ -3,7 +3,6 @@
 use quorid_api::proto::{
     Account, CreateAccountRequest, ResetFactorsRequest, factors_client::FactorsClient,
 };
-use quorid_directory::FeatureLevel;
 use quorid_factors::TestAuthenticator;
 use serde_json::json;
 
@@ -271,16 +270,6 @@ async fn a_new_operator_chooses_names_and_creates_an_app_without_a_password() {
     );
     testbed.pass_s(31 * 60);
     assert_page(browser.press(&form, "Create app", &app).await, 200, AGAIN);
-}
-
-#[tokio::test]
-async fn below_level_13_a_link_offers_only_a_password() {
-    let server = TestServer::start_at_level(FeatureLevel(12)).await;
-    let testbed = SsoTestbed::with(vec![server]).await;
-    let link = invite(&testbed, ["nia", "Nia"], "").await;
-    let page = assert_page(testbed.browser().open(&link).await, 200, "Welcome to");
-    assert!(!page.contains("data-passkey"), "{page}");
-    assert_logged_in(testbed.browser().use_link(&link).await);
 }
 
 #[tokio::test]

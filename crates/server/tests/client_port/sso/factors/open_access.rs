@@ -4,7 +4,6 @@ use quorid_api::proto::{
     Account, CreateAccountRequest, ResetFactorsRequest, UpdateAccountRequest,
     factors_client::FactorsClient,
 };
-use quorid_directory::FeatureLevel;
 use quorid_factors::TestAuthenticator;
 use quorid_runtime::access::AccessMode;
 use tonic::transport::Channel;
@@ -91,10 +90,4 @@ async fn an_account_of_a_stranger_opens_apps_only_without_his_factors_and_passwo
         browser.log_in(LOGIN, name).await;
         testbed.tokens(&testbed.gitea, &mut browser, &[]).await;
     }
-}
-
-#[tokio::test]
-async fn accounts_of_strangers_are_refused_below_level_13_too() {
-    let [server] = start_servers(AccessMode::Open, |_| {}, FeatureLevel(12)).await;
-    with_strangers(server).await;
 }

@@ -20,7 +20,8 @@ use super::{
 use crate::{
     Caller, SessionUser,
     apps::sso::{
-        CurrentIssuer, Issuer, LoginApi, Sso, SsoApp, apis::stored_access, tokens::Redeemed,
+        CurrentIssuer, Issuer, LoginApi, Sso, SsoApp, apis::stored_access, refresh_text,
+        tokens::Redeemed,
     },
 };
 
@@ -135,9 +136,7 @@ impl Sso<'_> {
         let logged_in = Time(code.authenticated_at_ms);
         let scopes = self.scopes_of_grant(app, &account, code.scopes, &code.optional_scopes)?;
         let mut grant = OauthAppGrant::new(app.id, session, scopes, logged_in);
-        if self.has_step_up()? {
-            grant.acr.clone_from(&code.acr);
-        }
+        grant.acr.clone_from(&code.acr);
         let api = code.api.as_ref().and_then(stored_access);
         grant.further_apis = code.further_apis.iter().filter_map(stored_access).collect();
         let lifetime_ms =
@@ -163,7 +162,7 @@ impl Sso<'_> {
             scopes: OauthScopeSet::parse(&active.grant.scopes),
             active,
             nonce: code.nonce.clone(),
-            refresh_token: self.refresh_text(sso, id, &secret)?,
+            refresh_token: refresh_text::issue(sso, id, &secret),
         })
     }
 }

@@ -27,7 +27,7 @@ use crate::{
     Caller, ServiceError, SessionUser,
     apps::sso::{
         AuthenticatedClient, CurrentIssuer, LoginApi, Sso, SsoApp, apis::stored_access,
-        apps::to_sso_app, keycloak::Requested, tokens::Redeemed,
+        apps::to_sso_app, keycloak::Requested, refresh_text, tokens::Redeemed,
     },
     authentication::failure_counters::LoginTarget,
 };
@@ -46,7 +46,7 @@ struct DeviceCode {
     client_id: String,
     user_code: String,
     /// Random digest of the pending login.
-    digest: Option<[u8; 32]>,
+    digest: [u8; 32],
 }
 
 /// Time at which each device with a pending login last polled this server.
@@ -125,7 +125,7 @@ impl Sso<'_> {
         let content = DeviceCode {
             client_id: app.registration.client_id.clone(),
             user_code: code.as_str().to_owned(),
-            digest: Some(*digest.as_bytes()),
+            digest: *digest.as_bytes(),
         };
         let content = serde_json::to_vec(&content).unwrap_or_default();
         let sealed = self.seal(sso, DEVICE_CODE, &content);
@@ -170,11 +170,6 @@ impl Sso<'_> {
         let Some(token) = token.filter(|token| token.is_pending_login(now)) else {
             return Ok(None);
         };
-        // Servers of version 0.2 do not use up a login that they approve.
-        let (approved, _) = derived_grant(sso, code.as_str().as_bytes());
-        if view.token(&approved)?.is_some() {
-            return Ok(None);
-        }
         let app = view.object(&token.account)?;
         Ok(app.map(|app| PendingDeviceLogin {
             app: to_sso_app(app),
@@ -188,7 +183,7 @@ impl Sso<'_> {
         caller: &Caller,
         sso: &CurrentIssuer,
         user: &SessionUser,
-        (code, device): (&DeviceLoginUserCode, &PendingDeviceLogin),
+        device: &PendingDeviceLogin,
         api: Option<&LoginApi>,
         allow: bool,
     ) -> Result<(), ServiceError> {
@@ -196,45 +191,36 @@ impl Sso<'_> {
             id: user.session,
             account: user.account.id,
         };
-        let (pending, has_states) = (device.token.id, self.has_grant_states()?);
-        if allow {
-            let asked = OauthScopeSet::parse(device.token.label.as_str());
-            let scopes = self.scopes_of_grant(&device.app, &user.account.id, asked, &[])?;
-            let grant = OauthAppGrant::new(device.app.id, user.session, scopes, user.logged_in);
-            let (grant, seed) = if has_states {
-                (
-                    grant.for_device(pending),
-                    device.token.digest.as_bytes().as_slice(),
-                )
-            } else {
-                (grant, code.as_str().as_bytes())
-            };
-            let (id, secret) = derived_grant(sso, seed);
-            let api = api.map(LoginApi::access);
-            let lifetime_ms = self.grant_lifetime_ms(&device.app, &grant, api.iter())?;
-            let operation = create_grant(
-                user.account.id,
-                &device.app,
-                id,
-                &secret,
-                grant,
-                api,
-                lifetime_ms,
-            );
-            self.service
-                .propose_any(caller, principal.clone(), None, operation)
-                .await?;
-            self.service
-                .logins()
-                .app_visited(caller, user.account.id, &device.app, None);
-        }
-        // Below feature level 13, an approval does not use up the pending login by itself.
-        if !allow || !has_states {
+        let pending = device.token.id;
+        if !allow {
             let operation = Operation::NoteTokenUse { token: pending };
             self.service
                 .propose_any(caller, principal, None, operation)
                 .await?;
+            return Ok(());
         }
+        let asked = OauthScopeSet::parse(device.token.label.as_str());
+        let scopes = self.scopes_of_grant(&device.app, &user.account.id, asked, &[])?;
+        let grant = OauthAppGrant::new(device.app.id, user.session, scopes, user.logged_in)
+            .for_device(pending);
+        let (id, secret) = derived_grant(sso, device.token.digest.as_bytes());
+        let api = api.map(LoginApi::access);
+        let lifetime_ms = self.grant_lifetime_ms(&device.app, &grant, api.iter())?;
+        let operation = create_grant(
+            user.account.id,
+            &device.app,
+            id,
+            &secret,
+            grant,
+            api,
+            lifetime_ms,
+        );
+        self.service
+            .propose_any(caller, principal, None, operation)
+            .await?;
+        self.service
+            .logins()
+            .app_visited(caller, user.account.id, &device.app, None);
         Ok(())
     }
 
@@ -253,39 +239,21 @@ impl Sso<'_> {
         let now = self.service.clock.now();
         // Read before the grant: an approval in between removes the pending login.
         let pending = self.service.node.read()?.token(&pending_id(sso, &code))?;
-        let random = digest.map(|digest| derived_grant(sso, digest.as_bytes()));
-        for (grant, secret) in random
-            .into_iter()
-            .chain([derived_grant(sso, code.as_str().as_bytes())])
+        let (grant, secret) = derived_grant(sso, digest.as_bytes());
+        if let Ok(active) = self.grant(&grant).await?
+            && active.grant.app == app.id
         {
-            let Some(active) = self
-                .grant(&grant)
-                .await?
-                .ok()
-                .filter(|active| active.grant.app == app.id)
-            else {
-                continue;
-            };
             // A refused request must not use up the code.
             self.target(client, request, active.token.apis())?;
-            if active.grant.device.is_some() {
-                let operation = Operation::RedeemGrant { grant };
-                self.service
-                    .propose_any(caller, Principal::Unauthenticated, None, operation)
-                    .await
-                    .map_err(|error| GrantError::of_proposal(error, GrantError::DeviceCode))?;
-            } else {
-                let approved = active.token.created.time;
-                if now >= approved.after(OauthAppGrant::DEVICE_CODE_MS)
-                    || active.grant.previous.is_some()
-                {
-                    return Err(GrantError::DeviceCode(GrantRefusal::Expired));
-                }
-            }
+            let operation = Operation::RedeemGrant { grant };
+            self.service
+                .propose_any(caller, Principal::Unauthenticated, None, operation)
+                .await
+                .map_err(|error| GrantError::of_proposal(error, GrantError::DeviceCode))?;
             return Ok(Redeemed {
                 scopes: OauthScopeSet::parse(&active.grant.scopes),
                 nonce: None,
-                refresh_token: self.refresh_text(sso, active.token.id, &secret)?,
+                refresh_token: refresh_text::issue(sso, active.token.id, &secret),
                 active,
             });
         }
@@ -300,23 +268,22 @@ impl Sso<'_> {
     }
 }
 
-/// Decrypts a device code of this app. Those of version 0.2 have no digest.
+/// Decrypts a device code of this app.
 fn open_device_code(
     sso: &CurrentIssuer,
     app: &SsoApp,
     sealed: &SecretFromOauthClient,
-) -> Option<(DeviceLoginUserCode, Option<TokenSecretDigest>)> {
+) -> Option<(DeviceLoginUserCode, TokenSecretDigest)> {
     let content = sso.secret.open(DEVICE_CODE, sealed.expose())?;
     let content: DeviceCode = serde_json::from_slice(&content).ok()?;
     if content.client_id != app.registration.client_id {
         return None;
     }
     let code = DeviceLoginUserCode::parse(&content.user_code).ok()?;
-    Some((code, content.digest.map(TokenSecretDigest::from_bytes)))
+    Some((code, TokenSecretDigest::from_bytes(content.digest)))
 }
 
-/// Derives the id and the refresh token of a device's grant. Below feature level 13, `seed` is the code that the device
-/// shows, because servers of version 0.2 look for the grant there.
+/// Derives the id and the refresh token of a device's grant.
 fn derived_grant(sso: &CurrentIssuer, seed: &[u8]) -> (TokenId, TokenSecret) {
     let secret = sso.derive_secret("device refresh token", seed);
     (sso.derive_id("device grant", seed), secret)

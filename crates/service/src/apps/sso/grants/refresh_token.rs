@@ -15,7 +15,7 @@ use crate::{
         AuthenticatedClient, CurrentIssuer, Sso,
         apis::{ScopedApi, api_scopes},
         keycloak::may_be_offline,
-        refresh_text::{RefreshToken, next_secret},
+        refresh_text::{self, RefreshToken, next_secret},
         tokens::Redeemed,
     },
 };
@@ -98,7 +98,7 @@ impl Sso<'_> {
             let next = next_secret(sso, &token.digest);
             active = Box::pin(self.replace_refresh_token(caller, &token, &next)).await?;
             expected = next.digest();
-            refresh_token = self.refresh_text(sso, token.id, &next)?;
+            refresh_token = refresh_text::issue(sso, token.id, &next);
         }
         // The digest covers 256 random bits, so comparing it in variable time reveals nothing.
         if active.token.digest != expected {

@@ -138,7 +138,7 @@ impl Sso<'_> {
             request.scopes.to_string(),
             user.logged_in,
         );
-        grant.is_transient = saml.is_transient && self.has_step_up().map_err(ServiceError::from)?;
+        grant.is_transient = saml.is_transient;
         let directory_level = self.service.node.read().and_then(|view| view.level());
         grant.indexes_session =
             directory_level.map_err(ServiceError::from)? >= FeatureLevel::SAFE_DEFAULTS;

@@ -6,8 +6,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use quorid_directory::{
-    Concerned, FeatureLevel, GroupMembership, ObjectId, Revision, StateView as _, SweepCursor,
-    Time, TokenId, concerned_by, has_stale_logins,
+    Concerned, GroupMembership, ObjectId, Revision, StateView as _, SweepCursor, Time, TokenId,
+    concerned_by, has_stale_logins,
 };
 use quorid_state::ReadView;
 use quorid_storage::Fault;
@@ -18,8 +18,6 @@ const STEP_ROWS: usize = 1_024;
 const NOTE_INTERVAL_MS: u64 = 5_000;
 /// Interval between routine passes, in ms. They find what a wrong clock has hidden from a visit.
 const ROUTINE_INTERVAL_MS: u64 = 24 * 60 * 60 * 1_000;
-/// The same below feature level 14, where they also find the sessions whose lifetime is over.
-const ROUTINE_INTERVAL_WITHOUT_DEADLINES_MS: u64 = 10_000;
 const START: ObjectId = ObjectId::from_bytes([0; 16]);
 
 /// Progress of the search at one leader.
@@ -79,13 +77,7 @@ impl Sweep {
     }
 
     pub(super) fn step(&mut self, view: &ReadView, now: Time) -> Result<Step, Fault> {
-        let has_deadlines = view.level()? >= FeatureLevel::BOUNDED_WORK;
-        let interval_ms = if has_deadlines {
-            ROUTINE_INTERVAL_MS
-        } else {
-            ROUTINE_INTERVAL_WITHOUT_DEADLINES_MS
-        };
-        if self.cursor.passes == 0 && now.0.abs_diff(self.cursor.passed.0) >= interval_ms {
+        if self.cursor.passes == 0 && now.0.abs_diff(self.cursor.passed.0) >= ROUTINE_INTERVAL_MS {
             self.cursor.passes = 1;
             self.is_routine = true;
         }
@@ -109,7 +101,7 @@ impl Sweep {
         };
         Ok(Step {
             stale,
-            cursor: self.cursor_to_store(now).filter(|_| has_deadlines),
+            cursor: self.cursor_to_store(now),
             pace,
         })
     }

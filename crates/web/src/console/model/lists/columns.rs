@@ -1,8 +1,8 @@
 //! The columns of the lists of accounts and groups: their texts, and the keys by which they sort.
 
 use quorid_directory::{
-    AttributeNumber, DEPARTMENT, DESCRIPTION, DISABLED, DirectoryObject, FeatureLevel, MAIL,
-    OPENS_APP, REAL_NAME, ROLE, Role, SECOND_FACTORS, has_credential, has_second_factor,
+    AttributeNumber, DEPARTMENT, DESCRIPTION, DISABLED, DirectoryObject, MAIL, OPENS_APP,
+    REAL_NAME, ROLE, Role, SECOND_FACTORS, has_credential, has_second_factor,
 };
 use quorid_languages::Language;
 use quorid_service::{Reader, ServiceError};
@@ -67,8 +67,7 @@ impl ListColumn {
             let is_visible = |column: &Self| visit.is_staff() || column.is_sortable();
             return Ok(Self::OF_GROUPS.into_iter().filter(is_visible).collect());
         }
-        let shows_logins = Role::ALL.into_iter().any(|role| visit.has(role))
-            && visit.service().cluster().status()?.level >= FeatureLevel::LAST_LOGINS;
+        let shows_logins = Role::ALL.into_iter().any(|role| visit.has(role));
         let is_visible = |column: &Self| match (column, column.attribute()) {
             (Self::RealName | Self::Department | Self::Mfa, _) if kind != ListKind::Users => false,
             (_, Some(attribute)) => reading.shows_of_persons(attribute),

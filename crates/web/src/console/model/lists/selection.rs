@@ -38,8 +38,6 @@ use crate::{
 const ACCOUNTS_MAX: usize = 1_000;
 /// Number of accounts that are changed concurrently.
 const IN_FLIGHT: usize = 16;
-/// Field that asks for a confirmation before selected accounts are disabled. Posts written for 0.4 lack it.
-const PREVIEW: &str = "preview";
 
 /// An action on the selected accounts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, EnumIter, EnumString, IntoStaticStr)]
@@ -79,7 +77,7 @@ pub(super) fn form(visit: &Visit, query: &ListQuery) -> PageForm {
     PageForm {
         id: Some("selection"),
         to: query.kind.selection_url().into(),
-        hidden: vec![("list", query.encode(&[])), (PREVIEW, "yes".to_owned())],
+        hidden: vec![("list", query.encode(&[]))],
         fields: vec![
             HtmlFormField {
                 input: FormInputType::choice([
@@ -149,8 +147,7 @@ pub(crate) async fn act(visit: &Visit, kind: ListKind) -> Result<Reply, ServiceE
         ));
     }
     drop(reading);
-    let is_destructive = action == SelectionAction::Delete
-        || (action == SelectionAction::Disable && form.find(PREVIEW).is_some());
+    let is_destructive = matches!(action, SelectionAction::Delete | SelectionAction::Disable);
     if (is_all || is_destructive) && form.find("confirmed").is_none() {
         let (own, accounts): (Vec<_>, Vec<_>) = accounts
             .into_iter()

@@ -1,0 +1,155 @@
+//! Raises the feature level: at an admin's request, at once for old data, and after an upgrade.
+
+use std::{sync::Arc, time::Duration};
+
+use quorid_directory::{ClientAddress, CommonName, FeatureLevel, Operation, Principal};
+use quorid_runtime::audit::AuditLine;
+use quorid_storage::Fault;
+use tokio::time::sleep;
+use tracing::{info, warn};
+
+use super::Cluster;
+use crate::{AtRevision, Caller, DirectoryService, IfNotLeader, ServiceError};
+
+/// Name of the admin that the history and the audit log show for an automatic raise.
+const AUTOMATIC: &str = "system:upgrade";
+/// Interval at which the leader checks whether the next level is due.
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
+/// Pause after a failed raise.
+const RETRY_INTERVAL: Duration = Duration::from_secs(5);
+/// Interval at which a server with old data checks whether the leader has raised the level.
+const MIGRATION_POLL: Duration = Duration::from_millis(20);
+
+impl DirectoryService {
+    /// Returns a task that raises the level whenever this server leads and a raise is due. It ends
+    /// at the highest level, or when the service is dropped.
+    pub fn raise_level_when_due(self: &Arc<Self>) -> impl Future<Output = ()> + use<> {
+        let service = Arc::downgrade(self);
+        let mut cluster = self.node.cluster();
+        async move {
+            while cluster.wait_for(|state| state.leads()).await.is_ok() {
+                let Some(service) = service.upgrade() else {
+                    return;
+                };
+                let pause = match service.cluster().raise_if_due().await {
+                    Ok(level) if level >= service.node.supported_level() => return,
+                    Ok(_) => CHECK_INTERVAL,
+                    Err(ServiceError::Unavailable(_)) => CHECK_INTERVAL,
+                    Err(error) => {
+                        warn!(event = "level_not_raised", "{error}; retrying");
+                        RETRY_INTERVAL
+                    }
+                };
+                drop(service);
+                sleep(pause).await;
+            }
+        }
+    }
+}
+
+impl Cluster<'_> {
+    /// Raises the feature level of the directory, so that newer commands are allowed. Without `to`,
+    /// raises it to the highest level that all servers support. Returns the new level.
+    pub async fn raise_level(
+        self,
+        caller: &Caller,
+        to: Option<FeatureLevel>,
+    ) -> Result<AtRevision<FeatureLevel>, ServiceError> {
+        let service = self.service;
+        let principal = service
+            .permissions()
+            .authorize_cluster_change(caller)
+            .await?;
+        let command = |to| {
+            let operation = Operation::RaiseLevel { to };
+            service.command(&caller.address, principal.clone(), None, operation)
+        };
+        let raise = async {
+            self.keep_used_flows(caller, &principal, to).await?;
+            let (value, outcome) = service.node.raise_level(to, command).await?;
+            let revision = outcome.revision;
+            match outcome.result {
+                Ok(_) => Ok(AtRevision { value, revision }),
+                Err(rejection) => Err(ServiceError::rejected(rejection, revision)),
+            }
+        };
+        self.audit_raise(caller, &principal, raise).await
+    }
+
+    /// Waits until the directory has a level that this version serves.
+    pub async fn wait_migrated(self) -> Result<(), Fault> {
+        let node = &self.service.node;
+        if !node.started_with_old_data() {
+            return Ok(());
+        }
+        let floor = node.oldest_served();
+        info!(
+            event = "migrating",
+            "waiting until the leader has raised the feature level to {floor}; start a majority of \
+             the servers, or if the leader runs version 0.5, run: quorid cluster raise-level"
+        );
+        while node.applied_level()?.is_none_or(|level| level < floor) {
+            sleep(MIGRATION_POLL).await;
+        }
+        Ok(())
+    }
+
+    /// Returns the level afterward.
+    async fn raise_if_due(self) -> Result<FeatureLevel, ServiceError> {
+        let node = &self.service.node;
+        if node.applied_level()? != Some(node.supported_level()) {
+            node.wait_log_applied().await?;
+        }
+        let level = node.read()?.level()?;
+        let name = CommonName::of_certificate(AUTOMATIC);
+        let caller = Caller {
+            operator: Some(name.clone()),
+            if_not_leader: IfNotLeader::Refuse,
+            ..Caller::new(ClientAddress::server())
+        };
+        let raised = if level < node.oldest_served() {
+            self.migrate(&caller, Principal::Operator(name)).await?
+        } else if level < node.supported_level() && node.is_next_level_due().await {
+            self.raise_level(&caller, None).await?
+        } else {
+            return Ok(level);
+        };
+        Ok(raised.value)
+    }
+
+    /// Raises old data to the oldest served level. All old entries precede this one in the log, so
+    /// every server applies them under their old rules.
+    async fn migrate(
+        self,
+        caller: &Caller,
+        principal: Principal,
+    ) -> Result<AtRevision<FeatureLevel>, ServiceError> {
+        let service = self.service;
+        service.node.check_majority_upgraded().await?;
+        let to = service.node.oldest_served();
+        let operation = Operation::RaiseLevel { to };
+        let command = service.command(&caller.address, principal.clone(), None, operation);
+        let raise = async {
+            let accepted = service
+                .propose_command(IfNotLeader::Refuse, command)
+                .await?;
+            Ok(accepted.answer(to))
+        };
+        self.audit_raise(caller, &principal, raise).await
+    }
+
+    async fn audit_raise(
+        self,
+        caller: &Caller,
+        principal: &Principal,
+        raise: impl Future<Output = Result<AtRevision<FeatureLevel>, ServiceError>>,
+    ) -> Result<AtRevision<FeatureLevel>, ServiceError> {
+        let audit = self.service.audit();
+        let line = audit.cluster_line(caller, principal, "raise_level", "");
+        let describe = |raised: &AtRevision<FeatureLevel>, line: &mut AuditLine| {
+            line.revision = raised.revision.0;
+            line.display_name = format!("level {}", raised.value);
+        };
+        audit.execute(line, raise, describe).await
+    }
+}
