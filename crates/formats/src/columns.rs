@@ -13,7 +13,7 @@ use super::{
         GOOGLE_LOGIN, loosely, may_be_end_date, may_be_status, may_limit_logins, usual_field,
     },
     is_read_only_attribute, json,
-    late_attributes::{Origin, is_ambiguous},
+    late_attributes::{Origin, is_late, is_skipped},
     lines::{
         ACCOUNT_LINE, CsvHeader, ImportLineLengthLimit, ImportLineParser, InvalidImportLine,
         Verdict, split_cell,
@@ -118,8 +118,8 @@ impl<'s> AccountField<'s> {
         self.is_single() && !["disabled", "expires"].contains(&self.name()) && self != Self::LastDay
     }
 
-    fn is_ambiguous(self) -> bool {
-        matches!(self, Self::Attribute(attribute) if is_ambiguous(attribute))
+    fn is_late(self) -> bool {
+        matches!(self, Self::Attribute(attribute) if is_late(attribute))
             || matches!(self, Self::LastDay | Self::ManagerNumber)
     }
 
@@ -310,8 +310,8 @@ impl<'s> ImportColumnRules<'s> {
         true
     }
 
-    /// Whether a column may provide the attribute whose name it has. With `--ignore-others`, only an export provides an
-    /// ambiguous attribute, unless the column is one that this option never skips.
+    /// Whether a column may provide the attribute whose name it has. With `--ignore-others`, only an export provides a
+    /// skipped attribute, unless the column is one that this option never skips.
     pub(super) fn may_provide(
         &self,
         column: &str,
@@ -319,14 +319,14 @@ impl<'s> ImportColumnRules<'s> {
         origin: Origin,
     ) -> bool {
         self.others.is_none()
-            || !is_ambiguous(attribute)
+            || !is_skipped(attribute)
             || may_be_status(column)
             || origin == Origin::Export && column == attribute.name
     }
 
     fn may_provide_field(&self, column: &str, field: AccountField<'_>, origin: Origin) -> bool {
         let AccountField::Attribute(attribute) = field else {
-            // In another system, a column of this name may hold a phone number.
+            // Scripts for 0.4 rely on `--ignore-others` to skip a column of this name.
             return field != AccountField::ManagerNumber || self.others.is_none();
         };
         self.may_provide(column, attribute, origin)
@@ -377,8 +377,8 @@ impl<'s> ImportColumnRules<'s> {
         };
         let mut fields: Vec<_> = AccountField::all(self.schema).filter(is_meant).collect();
         // A custom attribute of a similar name keeps its column for itself.
-        if fields.iter().any(|field| !field.is_ambiguous()) {
-            fields.retain(|field| !field.is_ambiguous());
+        if fields.iter().any(|field| !field.is_late()) {
+            fields.retain(|field| !field.is_late());
         }
         (!fields.is_empty()).then_some(fields)
     }

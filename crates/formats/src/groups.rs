@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use super::{
     column_names::loosely,
     columns::{ImportColumnRules, not_recognised},
-    late_attributes::{Origin, is_ambiguous, is_appended},
+    late_attributes::{Origin, is_appended, is_late},
     lines::{
         CsvHeader, ImportFileReader, ImportLineLengthLimit, ImportLineParser, InvalidImportLine,
         split_cell,
@@ -107,7 +107,7 @@ impl<'s> GroupField<'s> {
 pub struct GroupFileColumns<'s>(pub ImportColumnRules<'s>);
 
 impl<'s> GroupFileColumns<'s> {
-    /// Field that a column provides. The exact name comes first, and an ambiguous attribute last.
+    /// Field that a column provides. The exact name comes first, and a late attribute last.
     fn field(&self, column: &str, origin: Origin) -> Option<GroupField<'s>> {
         let similar =
             GroupField::all(self.0.schema).filter(|field| loosely(field.name()) == loosely(column));
@@ -119,7 +119,7 @@ impl<'s> GroupFileColumns<'s> {
             })
             .min_by_key(|field| {
                 let is_exact = field.name().eq_ignore_ascii_case(column);
-                (!is_exact, field.attribute().is_some_and(is_ambiguous))
+                (!is_exact, field.attribute().is_some_and(is_late))
             })
     }
 }

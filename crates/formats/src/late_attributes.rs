@@ -1,27 +1,17 @@
-//! Built-in attributes that need care in files: names that other systems use for other things, and
-//! the column order of exports.
+//! Rules that keep a new built-in attribute from changing the meaning of existing files and scripts.
+//!
+//! An attribute is *late* if a released version skipped a column of its name under `--ignore-others`.
 
-use quorid_directory::{AttributeNumber, SchemaAttribute};
+use quorid_directory::{
+    AttributeNumber, CLAIM, FORMER_SUBJECT, MANAGED_BY, SUBJECT, SchemaAttribute, WORKLOAD,
+};
 
-/// Last built-in attribute whose column has a fixed position in a CSV export.
+/// Last built-in attribute of version 0.2.0, which introduced `--ignore-others`.
+const LAST_ALWAYS_READ: AttributeNumber = AttributeNumber(38);
+/// Last built-in attribute of version 0.3.0, whose exports fix the positions of columns.
 const LAST_IN_PLACE: AttributeNumber = AttributeNumber(73);
-/// Built-in attributes whose names may mean something else in HR and directory exports.
-const AMBIGUOUS: [&str; 14] = [
-    "claim",
-    "group_path",
-    "holds",
-    "login_alias",
-    "managed_by",
-    "member_rule",
-    "open_to",
-    "owned_by",
-    "owned_by_group",
-    "password_source",
-    "review_period",
-    "source_id",
-    "subject",
-    "workload",
-];
+/// Attributes of version 0.3.0 whose names mean something else in HR and directory exports.
+const COMMON_WORDS: [AttributeNumber; 4] = [CLAIM, MANAGED_BY, SUBJECT, WORKLOAD];
 
 /// Author of an import file, as far as its columns or keys tell.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -44,9 +34,16 @@ impl Origin {
     }
 }
 
-/// Whether a column of this attribute's name may mean something else. `--ignore-others` skips it.
-pub(crate) fn is_ambiguous(attribute: &SchemaAttribute) -> bool {
-    !attribute.number.is_site_attribute() && AMBIGUOUS.contains(&&*attribute.name)
+/// Whether a column of this attribute's name may mean something else. `former_subject` exists for imports alone.
+pub(crate) fn is_late(attribute: &SchemaAttribute) -> bool {
+    let number = attribute.number;
+    number > LAST_ALWAYS_READ && number != FORMER_SUBJECT && !number.is_site_attribute()
+}
+
+/// Whether `--ignore-others` skips the attribute's column. Scripts for 0.2.0 rely on skipping the
+/// common words, and scripts for 0.3.0 on reading that version's other attributes.
+pub(crate) fn is_skipped(attribute: &SchemaAttribute) -> bool {
+    is_appended(attribute) || COMMON_WORDS.contains(&attribute.number)
 }
 
 /// Whether the attribute's column follows all others in a CSV export, so that these keep their positions.

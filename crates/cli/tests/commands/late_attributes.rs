@@ -1,4 +1,4 @@
-//! `--ignore-others` skips columns whose names may mean something else in another system.
+//! New built-in attributes change neither what an import skips nor the positions of an export's columns.
 
 use quorid_directory::{GROUP_NAME, ObjectKind, Schema, SchemaAttribute};
 use quorid_formats::{
@@ -11,10 +11,10 @@ use serde_json::{Value, json};
 
 use crate::directory::CliTestCluster;
 
+/// The attributes of version 0.3.0, except for common words.
 fn is_always_read(attribute: &SchemaAttribute) -> bool {
-    let ambiguous = "claim group_path holds login_alias managed_by member_rule open_to owned_by \
-        owned_by_group password_source review_period source_id subject workload";
-    !ambiguous.split(' ').any(|name| name == attribute.name)
+    attribute.number.0 <= 73
+        && !["claim", "managed_by", "subject", "workload"].contains(&&*attribute.name)
 }
 
 fn rules(maps: &[&str]) -> ImportColumnRules<'static> {
@@ -48,7 +48,7 @@ fn skipped_keys(object: &Value) -> Vec<String> {
 }
 
 #[test]
-fn only_an_export_or_a_mapping_gives_accounts_an_ambiguous_attribute() {
+fn only_an_export_or_a_mapping_gives_accounts_a_late_attribute() {
     for attribute in attributes(Schema::builtin()) {
         let name = &*attribute.name;
         let skipped =
@@ -84,7 +84,7 @@ fn only_an_export_or_a_mapping_gives_accounts_an_ambiguous_attribute() {
 }
 
 #[test]
-fn only_an_export_gives_groups_an_ambiguous_attribute() {
+fn only_an_export_gives_groups_a_late_attribute() {
     let is_read = |header: String| {
         let columns = GroupFileColumns(rules(&[]));
         columns.of_header(&cells(&header)).expect(&header);
