@@ -53,7 +53,7 @@ pub struct RestoreOptions {
 #[derive(Debug, Clone, Default)]
 pub struct Revocations {
     /// The time of issue up to which the certificates of all servers are revoked. This covers
-    /// servers that joined after the backup. It needs feature level 15.
+    /// servers that joined after the backup.
     pub servers: Option<Time>,
     /// Whether the CA key and the renewals are dropped, because the cluster gets another CA.
     pub drops_ca: bool,

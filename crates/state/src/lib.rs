@@ -304,7 +304,7 @@ impl DirectoryStore {
 
     /// Whether the rows of the table with this number name a cluster secret.
     #[must_use]
-    pub fn names_secret(table: u32) -> bool {
+    fn names_secret(table: u32) -> bool {
         table == sso::TABLE.number
     }
 

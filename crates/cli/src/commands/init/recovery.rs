@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use quorid_api::proto::AcmeSettings;
-use quorid_directory::{FeatureLevel, Time};
+use quorid_directory::Time;
 use quorid_formats::backup_key::BackupPublicKey;
 use quorid_net::{certs::Authority, named_server::NamedServer};
 use quorid_node::secrets::ADVICE;
@@ -207,11 +207,6 @@ impl Source<'_> {
         Some(quorid_frontend::certificates::acme_message(acme.settings))
     }
 
-    /// Whether a restore of this backup can revoke the certificates of all servers.
-    fn supports_certificates(&self) -> bool {
-        FeatureLevel(self.summary.head.level) >= FeatureLevel::OLDEST_SERVED
-    }
-
     pub(super) fn wants_new_ca(&self) -> bool {
         self.wants_new_ca
     }
@@ -247,7 +242,7 @@ impl Source<'_> {
         keys: &BackupKeys,
     ) -> CommandResult<BackupRestoreSummary> {
         let revocations = Revocations {
-            servers: old_servers.filter(|_| self.supports_certificates()),
+            servers: old_servers,
             drops_ca: old_servers.is_none(),
             recipients: self.wants_new_ca.then(|| keys.recipients.clone()),
         };
@@ -278,12 +273,9 @@ impl Source<'_> {
         advise(out);
         out.note("this is a new cluster: permanently stop the old cluster's servers, and add new ones with `quorid \
             cluster invite`");
-        out.note(if keeps_authority && self.supports_certificates() {
+        out.note(if keeps_authority {
             "the CA is the same: the old server certificates are revoked, but admin certificates \
              still work; if one was stolen, revoke it with `quorid cluster revoke`"
-        } else if keeps_authority {
-            "the old server and admin certificates still work: if a host was stolen, revoke its certificates with \
-             `quorid cluster revoke`"
         } else {
             "the CA is new: invite the other admins again, and give LDAP and API clients the new ca.crt"
         });
