@@ -300,9 +300,12 @@ impl<'s> ImportColumnRules<'s> {
 
     /// Like [`Self::ignores_unknown`], for groups, which have no end dates.
     pub(super) fn ignores_unless_status(&self, column: &str) -> bool {
-        let Some(others) = self.others.as_ref().filter(|_| !may_be_status(column)) else {
+        let Some(others) = &self.others else {
             return false;
         };
+        if may_be_status(column) {
+            return false;
+        }
         let mut others = others.lock();
         if others.len() < OTHERS_LISTED_MAX {
             others.insert(column.to_owned());

@@ -130,7 +130,9 @@ impl ReceiverSpec {
                     findings.error
                 ));
             }
-            warnings.extend(existing_users(&findings).filter(|_| !self.scim.adopt));
+            if !self.scim.adopt {
+                warnings.extend(existing_users(&findings));
+            }
         }
         Ok(warnings)
     }

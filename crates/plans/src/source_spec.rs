@@ -74,8 +74,10 @@ impl SourceSpec {
         files: &dyn Files,
     ) -> Result<SetSourceRequest> {
         let before = stored.and_then(|source| source.settings.as_ref());
-        let kept = before.filter(|_| self.keeps_omitted);
-        let kept = kept.cloned().unwrap_or_default();
+        let kept = match before {
+            Some(settings) if self.keeps_omitted => settings.clone(),
+            _ => SourceSettings::default(),
+        };
         let every = self.every.as_deref().map(parse_interval).transpose()?;
         let settings = SourceSettings {
             name: quorid_directory::SourceSettings::check_name(&self.name)

@@ -117,12 +117,12 @@ impl InitClusterArgs {
     fn place(&self, url: Option<&OidcIssuerUrl>, uses_acme: bool) -> ServerInstallOptions {
         let mut place = self.place.clone();
         place.is_temporary = self.unattended;
-        match url.filter(|_| !uses_acme) {
-            Some(_) if place.files.public_cert.is_none() => {
-                _ = place.proxy_port.get_or_insert(PROXY_PORT)
+        if !uses_acme && let Some(url) = url {
+            if place.files.public_cert.is_none() {
+                place.proxy_port.get_or_insert(PROXY_PORT);
+            } else {
+                place.client_port.get_or_insert(url.port());
             }
-            Some(url) => _ = place.client_port.get_or_insert(url.port()),
-            None => {}
         }
         place
     }
@@ -261,9 +261,12 @@ pub(crate) fn run(args: &InitClusterArgs, out: CliOutputWriter) -> CommandResult
         installed: &installed,
         operator_dir: &operator.dir,
         url,
-        proxy: url
-            .filter(|_| place.proxy_port.is_some())
-            .map(|url| ProxyLines::new(url, &shared.http_listen)),
+        proxy: match url {
+            Some(url) if place.proxy_port.is_some() => {
+                Some(ProxyLines::new(url, &shared.http_listen))
+            }
+            _ => None,
+        },
         floating_ip: floating_ip.as_ref().map(|floating| floating.address),
         source: source.as_ref(),
         keys,

@@ -174,7 +174,7 @@ fn check_names(cli: &clap::Command, command: &str) -> Result<(), String> {
     let mut found = cli;
     let mut is_path = true;
     for word in command.split([' ', '[', ']', '|', '=']).skip(1) {
-        if let Some(inner) = found.find_subcommand(word).filter(|_| is_path) {
+        if is_path && let Some(inner) = found.find_subcommand(word) {
             found = inner;
         } else if is_path
             && found.is_subcommand_required_set()

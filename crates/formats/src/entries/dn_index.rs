@@ -41,8 +41,11 @@ enum StoredDn {
 impl LdifDnIndex {
     /// Records the name of an entry's account or group. Fails if an earlier entry with another DN has the name.
     pub(super) fn claim(&mut self, dn: &str, named: ObjectNamedByDn) -> Result<(), String> {
-        let unit = dn.strip_prefix(&named.usual_rdn());
-        let unit = unit.filter(|_| named_by_uid(dn).as_ref() == Some(&named));
+        let unit = if named_by_uid(dn).as_ref() == Some(&named) {
+            dn.strip_prefix(&named.usual_rdn())
+        } else {
+            None
+        };
         match self.dn_of(&named) {
             Some(owner) if compared(&owner) == compared(dn) => return Ok(()),
             Some(owner) => {

@@ -114,14 +114,15 @@ fn from_auth0(user: &mut Map<String, Value>, line: &mut ParsedAccount) -> Vec<(S
     let id = take("alt_id").or(stored_id.map(|id| id.get("$oid").cloned().unwrap_or(id)));
     let subject =
         take("user_id").or(id.and_then(|it| Some(format!("auth0|{}", it.as_str()?).into())));
+    let password_hash = take("passwordHash");
     vec![
         member("login_name", take("username").or(mail.clone())),
-        member("mail", mail.filter(|_| is_verified)),
+        member("mail", if is_verified { mail } else { None }),
         member("real_name", take("name")),
         member("phone", take("phone_number")),
         member(
             "password_hash",
-            take("passwordHash").filter(|_| !has_factor),
+            if has_factor { None } else { password_hash },
         ),
         member("former_subject", subject),
     ]

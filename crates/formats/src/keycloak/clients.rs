@@ -212,7 +212,9 @@ impl Client {
                 .note("gets a different `sub` in its own tokens: the export does not include its service account's ID"),
             Some(_) | None => {}
         }
-        if let Some(user) = user.filter(|_| self.is_machine) {
+        if self.is_machine
+            && let Some(user) = user
+        {
             put_service_account(context, user, record);
         }
 
@@ -371,23 +373,22 @@ fn put_lifetimes(realm: &Realm, source: &realm::Client, has_logins: bool, record
             .seconds("offlineSessionMaxLifespan")
             .or(Some(60 * DAY_S)),
     ];
-    let offline_s = offline_s
-        .into_iter()
-        .flatten()
-        .min()
-        .filter(|_| has_offline_limit)
-        .unwrap_or(UNLIMITED_S);
+    let offline_s = if has_offline_limit {
+        offline_s.into_iter().flatten().min().unwrap_or(UNLIMITED_S)
+    } else {
+        UNLIMITED_S
+    };
     let access_s = access_s.min(session_s).min(DAY_S);
-    let of_logins = [
-        (ID_TOKEN_LIFETIME, access_s),
-        (REFRESH_TOKEN_LIFETIME, session_s),
-        (OFFLINE_TOKEN_LIFETIME, offline_s),
-    ];
-    for (attribute, seconds) in of_logins
-        .into_iter()
-        .filter(|_| has_logins)
-        .chain([(ACCESS_TOKEN_LIFETIME, access_s)])
-    {
+    let mut lifetimes = Vec::new();
+    if has_logins {
+        lifetimes.extend([
+            (ID_TOKEN_LIFETIME, access_s),
+            (REFRESH_TOKEN_LIFETIME, session_s),
+            (OFFLINE_TOKEN_LIFETIME, offline_s),
+        ]);
+    }
+    lifetimes.push((ACCESS_TOKEN_LIFETIME, access_s));
+    for (attribute, seconds) in lifetimes {
         if seconds < 60 {
             record.note("gets tokens that are valid for one minute, the minimum in Quorid");
         }

@@ -200,8 +200,10 @@ fn flatten<'a>(realm: &'a Realm, flow: &'a Value, all: &mut Vec<&'a Value>) -> R
             .any(|earlier| earlier["flowAlias"].as_str() == alias);
         all.push(step);
         if let Some(alias) = alias {
-            let inner = find(realm, alias).filter(|_| !is_repeated && all.len() < STEPS_MAX);
-            flatten(realm, inner.ok_or(alias)?, all)?;
+            if is_repeated || all.len() >= STEPS_MAX {
+                return Err(alias);
+            }
+            flatten(realm, find(realm, alias).ok_or(alias)?, all)?;
         }
     }
     Ok(())

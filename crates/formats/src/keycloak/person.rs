@@ -154,7 +154,7 @@ impl PersonRules {
         for (name, value) in MIRRORED.iter().zip([
             user.first_name.as_ref(),
             user.last_name.as_ref(),
-            mail.filter(|_| is_verified),
+            if is_verified { mail } else { None },
         ]) {
             put(
                 AccountField::Attribute(schema.by_name(name).expect("it is built in")),
@@ -188,19 +188,19 @@ impl PersonRules {
                 "description",
             ]
             .contains(&name.as_str());
-            fields.extend(
-                row.filter(|_| fields.is_empty() && is_harmless)
-                    .map(AccountField::Attribute),
-            );
+            if fields.is_empty() && is_harmless {
+                fields.extend(row.map(AccountField::Attribute));
+            }
             if let Some(added) = self.claimed_attributes.get(name) {
                 claimed.push((added, texts.clone()));
             } else if fields.is_empty() && !self.site.claimed_attributes.contains_key(name) {
                 unread.push(format!("the attribute {name}"));
             }
-            fields
-                .into_iter()
-                .filter(|_| !texts.is_empty())
-                .for_each(|field| put(field, texts.clone()));
+            if !texts.is_empty() {
+                for field in fields {
+                    put(field, texts.clone());
+                }
+            }
         }
         for (name, texts) in claimed {
             put_claimed(name, texts, account);

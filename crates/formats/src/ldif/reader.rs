@@ -128,7 +128,9 @@ impl<R: BufRead> LdifReader<R> {
             }
         }
         line.truncate(end);
-        if let Some(number) = self.unterminated.filter(|_| is_incomplete(&line)) {
+        if let Some(number) = self.unterminated
+            && is_incomplete(&line)
+        {
             return Err(LdifReadError::CutOff { line: number });
         }
         Ok(Some(line))

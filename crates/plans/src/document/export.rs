@@ -180,9 +180,8 @@ async fn privileged_groups(client: &Client, directory: &Directory) -> Result<BTr
     let mut next: Vec<_> = with_role.map(|((_, key), _)| key.clone()).collect();
     let mut privileged = BTreeSet::new();
     while let Some(key) = next.pop() {
-        if let Some(group) = directory
-            .get(Kind::Group, &key)
-            .filter(|_| privileged.insert(key.clone()))
+        if let Some(group) = directory.get(Kind::Group, &key)
+            && privileged.insert(key.clone())
         {
             next.extend(
                 Present::read(client, directory, &group.id)

@@ -90,10 +90,9 @@ impl Members {
     ) -> Result<(MemberChanges, usize)> {
         let is_compared =
             self.persons.is_some() || self.services.is_some() || self.groups.is_some();
-        let stored = directory.get(Kind::Group, group).filter(|_| is_compared);
-        let present = match stored {
-            Some(stored) => Present::read(client, directory, &stored.id).await?,
-            None => Present::default(),
+        let present = match directory.get(Kind::Group, group) {
+            Some(stored) if is_compared => Present::read(client, directory, &stored.id).await?,
+            _ => Present::default(),
         };
         let joining = self.persons.iter().flatten();
         let joining = joining.filter(|name| present.persons.get(*name) != Some(&None));
@@ -214,9 +213,8 @@ pub(super) async fn find_cycle(
     let mut seen = BTreeSet::new();
     while let Some(way) = ways.pop() {
         let last = &way[way.len() - 1];
-        if let Some(stored) = directory
-            .get(Kind::Group, last)
-            .filter(|_| !inner.contains_key(last))
+        if let Some(stored) = directory.get(Kind::Group, last)
+            && !inner.contains_key(last)
         {
             let present = Present::read(client, directory, &stored.id).await?;
             inner.insert(last.clone(), lasting(&present.groups).cloned().collect());

@@ -360,7 +360,11 @@ impl<'a> Migration<'a> {
         progress: &mut P,
     ) -> Result<(), P::Error> {
         for (kind, id) in &self.gone {
-            let group = self.directory.by_id(id).filter(|_| *kind == Kind::Group);
+            let group = if *kind == Kind::Group {
+                self.directory.by_id(id)
+            } else {
+                None
+            };
             self.remove_members(None, group, client).await?;
         }
         self.refresh(client).await?;

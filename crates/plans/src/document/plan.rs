@@ -181,7 +181,7 @@ impl<'a> Plan<'a> {
         self.follow_rule(client, object, &mut members).await?;
         let directory = &self.directory;
         let stored = object.stored(directory);
-        let of_app = stored.filter(|_| wanted.label == "app");
+        let of_app = if wanted.label == "app" { stored } else { None };
         let mut secrets = Secrets::read(client, of_app, object.secret.as_ref()).await?;
         if object.secret.is_none() {
             secrets.generated.append(&mut secrets.outdated);

@@ -95,9 +95,9 @@ impl Step {
             let normal =
                 normal_header(text.reveal()).map_err(|why| Error::input(why.to_string()))?;
             let fingerprint = secret_fingerprint(normal.as_bytes());
-            header.take_if(|_| {
-                stored.is_some_and(|receiver| receiver.header_fingerprint == fingerprint)
-            });
+            if stored.is_some_and(|receiver| receiver.header_fingerprint == fingerprint) {
+                header = None;
+            }
         }
         // The address of a webhook often contains its secret.
         let changes = app.changes(&directory.schema, app.stored(directory));

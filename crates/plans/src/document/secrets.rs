@@ -70,9 +70,12 @@ impl Secrets {
         app: &str,
         supplied: Option<&Password>,
     ) -> Option<ImportClientSecretRequest> {
+        if !self.is_missing {
+            return None;
+        }
         Some(ImportClientSecretRequest {
             account: AccountName::meant_by(app).to_string(),
-            secret: supplied.filter(|_| self.is_missing)?.reveal().to_owned(),
+            secret: supplied?.reveal().to_owned(),
             label: SUPPLIED.to_owned(),
             ..ImportClientSecretRequest::default()
         })

@@ -279,15 +279,17 @@ pub(super) async fn settings(document: &Document, client: &Client) -> Result<Opt
         }
     }
     let mut warnings = Vec::new();
-    for setting in omitted_settings(document, &known).filter(|_| is_whole) {
-        warnings.push(omission_warning(&setting.name));
-        let [old, new] =
-            [setting.value, setting.default_value].map(|value| [settings::shown(setting, value)]);
-        shown.push(Change::between(&setting.name, &old, &new));
-        changes.push(SettingChange {
-            name: setting.name.clone(),
-            value: Some(setting.default_value),
-        });
+    if is_whole {
+        for setting in omitted_settings(document, &known) {
+            warnings.push(omission_warning(&setting.name));
+            let [old, new] = [setting.value, setting.default_value]
+                .map(|value| [settings::shown(setting, value)]);
+            shown.push(Change::between(&setting.name, &old, &new));
+            changes.push(SettingChange {
+                name: setting.name.clone(),
+                value: Some(setting.default_value),
+            });
+        }
     }
     let difference = Difference::new("settings", "", false, shown);
     Ok(difference.map(|difference| Step {

@@ -423,11 +423,11 @@ impl AccountImporter {
 
     /// The id that a record has at another identity server.
     fn foreign_subject<'a>(&self, line: &'a ParsedAccount) -> Option<&'a str> {
+        if !line.is_foreign {
+            return None;
+        }
         let subjects = values(&line.attributes, &self.schema.name(FORMER_SUBJECT).name);
-        subjects
-            .first()
-            .filter(|_| line.is_foreign)
-            .map(|subject| subject.trim())
+        subjects.first().map(|subject| subject.trim())
     }
 
     /// Rejects a foreign record for an account that does not come from it. Anybody may have signed up there with the name.
@@ -469,7 +469,10 @@ impl AccountImporter {
     /// Marks the members as unknown whose names belong to other accounts.
     pub(super) fn leave_out_namesakes(&self, groups: &mut [LdifGroup]) {
         let namesakes = self.namesakes.lock();
-        for group in groups.iter_mut().filter(|_| !namesakes.is_empty()) {
+        if namesakes.is_empty() {
+            return;
+        }
+        for group in groups {
             let is_namesake = |name: &mut String| namesakes.contains(&normal_name(name));
             group
                 .members

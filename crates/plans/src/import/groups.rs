@@ -303,19 +303,22 @@ impl<'a> GroupImporter<'a> {
                     attribute,
                 )
         };
-        let edits = attributes
+        let mut edits: Vec<_> = attributes
             .into_iter()
             .filter(differs)
-            .map(|attribute| AttributeEdit::replace(&attribute.name, attribute.values));
+            .map(|attribute| AttributeEdit::replace(&attribute.name, attribute.values))
+            .collect();
         let has_number = group
             .attributes
             .iter()
             .any(|attribute| attribute.name == POSIX_NUMBER_NAME);
-        let assigned = automatic
-            .iter()
-            .filter(|_| self.import.update && !has_number);
-        let assigned = assigned.map(|attribute| AttributeEdit::assign(&attribute.name));
-        let edits: Vec<_> = edits.chain(assigned).collect();
+        if self.import.update && !has_number {
+            edits.extend(
+                automatic
+                    .iter()
+                    .map(|attribute| AttributeEdit::assign(&attribute.name)),
+            );
+        }
         let fields = edits.iter().map(|edit| edit.attribute.clone()).collect();
         let etag = (!edits.is_empty()).then_some(group.etag.clone());
         let change = change_of(line, etag, edits);

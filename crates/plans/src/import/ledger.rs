@@ -99,8 +99,13 @@ impl Ledger {
             };
             // The server has compared the values that stay, and two accounts may have spellings of one of them.
             let is_new = row.unique && object.fields.contains(name);
-            let parsed = values.iter().filter(|_| is_new);
-            for value in parsed.filter_map(|value| row.syntax.parse(value).ok()) {
+            if !is_new {
+                continue;
+            }
+            for value in values
+                .iter()
+                .filter_map(|value| row.syntax.parse(value).ok())
+            {
                 let key = UniqueValueKey {
                     attribute: row.number,
                     key: row.syntax.folded_key(&value),

@@ -118,8 +118,10 @@ impl Source {
 
     /// The text before the `:` in the keys that accounts store.
     fn key_prefix(&self) -> &str {
-        let name = self.id.strip_prefix(LIVE_PREFIX);
-        name.filter(|_| self.mode == Mode::Live).unwrap_or(&self.id)
+        match self.id.strip_prefix(LIVE_PREFIX) {
+            Some(name) if self.mode == Mode::Live => name,
+            _ => &self.id,
+        }
     }
 
     /// The immutable key among the attributes of a record or an account, in comparable form.

@@ -22,10 +22,13 @@ impl Run<'_> {
     /// Returns the doubts about entries that are the same at the other replica and at `current`.
     /// A replica that cannot be read settles nothing.
     pub(super) async fn settle(&self, current: &str, mut doubts: Vec<Doubt>) -> HashSet<Doubt> {
+        if doubts.is_empty() {
+            return HashSet::new();
+        }
         let ids: HashSet<_> = doubts.iter().map(|doubt| doubt.entry.clone()).collect();
         let mut contents = HashMap::new();
         let mut servers = Vec::new();
-        for url in self.ldap.urls.iter().filter(|_| !doubts.is_empty()) {
+        for url in &self.ldap.urls {
             let only = LdapSource {
                 urls: vec![url.clone()],
                 ..self.ldap.clone()
@@ -33,7 +36,10 @@ impl Run<'_> {
             servers.extend(self.client.connect(&only, self.secret).await);
         }
         doubts.retain(|doubt| servers.iter().any(|(_, name)| *name == doubt.replica));
-        for (server, name) in servers.into_iter().filter(|_| !doubts.is_empty()) {
+        if doubts.is_empty() {
+            return HashSet::new();
+        }
+        for (server, name) in servers {
             let is_needed = name == current || doubts.iter().any(|doubt| doubt.replica == name);
             if is_needed && let Ok(found) = self.contents(server, &ids).await {
                 contents.insert(name, found);

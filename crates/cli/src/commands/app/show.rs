@@ -115,14 +115,16 @@ fn presets(
 ) -> CommandResult<Vec<&'static SsoAppPreset>> {
     let name = app.login_name.as_str();
     let mut presets = SsoAppPreset::fitting(name, url, values(app, REDIRECT_URI), wanted);
-    presets.retain(|_| !uses_saml(&to_service(app)));
-    match wanted.filter(|_| presets.is_empty()) {
-        None => Ok(presets),
-        Some(wanted) => {
-            let why = format!("the URLs of the app `{name}` do not match the preset {wanted}");
-            let hint =
-                format!("quorid app modify NAME --preset {wanted} --url https://app.example.org");
-            Err(CommandFailure::usage(why).hint(hint))
-        }
+    if uses_saml(&to_service(app)) {
+        presets.clear();
     }
+    if presets.is_empty()
+        && let Some(wanted) = wanted
+    {
+        let why = format!("the URLs of the app `{name}` do not match the preset {wanted}");
+        let hint =
+            format!("quorid app modify NAME --preset {wanted} --url https://app.example.org");
+        return Err(CommandFailure::usage(why).hint(hint));
+    }
+    Ok(presets)
 }

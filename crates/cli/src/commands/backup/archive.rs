@@ -274,12 +274,15 @@ impl Chosen {
         if matches!(error, RebuildError::Unavailable(..)) {
             return CommandFailure::io(error.to_string()).hints(error.hints());
         }
-        let earlier = self.earlier.iter().rev();
-        let before_rollback = earlier
-            .filter(|_| matches!(error, RebuildError::TooEarly(..)))
-            .map(|label| format!("--cluster {label}, which has the history before a rollback"));
-        let hints: Vec<_> = before_rollback.chain(error.hints()).collect();
-        CommandFailure::usage(error.to_string()).hints(hints)
+        let mut failure = CommandFailure::usage(error.to_string());
+        if matches!(error, RebuildError::TooEarly(..)) {
+            for label in self.earlier.iter().rev() {
+                failure = failure.hint(format!(
+                    "--cluster {label}, which has the history before a rollback"
+                ));
+            }
+        }
+        failure.hints(error.hints())
     }
 }
 

@@ -223,7 +223,11 @@ pub(crate) fn to_text(
     let committed = committed(members);
     let versions: BTreeSet<_> = answers(members).map(|(_, it)| version_text(it)).collect();
     // If all servers have the same version, it is shown above the table of servers, which then fits into 80 columns.
-    let version = versions.first().filter(|_| versions.len() == 1);
+    let version = if versions.len() == 1 {
+        versions.first()
+    } else {
+        None
+    };
     let columns = [
         "server", "role", "term", "applied", "lag", "accounts", "disk", "address", "version",
     ];

@@ -132,10 +132,10 @@ pub(super) async fn add(args: AddArgs, context: &Context) -> CommandResult {
 
 pub(super) async fn replace_secret(args: SecretArgs, context: &Context) -> CommandResult {
     let receivers = args.receiver.receivers(context).await?;
-    let protocol = receivers
-        .first()
-        .filter(|_| receivers.len() == 1)
-        .and_then(|receiver| Protocol::parse(&receiver.protocol));
+    let protocol = match receivers.as_slice() {
+        [receiver] => Protocol::parse(&receiver.protocol),
+        _ => None,
+    };
     let protocol = protocol.ok_or_else(|| {
         CommandFailure::usage("the app has both a SCIM target and a webhook")
             .hint("--protocol scim, or --protocol webhook")

@@ -119,10 +119,12 @@ fn format_of(kind: u8) -> AccountFileFormat {
 fn read(input: impl BufRead, kind: u8) -> ParsedImportLines {
     let format = format_of(kind);
     // A CSV file must have each column that is renamed.
-    let maps = ["Name=real_name", "Name=given_name", "e-mail=mail"]
-        .into_iter()
-        .filter(|_| kind >= MAPPED_KINDS)
-        .map(|it| mapping(it).expect("a mapping"));
+    let maps: &[&str] = if kind >= MAPPED_KINDS {
+        &["Name=real_name", "Name=given_name", "e-mail=mail"]
+    } else {
+        &[]
+    };
+    let maps = maps.iter().map(|text| mapping(text).expect("a mapping"));
     let columns = ImportColumnRules::new(
         Schema::builtin(),
         maps.collect(),

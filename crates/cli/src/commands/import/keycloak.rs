@@ -141,7 +141,9 @@ pub(crate) async fn run(args: KeycloakArgs, context: &Context) -> CommandResult 
     let planner = RealmPlanner::new(&import, &owner).await?;
     check_persons(&args, &survey, &planner, context)?;
     drop(survey);
-    if let Some(other) = planner.other_realm().filter(|_| !args.merge_realms) {
+    if !args.merge_realms
+        && let Some(other) = planner.other_realm()
+    {
         let why = format!(
             "another realm, `{other}`, was already migrated; users from either realm would have \
              access to the apps of both"

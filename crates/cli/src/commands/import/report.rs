@@ -189,14 +189,15 @@ impl ImportProgressReporter {
     /// Writes a rejection to the file of `--rejected`, or to standard error.
     fn list(&mut self, position: FilePosition, line: &Listed) -> Result<(), CommandFailure> {
         let file = self.files.iter().find(|(_, end)| position.bytes <= *end);
-        let place = file
-            .filter(|_| position != NO_LINE)
-            .map(|(name, _)| format!(" (in {name})"));
+        let place = match file {
+            Some((name, _)) if position != NO_LINE => format!(" (in {name})"),
+            _ => String::new(),
+        };
         // With shifted columns, any value may be a hash.
         let line = &Listed {
             login_name: without_hashes(&line.login_name),
             cause: line.cause.clone(),
-            message: without_hashes(&line.message) + &place.unwrap_or_default(),
+            message: without_hashes(&line.message) + &place,
         };
         if let Some(file) = &mut self.file {
             return file.add(&csv_line(&[

@@ -92,7 +92,9 @@ pub(super) async fn run(
 ) -> CommandResult {
     let name = source.id.strip_prefix("import:").map(str::to_owned);
     let result = follow(source, options, lines, import, report, out).await;
-    if let Some(name) = name.filter(|_| !import.client.is_dry_run()) {
+    if let Some(name) = name
+        && !import.client.is_dry_run()
+    {
         let run = report.source_run(result.as_ref().err());
         // A failure to record the run makes the source overdue.
         let _ = timeout(RECORD_TIMEOUT, import.client.record_file_sync(&name, run)).await;

@@ -155,7 +155,7 @@ impl RecoveryOptions {
         if self.no_backups {
             return Ok(BackupKeys::default());
         }
-        let source = source.filter(|_| !self.new_ca);
+        let source = if self.new_ca { None } else { source };
         // These win over the keys in a server's `[fallback]`.
         let of_site = source.map_or(&[][..], |source| &source.summary.recipients);
         if !of_site.is_empty() {

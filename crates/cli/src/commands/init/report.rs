@@ -147,16 +147,16 @@ impl Report<'_> {
     }
 
     fn browser(&self) -> String {
-        match (&self.link, self.url.filter(|_| self.source.is_some())) {
+        match (&self.link, self.url) {
             (Some(link), _) => format!(
                 "{}\n           creates your admin account (single-use link, valid until {})",
                 escape(&link.url),
                 time(link.expire_time)
             ),
-            (None, Some(url)) => format!("{}: users log in as before", url.url("/console")),
-            (None, None) => {
-                "quorid password-link --new-admin, once the server is running".to_owned()
+            (None, Some(url)) if self.source.is_some() => {
+                format!("{}: users log in as before", url.url("/console"))
             }
+            (None, _) => "quorid password-link --new-admin, once the server is running".to_owned(),
         }
     }
 

@@ -89,7 +89,7 @@ pub(super) async fn follow(ids: BTreeSet<String>, context: &Context) -> CommandR
         progress.waiting = pending.len();
         bar.set_position((ids.len() - pending.len()) as u64);
         bar.set_message(progress.to_string());
-        if let Some(why) = deferral.as_ref().filter(|_| !has_warned) {
+        if !has_warned && let Some(why) = &deferral {
             warn(format!("{why}; the servers will retry"));
             has_warned = true;
         }

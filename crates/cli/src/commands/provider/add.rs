@@ -207,12 +207,8 @@ pub(super) async fn add(
     let before = if expected == Expectation::Existing {
         Some(find(&args.name, &context.client).await?)
     } else {
-        context
-            .client
-            .providers(Some(&args.name))
-            .await?
-            .pop()
-            .filter(|_| !args.name.is_empty())
+        let found = context.client.providers(Some(&args.name)).await?.pop();
+        if args.name.is_empty() { None } else { found }
     };
     if expected == Expectation::New && before.is_some() {
         return Err(expectation::exists("provider", &args.name));

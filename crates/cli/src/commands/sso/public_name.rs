@@ -58,7 +58,9 @@ pub(super) async fn confirm(
     let stranded = Stranded::at(url, &context.client).await?;
     context.out.warn_all(stranded.warnings());
     let asks = !yes && can_ask();
-    if let Some(new) = new.filter(|_| dry_run || asks) {
+    if let Some(new) = new
+        && (dry_run || asks)
+    {
         let found = timeout(LOOKUP_TIMEOUT, lookup_host((new.host(), new.port()))).await;
         if !matches!(found, Ok(Ok(_))) {
             context

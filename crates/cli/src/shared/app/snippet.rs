@@ -31,9 +31,11 @@ impl Issuer {
             let failure = CommandFailure::check_failed(reason, "single sign-on is not set up");
             return Err(failure.hint("quorid sso init https://id.example.org"));
         }
-        let ca = path::absolute(&context.ca)
-            .ok()
-            .filter(|_| is_private(&url));
+        let ca = if is_private(&url) {
+            path::absolute(&context.ca).ok()
+        } else {
+            None
+        };
         Ok(Self {
             private_authority: ca.map(|ca| ca.to_string_lossy().into_owned()),
             url,

@@ -153,7 +153,10 @@ vrrp_instance quorid {{
 fn running_daemon() -> Option<Pid> {
     let pid: i32 = fs::read_to_string(PID_FILE).ok()?.trim().parse().ok()?;
     let name = fs::read_to_string(format!("/proc/{pid}/comm")).ok()?;
-    Pid::from_raw(pid).filter(|_| name.trim() == "keepalived")
+    if name.trim() != "keepalived" {
+        return None;
+    }
+    Pid::from_raw(pid)
 }
 
 /// Finds the interface with the most specific direct route to an address, in `/proc/net/route`.

@@ -19,10 +19,13 @@ impl ListenAddresses {
         // A host name does not count: on its own machine it often leads to a loopback address.
         let is_local =
             ip_of(&server.peer_address).is_some_and(|ip| TcpListener::bind((ip, 0)).is_ok());
-        let own = server.peer_address.rsplit_once(':').filter(|_| is_local);
+        let own = match server.peer_address.rsplit_once(':') {
+            Some((host, _)) if is_local => Some(host.to_owned()),
+            _ => None,
+        };
         Self {
             any: if is_v6 { "[::]" } else { "0.0.0.0" },
-            own: own.map(|(host, _)| host.to_owned()),
+            own,
         }
     }
 

@@ -56,7 +56,11 @@ fn of_message(message: &DescriptorProto, parent: &str, facts: &mut PublicApiSnap
     let name = format!("{parent}.{}", message.name());
     facts.insert(format!("{name} message"));
     for field in &message.field {
-        let choice = field.oneof_index.filter(|_| !field.proto3_optional());
+        let choice = if field.proto3_optional() {
+            None
+        } else {
+            field.oneof_index
+        };
         let choice = choice.and_then(|index| message.oneof_decl.get(usize::try_from(index).ok()?));
         let choice = choice.map_or(String::new(), |it| format!(" in oneof {}", it.name()));
         facts.insert(format!(

@@ -181,8 +181,11 @@ fn scopes(realm: &Realm, source: &realm::Client) -> Vec<(Value, bool)> {
             .list("clientScopes")
             .chain(realm.list("clientTemplates"));
         let is_made = !has_scopes || name == "offline_access" || realm.is_before_role_mappers();
-        let scope = defined.find(|scope| scope["name"] == name).cloned();
-        let scope = scope.or_else(|| built_in(name).filter(|_| is_made))?;
+        let scope = match defined.find(|scope| scope["name"] == name) {
+            Some(scope) => scope.clone(),
+            None if is_made => built_in(name)?,
+            None => return None,
+        };
         (scope["protocol"].as_str().unwrap_or(OIDC) == source.protocol()).then_some(scope)
     };
     let defaults = defaults

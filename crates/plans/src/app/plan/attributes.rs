@@ -146,11 +146,15 @@ impl Stored<'_> {
                 spec.set_default(attribute, Some(&at(&spec.url)));
             }
         }
-        if let Some(preset) = spec.saml.preset.filter(|_| !self.has(APP_NAME)) {
+        if let Some(preset) = spec.saml.preset
+            && !self.has(APP_NAME)
+        {
             spec.set_default(APP_NAME, Some(preset.title));
         }
         for attribute in [SAML_ATTRIBUTE, MAPPED_CLAIM] {
-            if let Some(wanted) = spec.requested(attribute).filter(|_| self.mode == Mode::Add) {
+            if self.mode == Mode::Add
+                && let Some(wanted) = spec.requested(attribute)
+            {
                 let is_kept = |old: &&String| {
                     wanted
                         .iter()

@@ -114,9 +114,8 @@ impl Migration<'_> {
             )
             .await?;
         changes.extend((!secrets.are_equal()).then(|| Change::without_values("secret")));
-        if let Some(mut request) = secrets
-            .addition(name, secret.as_ref())
-            .filter(|_| !client.is_dry_run())
+        if !client.is_dry_run()
+            && let Some(mut request) = secrets.addition(name, secret.as_ref())
         {
             request.lifetime_s = lifetime_s;
             request.allow_short = self.options.allows_short_secrets;
@@ -215,7 +214,9 @@ impl Migration<'_> {
             .unwrap_or_default();
         let saved: Directory;
         let mut stored: Option<&Stored> = stored;
-        if let Some(saving) = saving.filter(|_| !client.is_dry_run()) {
+        if !client.is_dry_run()
+            && let Some(saving) = saving
+        {
             saving.send(client).await?;
             saved = Directory::read(client).await?;
             stored = saved.get(Kind::Service, &found.name);

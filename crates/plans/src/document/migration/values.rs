@@ -78,10 +78,12 @@ impl Migration<'_> {
         let mut baseline = Baseline::default();
         let has_patterns = !client.record.values(REDIRECT_PATTERN).is_empty();
         for attribute in [PUBLIC_CLIENT, ASKS_CONSENT, REDIRECT_URI] {
-            let values = self.directory.values(stored, attribute).iter();
-            values
-                .filter(|_| attribute != REDIRECT_URI || !has_patterns)
-                .for_each(|value| baseline.add(usual_name(attribute), value));
+            if attribute == REDIRECT_URI && has_patterns {
+                continue;
+            }
+            for value in self.directory.values(stored, attribute) {
+                baseline.add(usual_name(attribute), value);
+            }
         }
         baseline
     }
@@ -153,12 +155,15 @@ impl Migration<'_> {
             next.add(usual_name(DISABLED), "true");
         }
         for (attribute, kept) in &values {
+            if *attribute == DISABLED {
+                continue;
+            }
             let lost = self
                 .directory
                 .values(stored, *attribute)
                 .iter()
                 .filter(|value| !kept.contains(value));
-            for value in lost.filter(|_| *attribute != DISABLED) {
+            for value in lost {
                 next.remove(usual_name(*attribute), value);
             }
         }

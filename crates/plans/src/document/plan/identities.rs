@@ -59,8 +59,11 @@ pub(super) async fn renamed(
     let listed = BTreeSet::from_iter(document.group.iter().map(|entry| key(&entry.value.name)));
     let mut missing: Vec<_> = document.group.iter().collect();
     missing.retain(|entry| directory.get(Kind::Group, &entry.value.name).is_none());
+    if missing.is_empty() {
+        return Ok(Vec::new());
+    }
     let mut earlier = Vec::new();
-    for ((kind, name), stored) in directory.objects.iter().filter(|_| !missing.is_empty()) {
+    for ((kind, name), stored) in &directory.objects {
         let is_owned = Some(directory.owner(stored)) == document.managed_by.as_deref();
         if *kind == Kind::Group && is_owned && !listed.contains(name) {
             let of = kind.history(&stored.id);
@@ -122,13 +125,12 @@ pub(super) async fn restored(
         .iter()
         .filter(|wanted| wanted.object.stored(directory).is_none())
         .peekable();
-    let Some(owner) = document
-        .managed_by
-        .as_ref()
-        .filter(|_| missing.peek().is_some())
-    else {
+    let Some(owner) = &document.managed_by else {
         return Ok(Vec::new());
     };
+    if missing.peek().is_none() {
+        return Ok(Vec::new());
+    }
     let deleted = Deleted::read(client).await?;
     let identities = missing.filter_map(|wanted| {
         let Deleted { kind, stored } = deleted.iter().find(|Deleted { kind, stored }| {

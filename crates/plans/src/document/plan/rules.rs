@@ -34,9 +34,12 @@ impl Plan<'_> {
                 .extend(warning.map(|why| format!("group `{name}`: {why}")));
             return Ok(());
         }
-        let Some(stored) = stored.filter(|_| group.members.persons.is_none()) else {
+        let Some(stored) = stored else {
             return Ok(());
         };
+        if group.members.persons.is_some() {
+            return Ok(());
+        }
         let users = client.members(GroupName::meant_by(&stored.id), Read::Linearizable);
         let mut users: Vec<_> = users.try_collect().await?;
         let rule = Origin::Rule.to_string();

@@ -71,7 +71,7 @@ pub(in crate::document) async fn mail_and_backups(
             ..ChangeSiteRequest::default()
         };
         let mut step = step("backups", entry.map(|entry| &entry.place), changes, request);
-        if let Some(step) = step.as_mut().filter(|_| drops_keys) {
+        if drops_keys && let Some(step) = &mut step {
             step.warnings.push(WITHOUT_KEYS.to_owned());
         }
         steps.extend(step);

@@ -42,7 +42,10 @@ impl Sources {
             let step = step.map_err(|error| error.after(&entry.place))?;
             sources.steps.extend(step);
         }
-        for SourceSettings { name, .. } in configured(stored).filter(|_| is_whole) {
+        if !is_whole {
+            return Ok(sources);
+        }
+        for SourceSettings { name, .. } in configured(stored) {
             let mut listed = document.source.iter();
             if !listed.any(|entry| entry.value.name.eq_ignore_ascii_case(&name)) {
                 let difference = Difference::of(Action::Delete, "source", &name);

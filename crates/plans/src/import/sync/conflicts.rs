@@ -277,18 +277,19 @@ impl Planner {
         // The wanted values that stay with their accounts, each with the indexes of these. Two
         // accounts can have spellings of one value.
         let mut kept = HashMap::<_, Vec<_>>::new();
-        let has_claims = !claims.is_empty() || !numbers.wanted.is_empty();
-        for index in (0..self.snapshot.entries.len()).filter(|_| has_claims) {
-            let account = self.snapshot.account(index);
-            let wanted = self
-                .unique_values(&account.attributes)
-                .filter(|(key, ..)| is_wanted(key));
-            for (key, attribute, value) in wanted {
-                if self.gives_up(index, &account, attribute, key, absence) {
-                    let edit = AttributeEdit::remove(&attribute.name, [value.to_owned()]);
-                    withdrawals.release(self, index, edit);
-                } else {
-                    kept.entry(key).or_default().push(index);
+        if !claims.is_empty() || !numbers.wanted.is_empty() {
+            for index in 0..self.snapshot.entries.len() {
+                let account = self.snapshot.account(index);
+                let wanted = self
+                    .unique_values(&account.attributes)
+                    .filter(|(key, ..)| is_wanted(key));
+                for (key, attribute, value) in wanted {
+                    if self.gives_up(index, &account, attribute, key, absence) {
+                        let edit = AttributeEdit::remove(&attribute.name, [value.to_owned()]);
+                        withdrawals.release(self, index, edit);
+                    } else {
+                        kept.entry(key).or_default().push(index);
+                    }
                 }
             }
         }

@@ -187,28 +187,32 @@ impl Planner {
                 .groups
                 .extend(nested);
             // A live source is read again and again, and its admin cannot fix the server's data.
-            for dn in entry.members.iter().filter(|_| !is_live) {
-                group.reject(unknown_member(dn));
+            if !is_live {
+                for dn in &entry.members {
+                    group.reject(unknown_member(dn));
+                }
             }
         }
-        for primary in others.primary_groups.into_iter().filter(|_| !is_live) {
-            let has_number = |group: &PlannedGroup| {
-                let stored = group.stored.as_ref().filter(|_| group.entry.is_none());
-                stored.is_some_and(|stored| {
-                    values(&stored.attributes, POSIX_NUMBER_NAME).contains(&primary.number)
-                })
-            };
-            match self.groups.list.iter().position(has_number) {
-                Some(index) => {
-                    let memberships = self
-                        .groups
-                        .memberships
-                        .entry(normal_name(&primary.login_name));
-                    memberships.or_default().groups.push(index);
+        if !is_live {
+            for primary in others.primary_groups {
+                let has_number = |group: &PlannedGroup| {
+                    group.entry.is_none()
+                        && group.stored.as_ref().is_some_and(|stored| {
+                            values(&stored.attributes, POSIX_NUMBER_NAME).contains(&primary.number)
+                        })
+                };
+                match self.groups.list.iter().position(has_number) {
+                    Some(index) => {
+                        let memberships = self
+                            .groups
+                            .memberships
+                            .entry(normal_name(&primary.login_name));
+                        memberships.or_default().groups.push(index);
+                    }
+                    None => others
+                        .passed_over
+                        .value("gidnumber of accounts whose group is missing"),
                 }
-                None => others
-                    .passed_over
-                    .value("gidnumber of accounts whose group is missing"),
             }
         }
         self.groups.passed_over = Some(others.passed_over);

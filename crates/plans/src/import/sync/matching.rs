@@ -39,10 +39,11 @@ pub(super) fn find(
         .and_then(|id| snapshot.by_id.get(&id))
         .or_else(|| snapshot.by_key.get(key.as_deref()?))
         .or_else(|| {
-            snapshot
-                .by_subject
-                .get(subject)
-                .filter(|_| record.is_foreign)
+            if record.is_foreign {
+                snapshot.by_subject.get(subject)
+            } else {
+                None
+            }
         });
     if identified.is_none() && record.has_derived_name && key.is_none() {
         return Err(format!(
@@ -51,12 +52,14 @@ pub(super) fn find(
         ));
     }
     let named = || {
+        // Anybody may have registered at Keycloak with the username of a local user.
+        if source.mode == Mode::Realm {
+            return None;
+        }
         snapshot
             .by_name
             .get(normal_name(&record.login_name).as_str())
     };
-    // Anybody may have registered at Keycloak with the username of a local user.
-    let named = || named().filter(|_| source.mode != Mode::Realm);
     let Some(&index) = identified.or_else(named) else {
         return Ok(None);
     };
@@ -107,7 +110,9 @@ pub(super) fn find(
     }
     // It would keep that source's groups, and that source could no longer disable it.
     let link = text(schema, &account.attributes, PASSWORD_SOURCE).split_once(':');
-    if let Some((other, _)) = link.filter(|_| source.mode == Mode::Live) {
+    if source.mode == Mode::Live
+        && let Some((other, _)) = link
+    {
         return Err(format!(
             "the account `{name}` belongs to the source {other}; if it is the same user and that \
              source is retired, run `quorid modify {name} --clear password_source`"

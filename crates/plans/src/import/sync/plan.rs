@@ -70,8 +70,10 @@ impl Plan {
 
     /// The entries whose gains wait until another replica agrees, and for nothing else.
     pub(crate) fn doubts(&self) -> Vec<Doubt> {
-        let waiting = self.waiting.iter().filter(|_| !self.needs_approval());
-        let doubts = waiting.flat_map(|regain| &regain.doubts);
+        if self.needs_approval() {
+            return Vec::new();
+        }
+        let doubts = self.waiting.iter().flat_map(|regain| &regain.doubts);
         doubts.cloned().collect()
     }
 }
@@ -274,7 +276,10 @@ impl Planner {
     /// groups that each account leaves, by its index.
     fn compare_rules(&mut self, rules: &Rules) -> BTreeMap<usize, BTreeSet<String>> {
         let mut left = BTreeMap::new();
-        for row in (0..self.rows.len()).filter(|_| !rules.0.is_empty()) {
+        if rules.0.is_empty() {
+            return left;
+        }
+        for row in 0..self.rows.len() {
             let (Some(index), Some(record)) = (self.rows[row].account, self.rows[row].record())
             else {
                 continue;

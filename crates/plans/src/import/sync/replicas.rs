@@ -202,18 +202,23 @@ impl Planner {
         members: &mut Members,
         withdrawals: &mut Withdrawals,
     ) {
-        let Some(replica) = self.replica.as_ref().filter(|_| self.writer.has_records) else {
+        let Some(replica) = &self.replica else {
             return;
         };
+        if !self.writer.has_records {
+            return;
+        }
         let passed: HashSet<_> = passed.iter().map(|regain| regain.target).collect();
         let own = format!("{} {}", SystemClock.now(), replica.name);
         let mark = |object: &[Attribute], keeps_others: bool| {
-            let others = replica
-                .other_marks(self.marks(object))
-                .filter(|_| keeps_others);
-            let others = others.map(|(mark, _)| mark.clone()).take(MARKS_MAX - 1);
+            let mut marks = Vec::new();
+            if keeps_others {
+                let others = replica.other_marks(self.marks(object));
+                marks.extend(others.map(|(mark, _)| mark.clone()).take(MARKS_MAX - 1));
+            }
+            marks.push(own.clone());
             let name = self.writer.schema.name(SOURCE_REVOCATIONS).name;
-            AttributeEdit::replace(&name, others.chain([own.clone()]))
+            AttributeEdit::replace(&name, marks)
         };
         for change in &mut members.changes {
             let is_passed = passed.contains(&Target::Group(change.group));

@@ -137,8 +137,10 @@ impl Plan {
         }
         let refusal = self.disable(import, report).await?;
         self.report_losses(report)?;
-        for (row, gain) in self.gains.iter().filter(|_| is_dry_run) {
-            report.gains(&self.rows[*row].name, *gain)?;
+        if is_dry_run {
+            for (row, gain) in &self.gains {
+                report.gains(&self.rows[*row].name, *gain)?;
+            }
         }
         for row in &self.rows {
             if let Some(why) = row.problem() {

@@ -269,7 +269,9 @@ impl Plan {
         for edit in withdrawal.edits.iter().cloned() {
             if edit.attribute == schema.name(LOGIN_NAME).name {
                 // A preview cannot complete a swap, and goes on using the old username.
-                change.login_name = edit.values.into_iter().find(|_| !client.is_dry_run());
+                if !client.is_dry_run() {
+                    change.login_name = edit.values.into_iter().next();
+                }
             } else {
                 change.edits.push(edit);
             }
@@ -279,10 +281,8 @@ impl Plan {
         }
         let change = self.closed_rules.check(client, schema, change).await?;
         client.update_account(change).await?;
-        if let Some(username) = withdrawal
-            .username
-            .as_ref()
-            .filter(|_| !client.is_dry_run())
+        if !client.is_dry_run()
+            && let Some(username) = &withdrawal.username
         {
             reserved::free(client, username).await?;
         }

@@ -95,8 +95,12 @@ impl Memberships {
             targets[*index].is_some() && !rows.is_empty()
         });
         let windows = self.joining.values().flatten();
-        let windows = BTreeSet::from_iter(windows.map(|row| row / WINDOW_PERSONS));
-        for window in windows.into_iter().filter(|_| !client.is_dry_run()) {
+        let windows = if client.is_dry_run() {
+            BTreeSet::new()
+        } else {
+            windows.map(|row| row / WINDOW_PERSONS).collect()
+        };
+        for window in windows {
             for (index, rows) in &self.joining {
                 let [from, to] = [window, window + 1]
                     .map(|bound| rows.partition_point(|row| row / WINDOW_PERSONS < bound));

@@ -144,11 +144,11 @@ impl Planner {
                         .is_none_or(|holder| moving.contains(holder))
                         && !taken.contains(&key)
                 };
-                let name = claim
-                    .names
-                    .iter()
-                    .find(is_free)
-                    .filter(|_| !stuck.contains(&claim.number));
+                let name = if stuck.contains(&claim.number) {
+                    None
+                } else {
+                    claim.names.iter().find(is_free)
+                };
                 match name {
                     Some(name) => taken.insert(group_key(name)),
                     None => stuck.insert(claim.number),

@@ -128,7 +128,9 @@ impl PlannedGroup {
             let error = match send(client, &self.name, self.stored.as_ref(), &edits).await {
                 Ok(id) => {
                     // A dry run has created nothing.
-                    self.id = self.id.take().or(id.filter(|_| !client.is_dry_run()));
+                    if self.id.is_none() && !client.is_dry_run() {
+                        self.id = id;
+                    }
                     break edits;
                 }
                 Err(error) if error.rejects_one_line(import.rejects_denied) => error,
@@ -201,11 +203,16 @@ impl Entry {
                 .iter()
                 .map(|attribute| attribute.name.as_str()),
         );
-        let owned = writer.owned(present).filter(|_| self.is_complete);
-        let owned = owned.unwrap_or_default();
-        let ownership = writer
-            .ownership(present, &provided)
-            .filter(|_| owned != provided);
+        let owned = if self.is_complete {
+            writer.owned(present).unwrap_or_default()
+        } else {
+            Vec::new()
+        };
+        let ownership = if owned == provided {
+            None
+        } else {
+            writer.ownership(present, &provided)
+        };
         for attribute in self.attributes.iter().chain(&ownership) {
             if !is_stored(&writer.schema, present, referenced, attribute) {
                 edits.push(AttributeEdit::replace(

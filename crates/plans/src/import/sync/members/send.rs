@@ -99,8 +99,10 @@ impl Plan {
                 ) {
                     result.adds("members");
                 }
-                for (_, (_, inner)) in done.filter(|_| is_nesting) {
-                    report.nests(inner, &group.name, request.is_added);
+                if is_nesting {
+                    for (_, (_, inner)) in done {
+                        report.nests(inner, &group.name, request.is_added);
+                    }
                 }
                 for (index, error) in refused.drain(..) {
                     let name = &request.members[index].1;
@@ -111,7 +113,7 @@ impl Plan {
                     refusal.get_or_insert(
                         error.after(&format!("cannot remove `{name}` from {}", group.name)),
                     );
-                    if let Some(loss) = self.losses.get_mut(name).filter(|_| !is_nesting) {
+                    if !is_nesting && let Some(loss) = self.losses.get_mut(name) {
                         loss.groups.remove(&group.name);
                     }
                 }
@@ -143,7 +145,7 @@ impl Plan {
             ),
             Joiner::Group(inner) => {
                 let inner = &self.groups.list[inner];
-                let id = inner.id.as_deref().filter(|_| is_real);
+                let id = if is_real { inner.id.as_deref() } else { None };
                 (
                     id.map(|id| MemberName::Group(GroupName::meant_by(id))),
                     inner.name.clone(),

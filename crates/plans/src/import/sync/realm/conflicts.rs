@@ -144,9 +144,13 @@ impl Conflicts {
                 continue;
             }
             let mut why_taken = |holder: Option<Holder>| {
-                let leaver = missing(planner, holder).filter(|_| planner.deletes_missing);
-                predecessors.extend(leaver);
-                Some(belongs_to(&match holder.filter(|_| leaver.is_none())? {
+                if planner.deletes_missing
+                    && let Some(leaver) = missing(planner, holder)
+                {
+                    predecessors.insert(leaver);
+                    return None;
+                }
+                Some(belongs_to(&match holder? {
                     Holder::Account(index) => planner.snapshot.account(index).login_name,
                     Holder::Row(row) => planner.rows[row].name.clone(),
                 }))
