@@ -195,13 +195,31 @@ fn persons(count: usize) -> String {
     format!("{count} {}", if count == 1 { "user" } else { "users" })
 }
 
+/// Reason why a user got no new invitation.
+#[derive(Debug, thiserror::Error)]
+pub enum NotInvited {
+    /// The invitation cannot be addressed. The account is unchanged.
+    #[error("the account has no email address")]
+    NoEmail,
+    /// The credentials were removed, but the invitation was not sent.
+    #[error(
+        "{why}; the passkeys have already been removed, so run `quorid invitation send {username}`"
+    )]
+    NotSent {
+        /// The user who can no longer log in.
+        username: String,
+        /// The server's message, or the error of the request.
+        why: String,
+    },
+}
+
 impl Person {
     /// Removes the person's passkeys and password, and invites them by mail. The inner error says why they got no invitation.
     ///
     /// The password goes first, so that it never suffices alone.
-    pub async fn invite_again(&self, client: &Client) -> Result<Result<(), String>> {
+    pub async fn invite_again(&self, client: &Client) -> Result<Result<(), NotInvited>> {
         if !self.has_address {
-            return Ok(Err("the account has no email address".to_owned()));
+            return Ok(Err(NotInvited::NoEmail));
         }
         if client.sso().await?.open_access {
             return Err(Error::invalid(
@@ -233,10 +251,8 @@ impl Person {
             Err(error) => Some(error.to_string()),
         };
         Ok(why.map_or(Ok(()), |why| {
-            Err(format!(
-                "{why}; the passkeys have already been removed, so run `quorid invitation send {}`",
-                self.login_name
-            ))
+            let username = self.login_name.clone();
+            Err(NotInvited::NotSent { username, why })
         }))
     }
 }

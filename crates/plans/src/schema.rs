@@ -7,7 +7,7 @@ use quorid_directory::{
 };
 use serde::{Deserialize, Serialize};
 
-use crate::Result;
+use crate::{Error, Result};
 
 /// An attribute of the site.
 #[derive(Args, Debug, Deserialize, Serialize)]
@@ -131,7 +131,7 @@ pub async fn read(client: &Client, read: Read) -> Result<Schema> {
 }
 
 /// Checks the definition of an attribute of the site.
-pub fn definition(row: AttributeDefinition) -> Result<Definition, String> {
+pub fn definition(row: AttributeDefinition) -> Result<Definition> {
     let has = |kind: &str| row.kinds.iter().any(|other| other == kind);
     let properties = AttributeProperties {
         accounts: has("account"),
@@ -142,10 +142,11 @@ pub fn definition(row: AttributeDefinition) -> Result<Definition, String> {
         unique: row.unique,
         indexed: row.indexed,
         changed_by: WriteAccess::parse(&row.changed_by)
-            .ok_or("changed_by must be owner, manager or operator")?,
-        read_by: ReadAccess::parse(&row.read_by).ok_or("read_by must be everyone or staff")?,
+            .ok_or_else(|| Error::invalid("changed_by must be owner, manager or operator"))?,
+        read_by: ReadAccess::parse(&row.read_by)
+            .ok_or_else(|| Error::invalid("read_by must be everyone or staff"))?,
     };
-    Definition::new(properties).map_err(|why| why.to_string())
+    Definition::new(properties).map_err(|why| Error::invalid(why.to_string()))
 }
 
 #[cfg(test)]

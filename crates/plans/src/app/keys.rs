@@ -32,7 +32,7 @@ pub fn read(path: &Path, files: &dyn Files) -> Result<Vec<String>> {
 
 fn parse(text: &str) -> Result<Vec<String>> {
     if text.trim_start().starts_with('{') {
-        return of_key_set(text).map_err(Error::input);
+        return of_key_set(text);
     }
     if text.contains("PRIVATE KEY") {
         let why = "the file contains a private key, which must stay with the client; provide its public key";
@@ -44,12 +44,12 @@ fn parse(text: &str) -> Result<Vec<String>> {
 }
 
 /// Converts a JSON Web Key Set to values of the attribute.
-pub(super) fn of_key_set(json: &str) -> Result<Vec<String>, String> {
+pub(super) fn of_key_set(json: &str) -> Result<Vec<String>> {
     let keys = KeySet::parse(json.as_bytes())
-        .map_err(|why| why.to_string())?
+        .map_err(|why| Error::input(why.to_string()))?
         .to_spki();
     if keys.is_empty() {
-        return Err("the key set has no key for RS256 or ES256".to_owned());
+        return Err(Error::input("the key set has no key for RS256 or ES256"));
     }
     let syntax = AttributeSyntax::Oauth(OauthSyntax::PublicKey);
     let checked = keys
@@ -57,7 +57,7 @@ pub(super) fn of_key_set(json: &str) -> Result<Vec<String>, String> {
         .map(|key| syntax.parse(key).map(|key| key.to_string()));
     checked
         .collect::<Result<_, _>>()
-        .map_err(|why| why.to_string())
+        .map_err(|why| Error::input(why.to_string()))
 }
 
 /// SHA-256 of a stored key, as `openssl pkey -pubin -in public.pem -outform der | sha256sum` prints it.

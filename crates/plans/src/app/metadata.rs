@@ -194,7 +194,9 @@ impl Keys {
     ) -> Result<Self, DocumentError> {
         let Some(published) = published else {
             let keys = keys::of_key_set(&listed.ok_or(DocumentError::NeedsKey)?.to_string());
-            return keys.map(Self::Listed).map_err(DocumentError::Keys);
+            return keys
+                .map(Self::Listed)
+                .map_err(|error| DocumentError::Keys(error.message));
         };
         let authority = |url: &str| url.parse::<Uri>().ok()?.authority().cloned();
         let syntax = AttributeSyntax::Oauth(OauthSyntax::SecureAddress);

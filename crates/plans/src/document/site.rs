@@ -196,7 +196,7 @@ pub(super) fn attributes(document: &Document, stored: &Schema) -> Result<(Vec<St
         let place = entry.place.clone();
         let refuse =
             |why: String| Error::input(format!("{place}: attribute `{}`: {why}", row.name));
-        let definition = schema::definition(row.clone()).map_err(refuse)?;
+        let definition = schema::definition(row.clone()).map_err(|error| refuse(error.message))?;
         match schema
             .by_name(&row.name)
             .ok()

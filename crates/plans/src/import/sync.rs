@@ -23,6 +23,7 @@
 
 mod conflicts;
 mod deletions;
+mod error;
 mod file;
 mod groups;
 mod matching;

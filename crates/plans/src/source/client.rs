@@ -189,7 +189,7 @@ impl SourceClient for Client {
             );
             return Err(("ignored", why));
         }
-        columns(source, schema).map_err(|why| ("mappings", why))?;
+        columns(source, schema).map_err(|error| ("mappings", error.message))?;
         Ok(())
     }
 
@@ -240,14 +240,16 @@ impl SourceClient for Client {
 pub(super) fn columns<'a>(
     source: &LdapSource,
     schema: &'a Schema,
-) -> Result<ImportColumnRules<'a>, String> {
+) -> Result<ImportColumnRules<'a>> {
     let mappings = source.mappings.iter();
-    let mappings = mappings.map(|text| mapping(text).map_err(|why| format!("`{text}`: {why}")));
+    let mappings = mappings
+        .map(|text| mapping(text).map_err(|why| Error::invalid(format!("`{text}`: {why}"))));
     // Users can write this attribute, and an invalid value would make their entries unreadable.
     let mut ignored = vec!["userPassword".to_owned()];
     ignored.extend_from_slice(&source.ignored);
     let mappings = mappings.collect::<Result<_, _>>()?;
-    Ok(ImportColumnRules::new(schema, mappings, ignored, true)?.ignoring_others(true))
+    let rules = ImportColumnRules::new(schema, mappings, ignored, true).map_err(Error::invalid)?;
+    Ok(rules.ignoring_others(true))
 }
 
 pub(super) fn query(source: &LdapSource) -> Result<Query> {

@@ -169,7 +169,7 @@ impl Run<'_> {
 
     /// Reads a replica, within the limits on time and entries.
     pub(super) async fn read(&self, mut server: LdapConnection) -> Result<Entries> {
-        let columns = columns(self.ldap, &self.import.schema).map_err(Error::invalid)?;
+        let columns = columns(self.ldap, &self.import.schema)?;
         let converter = LdifImportConverter::new(columns, Box::<ImportBlocksInMemory>::default());
         server.limit_entries(ENTRIES_MAX);
         let read = timeout(READ_TIMEOUT, async {

@@ -127,10 +127,8 @@ pub(super) async fn reinvite(args: ReinviteArgs, context: &Context) -> CommandRe
             .try_for_each(|name| report(name, Ok(())));
     }
     for person in &stranded.locked_out {
-        report(
-            &person.login_name,
-            person.invite_again(&context.client).await?,
-        )?;
+        let invited = person.invite_again(&context.client).await?;
+        report(&person.login_name, invited.map_err(|why| why.to_string()))?;
     }
     for resent in stranded.resend_invitations(&context.client).await? {
         let invited = if resent.skipped.is_empty() {

@@ -12,7 +12,7 @@ use quorid_formats::{
 };
 use uuid::Uuid;
 
-use super::{EMPLOYEE_NUMBER, Mode, Writer, snapshot::Snapshot, text};
+use super::{EMPLOYEE_NUMBER, Mode, Writer, error::RecordError, snapshot::Snapshot, text};
 use crate::{confirmation, import::difference::is_reference, names::values};
 
 /// The account of a record.
@@ -24,14 +24,15 @@ pub(super) struct Match {
     pub(super) is_by_name: bool,
 }
 
-/// Returns `None` for a new user, and an explanation if the record must not use the account that
+/// Returns `None` for a new user, and an error if the record must not use the account that
 /// it points to.
 pub(super) fn find(
     snapshot: &Snapshot,
     writer: &Writer,
     record: &ParsedAccount,
-) -> Result<Option<Match>, String> {
+) -> Result<Option<Match>, RecordError> {
     let Writer { schema, source, .. } = writer;
+    let key_name = source.key_name();
     let key = source.key(schema, &record.attributes);
     let subject = text(schema, &record.attributes, FORMER_SUBJECT).trim();
     let identified = record
@@ -46,10 +47,7 @@ pub(super) fn find(
             }
         });
     if identified.is_none() && record.has_derived_name && key.is_none() {
-        return Err(format!(
-            "a row with a derived username needs an {}, or later runs could not find its account",
-            source.key_name()
-        ));
+        return Err(RecordError::NoKey { key_name });
     }
     let named = || {
         // Anybody may have registered at Keycloak with the username of a local user.
@@ -69,32 +67,30 @@ pub(super) fn find(
         is_by_name: identified.is_none(),
     };
     let account = &found.account;
-    let name = &account.login_name;
+    let name = account.login_name.clone();
     let stored_key = source.key(schema, &account.attributes);
     if let (Some(new), Some(old)) = (&key, &stored_key)
         && found.is_by_name
         && is_same_number(new, old)
     {
-        return Err(format!(
-            "`{name}` has the {} {old}, but the row has {new}; spreadsheets drop leading zeros, so \
-             export the file again, or format the column as text",
-            source.key_name()
-        ));
+        return Err(RecordError::LeadingZeros {
+            name,
+            key_name,
+            old: old.clone(),
+            new: new.clone(),
+        });
     }
     if found.is_by_name && record.has_derived_name {
-        return Err(format!(
-            "the derived username `{name}` is taken; if this is the same user, give that account the row's {}; \
-             otherwise give the row a username",
-            source.key_name()
-        ));
+        return Err(RecordError::DerivedNameTaken { name, key_name });
     }
     if source.mode != Mode::Migration && account.kind == SERVICE {
-        return Err(SERVICE_ROW.to_owned());
+        return Err(RecordError::ServiceAccount);
     }
     if matches!(source.mode, Mode::Sync | Mode::Realm) {
         let owner = text(schema, &account.attributes, MANAGED_BY);
         if !["", &source.id].contains(&owner) {
-            return Err(format!("`{name}` is managed by {owner}"));
+            let owner = owner.to_owned();
+            return Err(RecordError::OtherOwner { name, owner });
         }
     }
     if !found.is_by_name {
@@ -102,26 +98,21 @@ pub(super) fn find(
     }
     // A successor with the username of a leaver must not get the leaver's account.
     if key.is_some() && stored_key.is_some() {
-        let key_name = source.key_name();
-        return Err(format!(
-            "the account `{name}` has a different {key_name}; if that user has left, rename the account and run \
-             `quorid free-name {name}`; if the source has both users, rename one of them there"
-        ));
+        return Err(RecordError::DifferentKey { name, key_name });
     }
     // It would keep that source's groups, and that source could no longer disable it.
     let link = text(schema, &account.attributes, PASSWORD_SOURCE).split_once(':');
     if source.mode == Mode::Live
         && let Some((other, _)) = link
     {
-        return Err(format!(
-            "the account `{name}` belongs to the source {other}; if it is the same user and that \
-             source is retired, run `quorid modify {name} --clear password_source`"
-        ));
+        let other = other.to_owned();
+        return Err(RecordError::OtherSource { name, other });
     }
     if !snapshot.entries[index].is_claimed
         && confirmation::is_missing(schema, account, &snapshot.providers)
     {
-        return Err(confirmation::explain(schema, name));
+        let explanation = confirmation::explain(schema, &name);
+        return Err(RecordError::UnconfirmedName { explanation });
     }
     Ok(Some(found))
 }
@@ -162,9 +153,6 @@ pub(super) fn keep_references(
         }
     }
 }
-
-pub(super) const SERVICE_ROW: &str =
-    "it refers to a service account, and only users are synchronized";
 
 /// Whether somebody already has a way to log in to an account.
 pub(super) fn has_credentials(schema: &Schema, account: &Account) -> bool {

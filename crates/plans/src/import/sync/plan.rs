@@ -293,7 +293,7 @@ impl Planner {
             let is_disabled =
                 status::bar(schema, &account.attributes) == Some(AccountBar::Disabled);
             if let Err(why) = checked {
-                self.rows[row].restrict(why);
+                self.rows[row].restrict(why.to_string());
             } else if !groups.is_empty() && !is_disabled {
                 left.insert(index, groups);
             }

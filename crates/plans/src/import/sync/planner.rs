@@ -15,9 +15,10 @@ use uuid::Uuid;
 
 use super::{
     Mode, Replica, Source, Writer,
+    error::RecordError,
     file::CutField,
     groups::Groups,
-    matching::{self, Match, SERVICE_ROW},
+    matching::{self, Match},
     privileges::Privileges,
     snapshot::Snapshot,
     status::{self, Status},
@@ -228,7 +229,7 @@ impl Planner {
         row.action = match line.content {
             Ok(record) => self
                 .compare(&mut row, record)
-                .unwrap_or_else(Action::Reject),
+                .unwrap_or_else(|why| Action::Reject(why.to_string())),
             Err(bad) => {
                 self.groups.forget_member(&normal_name(&bad.login_name));
                 let key = format!("{}:{}", self.writer.source.key_prefix(), bad.source_id);
@@ -242,7 +243,7 @@ impl Planner {
     }
 
     /// Completes the row that is being added, and decides on its record.
-    fn compare(&mut self, row: &mut Row, mut record: ParsedAccount) -> Result<Action, String> {
+    fn compare(&mut self, row: &mut Row, mut record: ParsedAccount) -> Result<Action, RecordError> {
         row.name = normal_name(&record.login_name);
         let mode = self.writer.source.mode;
         let is_service_row = mode != Mode::Migration && record.is_new_service();
@@ -261,10 +262,10 @@ impl Planner {
             .key(&self.writer.schema, &record.attributes);
         row.is_identified = key.is_some() || !row.name.is_empty() && !record.has_derived_name;
         if is_service_row {
-            return Err(SERVICE_ROW.to_owned());
+            return Err(RecordError::ServiceAccount);
         }
         if mode == Mode::Live && key.is_none() {
-            return Err("its entry has no objectGUID, entryUUID or nsUniqueId".to_owned());
+            return Err(RecordError::NoEntryId);
         }
         let found = matching::find(&self.snapshot, &self.writer, &record);
         if row.has_left && self.is_former(&row.name, key.as_deref(), &found) {
@@ -273,11 +274,11 @@ impl Planner {
         row.is_successor = found.is_err() && self.is_successor(&row.name, key.as_deref());
         let Some(found) = found? else {
             if row.name.is_empty() {
-                return Err("it has no username, and no account matches it".to_owned());
+                return Err(RecordError::NoUsername);
             }
             // The server rejects the invalid names of other sources, with a reason of its own.
             if mode == Mode::Sync {
-                LoginName::parse(&record.login_name).map_err(|why| why.to_string())?;
+                LoginName::parse(&record.login_name).map_err(RecordError::InvalidUsername)?;
             }
             self.check_new_key(key)?;
             self.privileges.check_new(&record.groups)?;
@@ -321,7 +322,7 @@ impl Planner {
         matching::keep_references(&self.snapshot, &self.writer.schema, account, &mut record);
         match joining {
             Err(why) if adoption.is_ok() => {
-                return Ok(Action::Restrict(Some(Box::new(record)), why));
+                return Ok(Action::Restrict(Some(Box::new(record)), why.to_string()));
             }
             joining => joining.and(adoption)?,
         }
@@ -346,7 +347,7 @@ impl Planner {
         &self,
         name: &str,
         key: Option<&str>,
-        found: &Result<Option<Match>, String>,
+        found: &Result<Option<Match>, RecordError>,
     ) -> bool {
         let snapshot = &self.snapshot;
         let has_account = match found {
@@ -359,22 +360,17 @@ impl Planner {
         !has_account && (self.writer.source.skips_inactive || is_deleted)
     }
 
-    fn check_adoption(&self, found: &Match) -> Result<(), String> {
+    fn check_adoption(&self, found: &Match) -> Result<(), RecordError> {
         if self.snapshot.entries[found.index].is_claimed {
             return Ok(());
         }
         let name = &found.account.login_name;
         if self.staff.has_role(name) {
-            return Err(format!(
-                "the local account `{name}` has a role, so it must not depend on the source; rename it, or remove \
-                 its role and sync once with --adopt"
-            ));
+            return Err(RecordError::HasRole { name: name.clone() });
         }
         // A live source replaces the password and may give a role, while API tokens stay unseen.
         if self.writer.source.mode == Mode::Live && !self.writer.source.adopts {
-            return Err(format!(
-                "the local account `{name}` exists; if it is the same user, sync once with --adopt"
-            ));
+            return Err(RecordError::LocalAccount { name: name.clone() });
         }
         if !self.snapshot.has_run
             || self.writer.source.adopts
@@ -382,17 +378,13 @@ impl Planner {
         {
             return Ok(());
         }
-        Err(format!(
-            "the account `{}` has credentials and does not come from this source; if it is the \
-             same user, add --adopt",
-            found.account.login_name
-        ))
+        Err(RecordError::HasCredentials { name: name.clone() })
     }
 
     /// Ties the current row to its account, and notes its termination. Two rows of one user are
     /// both rejected. In a file, as of a rehire, they terminate the user only if both say so. An LDAP
     /// server returns an entry twice if it changes during the read, and either copy may be the newer.
-    fn register(&mut self, found: &Match, status: &Status) -> Result<(), String> {
+    fn register(&mut self, found: &Match, status: &Status) -> Result<(), RecordError> {
         let current = self.rows.len();
         let restriction = status.restriction(&self.writer.schema);
         let earlier = *self.row_of[found.index].get_or_insert(current);
@@ -425,7 +417,7 @@ impl Planner {
     }
 
     /// Rejects both rows that have the same new key.
-    fn check_new_key(&mut self, key: Option<String>) -> Result<(), String> {
+    fn check_new_key(&mut self, key: Option<String>) -> Result<(), RecordError> {
         let Some(key) = key.filter(|key| !self.snapshot.by_key.contains_key(key.as_str())) else {
             return Ok(());
         };
@@ -438,12 +430,15 @@ impl Planner {
     }
 
     /// Rejects an earlier row, and returns the reason for rejecting the current one.
-    fn reject_duplicate(&mut self, earlier: usize, what: &str) -> String {
+    fn reject_duplicate(&mut self, earlier: usize, what: &'static str) -> RecordError {
         let row = &mut self.rows[earlier];
         if row.states_groups() {
             row.action = Action::Reject(format!("a later line has the same {what}"));
         }
-        format!("line {} has the same {what}", row.position.line)
+        RecordError::Duplicate {
+            line: row.position.line,
+            what,
+        }
     }
 
     fn compare_values(
@@ -452,7 +447,7 @@ impl Planner {
         record: ParsedAccount,
         status: &Status,
         had_derived_name: bool,
-    ) -> Result<Action, String> {
+    ) -> Result<Action, RecordError> {
         let Writer { schema, source, .. } = &self.writer;
         let account = &found.account;
         let diff = self.writer.diff(account, &record);
@@ -475,12 +470,10 @@ impl Planner {
         // A reused key looks like this. A derived username never changes, but the full name does.
         let is_renamed = diff.login_name.is_some() || had_derived_name && diff.real_name.is_some();
         if gain.is_enabled && is_renamed && !source.adopts && source.mode != Mode::Live {
-            return Err(format!(
-                "it would rename and enable the account `{}`: was its {} reused? If this is the \
-                 same user, add --adopt",
-                account.login_name,
-                source.key_name()
-            ));
+            return Err(RecordError::ReusedKey {
+                name: account.login_name.clone(),
+                key_name: source.key_name(),
+            });
         }
         let current = self.rows.len();
         if gain != Gain::default() {

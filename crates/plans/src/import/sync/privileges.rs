@@ -10,7 +10,7 @@ use futures_util::TryStreamExt as _;
 use quorid_api::{Client, Group, GroupName, Read, Reason, UpdateAccount};
 use quorid_directory::{MemberRule, Schema};
 
-use super::{group_key, plan::Rules};
+use super::{error::RecordError, group_key, plan::Rules};
 use crate::{
     Error, ErrorKind, Result, document::export::read_privileged_groups, import::report::Loss, rule,
 };
@@ -34,7 +34,7 @@ impl Privileges {
     }
 
     /// Refuses a line that would add an existing account to a privileged group.
-    pub(super) fn check_joining(&self, account: &str, group: &str) -> Result<(), String> {
+    pub(super) fn check_joining(&self, account: &str, group: &str) -> Result<(), RecordError> {
         if self
             .0
             .get(&group_key(group))
@@ -42,24 +42,20 @@ impl Privileges {
         {
             return Ok(());
         }
-        Err(format!(
-            "{}; check the account's history to see who controls it, then make this change \
-             manually",
-            promotion(account, group)
-        ))
+        Err(RecordError::Promotion {
+            name: account.to_owned(),
+            group: group.to_owned(),
+        })
     }
 
     /// Refuses the line of a new account that names a privileged group.
-    pub(super) fn check_new(&self, groups: &[String]) -> Result<(), String> {
-        groups
-            .iter()
-            .find(|group| self.contains(group))
-            .map_or(Ok(()), |group| {
-                Err(format!(
-                    "a new account would join the privileged group `{group}`; create the account \
-                     and add it to the group manually"
-                ))
-            })
+    pub(super) fn check_new(&self, groups: &[String]) -> Result<(), RecordError> {
+        match groups.iter().find(|group| self.contains(group)) {
+            Some(group) => Err(RecordError::PrivilegedNewAccount {
+                group: group.clone(),
+            }),
+            None => Ok(()),
+        }
     }
 
     /// Selects the rules of privileged groups.
@@ -120,6 +116,6 @@ impl PrivilegedRules {
     }
 }
 
-fn promotion(account: &str, group: &str) -> String {
+pub(super) fn promotion(account: &str, group: &str) -> String {
     format!("the existing account `{account}` would join the privileged group `{group}`")
 }

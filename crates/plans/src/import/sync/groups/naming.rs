@@ -7,7 +7,7 @@
 use std::collections::{HashMap, HashSet};
 
 use quorid_api::Group;
-use quorid_directory::{EXTERNAL_ID, GroupName, MANAGED_BY, MEMBER_RULE, SOURCE_ID};
+use quorid_directory::{EXTERNAL_ID, GroupName, MANAGED_BY, MEMBER_RULE, SOURCE_ID, ValueError};
 use quorid_formats::{account::left_out, entries::LdifGroup};
 
 use super::PlannedGroup;
@@ -25,6 +25,25 @@ struct Claim<'a> {
     names: Vec<String>,
     /// Index of its group.
     linked: Option<usize>,
+}
+
+/// Reason why an entry gets no group.
+#[derive(Debug, thiserror::Error)]
+enum NamingError {
+    #[error("its entry has no immutable ID")]
+    NoEntryId,
+    #[error("its name is invalid: {0}")]
+    InvalidName(ValueError),
+    #[error("another entry has the same name; rename one of them")]
+    Duplicate,
+    #[error("a group with this name has a rule; rename one of them")]
+    HasRule,
+    #[error("a group with this name grants a role, directly or indirectly; rename one of them")]
+    GrantsRole,
+    #[error("a group with this name has another source; rename one of them")]
+    OtherSource,
+    #[error("a group with this name exists; if it is the same group, sync once with --adopt")]
+    LocalGroup,
 }
 
 impl Planner {
@@ -84,7 +103,9 @@ impl Planner {
                 }
                 Err(why) => {
                     let name = claim.entry.line.group_name.clone();
-                    self.groups.rejected.push((claim.entry.position, name, why));
+                    self.groups
+                        .rejected
+                        .push((claim.entry.position, name, why.to_string()));
                 }
             }
         }
@@ -168,9 +189,9 @@ impl Planner {
         taken: &HashSet<String>,
         moving: &HashSet<usize>,
         rivals: &HashMap<String, usize>,
-    ) -> Result<(Option<usize>, String), String> {
+    ) -> Result<(Option<usize>, String), NamingError> {
         if claim.entry.key.is_empty() && self.writer.source.mode == Mode::Live {
-            return Err("its entry has no immutable ID".to_owned());
+            return Err(NamingError::NoEntryId);
         }
         for name in &claim.names {
             let key = group_key(name);
@@ -193,32 +214,27 @@ impl Planner {
                 }
             }
         }
-        GroupName::parse(&claim.entry.line.group_name)
-            .map_err(|why| format!("its name is invalid: {why}"))?;
-        Err("another entry has the same name; rename one of them".to_owned())
+        GroupName::parse(&claim.entry.line.group_name).map_err(NamingError::InvalidName)?;
+        Err(NamingError::Duplicate)
     }
 
-    fn check_adoption_of(&self, group: &Group) -> Result<(), &'static str> {
+    fn check_adoption_of(&self, group: &Group) -> Result<(), NamingError> {
         let source = &self.writer.source;
         let text = |attribute| text(&self.writer.schema, &group.attributes, attribute);
         if !text(MEMBER_RULE).is_empty() {
-            return Err("a group with this name has a rule; rename one of them");
+            return Err(NamingError::HasRule);
         }
         if source.mode != Mode::Live {
             return Ok(());
         }
         if self.staff.contains(&group.group_name) {
-            return Err(
-                "a group with this name grants a role, directly or indirectly; rename one of them",
-            );
+            return Err(NamingError::GrantsRole);
         }
         if !["", &source.id].contains(&text(MANAGED_BY)) {
-            return Err("a group with this name has another source; rename one of them");
+            return Err(NamingError::OtherSource);
         }
         if !source.adopts {
-            return Err(
-                "a group with this name exists; if it is the same group, sync once with --adopt",
-            );
+            return Err(NamingError::LocalGroup);
         }
         Ok(())
     }
