@@ -227,9 +227,12 @@ impl SyncSource {
         if self.settings.is_paused && !settings.is_paused {
             self.since = now;
         }
-        self.preview
-            .take_if(|_| self.settings.ldap != settings.ldap);
-        self.request.take_if(|_| settings.ldap.is_none());
+        if self.settings.ldap != settings.ldap {
+            self.preview = None;
+        }
+        if settings.ldap.is_none() {
+            self.request = None;
+        }
         self.settings = settings.clone();
     }
 

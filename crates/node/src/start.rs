@@ -309,7 +309,7 @@ impl StartingClusterNode {
             Arc::clone(&outside.threads),
         );
 
-        if let Some(members) = start.initial_members.filter(|_| empty) {
+        if empty && let Some(members) = start.initial_members {
             form(&raft, &identity.cluster_id, members).await?;
         }
         let engine = Engine {

@@ -501,10 +501,10 @@ impl OauthAuthorizationRequest {
         let Some(text) = self.parameters.get("max_age")? else {
             return Ok(None);
         };
-        let seconds = text.parse().ok().filter(|_| !text.starts_with('+'));
-        seconds
-            .map(Some)
-            .ok_or_else(|| invalid("The max_age must be a number of seconds."))
+        match text.parse() {
+            Ok(seconds) if !text.starts_with('+') => Ok(Some(seconds)),
+            _ => Err(invalid("The max_age must be a number of seconds.")),
+        }
     }
 
     fn code_challenge(

@@ -160,5 +160,5 @@ fn is_host_name(host: &str) -> bool {
 /// Parses a port number. Signs and leading zeros are invalid.
 pub(crate) fn parse_port(digits: &str) -> Option<u16> {
     let is_plain = digits.bytes().all(|byte| byte.is_ascii_digit()) && !digits.starts_with('0');
-    digits.parse().ok().filter(|_| is_plain)
+    if is_plain { digits.parse().ok() } else { None }
 }

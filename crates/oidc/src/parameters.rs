@@ -40,9 +40,11 @@ impl OauthRequestParameters {
     ) -> Self {
         let mut read = Self(Vec::new());
         for (name, value) in pairs {
-            let known = known.iter().find(|(known, _)| *known == name);
             // A parameter without a value counts as omitted (RFC 6749, section 3.1).
-            let Some(&(name, bytes_max)) = known.filter(|_| !value.is_empty()) else {
+            if value.is_empty() {
+                continue;
+            }
+            let Some(&(name, bytes_max)) = known.iter().find(|(known, _)| *known == name) else {
                 continue;
             };
             let allowed = if name == RESOURCE { RESOURCES_MAX } else { 1 };

@@ -23,7 +23,10 @@ const RESPONSE_PARAMETERS: [&str; 6] =
 pub(crate) fn is_below(base: &str, url: &str) -> bool {
     let host = base.strip_prefix("https://").unwrap_or_default();
     let is_base = host.ends_with('/') && !host.starts_with('/') && !host.contains(['?', '#']);
-    let Some(rest) = url.strip_prefix(base).filter(|_| is_base) else {
+    if !is_base {
+        return false;
+    }
+    let Some(rest) = url.strip_prefix(base) else {
         return false;
     };
     let (path, parameters) = rest.split_at(rest.find(['?', '#']).unwrap_or(rest.len()));

@@ -22,14 +22,14 @@ impl RegistrationRequest {
     /// Parses the JSON body of a request.
     pub fn parse(body: &[u8]) -> Result<Self, OauthError> {
         let is_object = body.trim_ascii_start().starts_with(b"{");
-        let request: Self = serde_json::from_slice(body)
-            .ok()
-            .filter(|_| is_object)
-            .ok_or_else(|| {
+        let request = match serde_json::from_slice::<Self>(body) {
+            Ok(request) if is_object => request,
+            _ => {
                 let text =
                     "The request must be a JSON object, with an array of strings as redirect_uris.";
-                OauthError::new(OauthErrorCode::InvalidClientMetadata, text)
-            })?;
+                return Err(OauthError::new(OauthErrorCode::InvalidClientMetadata, text));
+            }
+        };
         if !(1..=REDIRECT_URIS_MAX).contains(&request.redirect_uris.len()) {
             let text = format!("The request needs 1 to {REDIRECT_URIS_MAX} redirect_uris.");
             return Err(OauthError::new(OauthErrorCode::InvalidRedirectUri, &text));

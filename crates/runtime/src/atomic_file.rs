@@ -80,7 +80,10 @@ impl AtomicFileWriter {
         if !replace && found.is_some_and(has_content) {
             return Err(AtomicFileError::Exists(shown()));
         }
-        let Some(target) = target.filter(|_| found.is_none_or(|it| it.is_file())) else {
+        if found.is_some_and(|file_type| !file_type.is_file()) {
+            return Err(AtomicFileError::Special(shown()));
+        }
+        let Some(target) = target else {
             return Err(AtomicFileError::Special(shown()));
         };
         let partial = partial_of(&target);

@@ -80,9 +80,12 @@ impl<'a> Registration<'a> {
     /// The address for the response. The caller checks that it is registered.
     pub fn consumer(&self, request: &'a AuthnRequest) -> Result<&'a str, UnknownIndex> {
         let default = self.consumers.first().map_or("", String::as_str);
-        let index = request.consumer_index.as_ref().filter(|_| self.is_strict);
-        let (None, Some(index)) = (&request.consumer, index) else {
-            return Ok(request.consumer.as_deref().unwrap_or(default));
+        if let Some(consumer) = request.consumer.as_deref() {
+            return Ok(consumer);
+        }
+        let index = match &request.consumer_index {
+            Some(index) if self.is_strict => index,
+            _ => return Ok(default),
         };
         let is_only = self.indexes.is_empty() && self.consumers.len() == 1;
         match self.indexes.iter().find(|(known, _)| known == index) {

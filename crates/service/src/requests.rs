@@ -455,7 +455,7 @@ pub struct ListPage<Item, Cursor> {
 impl<Item, Cursor> ListPage<Item, Cursor> {
     /// Creates a page. If `more` entries follow, the next page starts after the position of the last one.
     pub(super) fn new(items: Vec<Item>, more: bool, cursor: impl FnOnce(&Item) -> Cursor) -> Self {
-        let next = items.last().filter(|_| more).map(cursor);
+        let next = if more { items.last().map(cursor) } else { None };
         Self { items, next }
     }
 }

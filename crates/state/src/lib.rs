@@ -312,11 +312,10 @@ impl DirectoryStore {
     pub fn sso_in(
         chunk: &quorid_storage::SnapshotChunk,
     ) -> Result<Option<quorid_directory::SsoConfiguration>, Fault> {
-        let row = chunk
-            .values
-            .first()
-            .filter(|_| Self::names_secret(chunk.table));
-        row.map(|row| sso::decode(row)).transpose()
+        if !Self::names_secret(chunk.table) {
+            return Ok(None);
+        }
+        chunk.values.first().map(|row| sso::decode(row)).transpose()
     }
 
     /// Starts a check of a snapshot. The check reads all rows of the snapshot and stores nothing.

@@ -35,9 +35,10 @@ pub(crate) fn put(batch: &mut TableWriteBatch<'_>, all: &Certificates) -> Result
 
 /// Returns the certificates, if they are among these rows of a snapshot.
 pub fn certificates_in(chunk: &SnapshotChunk) -> Result<Option<Certificates>, Fault> {
-    let row = chunk.values.first();
-    let row = row.filter(|_| chunk.table == CERTIFICATES.number);
-    row.map(|row| decode(row)).transpose()
+    if chunk.table != CERTIFICATES.number {
+        return Ok(None);
+    }
+    chunk.values.first().map(|row| decode(row)).transpose()
 }
 
 fn decode(value: &[u8]) -> Result<Certificates, Fault> {

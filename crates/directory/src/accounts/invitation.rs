@@ -26,12 +26,12 @@ pub fn is_unused_invitation<V: StateView>(
     account: &DirectoryObject,
     now: Time,
 ) -> Result<bool, V::Error> {
-    let Some(password_version) = account
-        .password_version
-        .filter(|_| has_invited_names(account))
-    else {
+    let Some(password_version) = account.password_version else {
         return Ok(false);
     };
+    if !has_invited_names(account) {
+        return Ok(false);
+    }
     let tokens = view.tokens_of(&account.id)?;
     let has_ended = if tokens.is_empty() {
         account.changed.time.after(LINK_CREATED_WITHIN_MS) <= now

@@ -78,10 +78,12 @@ impl<'a> Level<'a> {
         };
         let is_name = !name.is_empty() && name.bytes().all(|byte| byte.is_ascii_graphic());
         let is_free = BUILT_IN.iter().all(|(built_in, _)| *built_in != name);
-        let strength = strength.parse().ok().filter(|_| is_name && is_free)?;
+        if !is_name || !is_free {
+            return None;
+        }
         Some(Self {
             name,
-            strength,
+            strength: strength.parse().ok()?,
             max_age_s,
         })
     }

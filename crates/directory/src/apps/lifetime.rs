@@ -38,8 +38,10 @@ pub fn of_refresh_token<O: ObjectView>(
     let limit_ms =
         Some(view.setting(DirectorySetting::RefreshTokenLimit)?).filter(|limit_ms| *limit_ms > 0);
     let chosen_ms = services.iter().filter_map(|service| {
-        let offline_ms = duration_ms(service.text(OFFLINE_TOKEN_LIFETIME)).filter(|_| is_offline);
-        offline_ms.or_else(|| duration_ms(service.text(REFRESH_TOKEN_LIFETIME)))
+        if is_offline && let Some(offline_ms) = duration_ms(service.text(OFFLINE_TOKEN_LIFETIME)) {
+            return Some(offline_ms);
+        }
+        duration_ms(service.text(REFRESH_TOKEN_LIFETIME))
     });
     Ok(chosen_ms.chain(limit_ms).min())
 }

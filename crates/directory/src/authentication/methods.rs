@@ -63,7 +63,10 @@ impl WorkingMethods {
     ) -> Result<Self, V::Error> {
         let has_source = PasswordSource::find(view, user)?.is_some();
         let password = has_source || has_matchable_password(view, user)?;
-        let sole_provider = bound_to(view, user)?.filter(|_| user.password_version.is_none());
+        let sole_provider = match bound_to(view, user)? {
+            Some(provider) if user.password_version.is_none() => Some(provider),
+            _ => None,
+        };
         let allowed = links(user).filter(|link| sole_provider.is_none_or(|id| id == link.provider));
         let provider = has_usable_link(view, now, allowed)?;
         let request = Action::CreateToken(user, TokenPurpose::PasswordLink);

@@ -57,10 +57,11 @@ impl FromStr for TokenId {
     type Err = InvalidTokenId;
 
     fn from_str(text: &str) -> Result<Self, InvalidTokenId> {
-        let digits = text.len() == 16 && text.bytes().all(|byte| byte.is_ascii_hexdigit());
-        let number = u64::from_str_radix(text, 16).ok().filter(|_| digits);
-        let id = number.map(|number| Self(number.to_be_bytes()));
-        id.ok_or(InvalidTokenId)
+        if text.len() != 16 || !text.bytes().all(|byte| byte.is_ascii_hexdigit()) {
+            return Err(InvalidTokenId);
+        }
+        let number = u64::from_str_radix(text, 16).map_err(|_| InvalidTokenId)?;
+        Ok(Self(number.to_be_bytes()))
     }
 }
 

@@ -119,10 +119,10 @@ fn schedule(account: &DirectoryObject, now: Time) -> impl Iterator<Item = StateC
 
 /// The end of a session's lifetime; `None` for other tokens.
 pub(crate) fn session_deadline(token: &AccountToken) -> Option<Deadline> {
-    let end = token
-        .expires
-        .filter(|_| token.purpose == TokenPurpose::Session)?;
-    Some(DueTask::EndSession(token.id).at(end))
+    if token.purpose != TokenPurpose::Session {
+        return None;
+    }
+    Some(DueTask::EndSession(token.id).at(token.expires?))
 }
 
 /// One step of [`DueTask::ScheduleSessions`].

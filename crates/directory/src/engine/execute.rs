@@ -354,12 +354,14 @@ impl<V: StateView> OperationExecution<'_, V> {
         events.extend(is_marked.then_some(StateChangeEvent::MembershipsSuspended { group: id }));
         let left = end_memberships(view, revision, stamp, &object, is_large, unrecorded)?;
         let memberships = left.memberships;
-        let former = memberships.iter().filter(|_| tombstone.is_some());
-        let former = former.map(|&membership| StateChangeEvent::FormerMembershipStored {
-            gone: id,
-            membership,
-        });
-        events.extend(former);
+        if tombstone.is_some() {
+            for &membership in &memberships {
+                events.push(StateChangeEvent::FormerMembershipStored {
+                    gone: id,
+                    membership,
+                });
+            }
+        }
         events.extend(
             memberships
                 .iter()
@@ -634,7 +636,7 @@ pub(crate) fn change<V: StateView>(
     let verifier_changed = verifier != kept;
     let keeps_members = members.changes.is_empty() && members.ends.is_empty();
     if after == before && keeps_members && (keeps_password || !verifier_changed) {
-        let stored = verifier.filter(|_| verifier_changed);
+        let stored = if verifier_changed { verifier } else { None };
         let stored = stored.map(|verifier| StateChangeEvent::VerifierStored { id, verifier });
         return Ok(Execution {
             // Origins are no part of the group, so they can change alone.
@@ -650,7 +652,7 @@ pub(crate) fn change<V: StateView>(
     // A first passkey from a link has the effects of a new password.
     let is_another = verifier_changed && !matches!(asked, HashChange::Rehash(_))
         || has_second_factor(&after) && !has_second_factor(&before);
-    if let Some(principal) = password_by.filter(|_| is_another) {
+    if is_another && let Some(principal) = password_by {
         after.is_vouched = vouched_after(view, principal, &before)?;
     }
     if is_planted(PlantedBug::UuidChanges) {

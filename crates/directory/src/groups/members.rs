@@ -203,14 +203,10 @@ pub(crate) fn change_members<V: StateView>(
             current.settle(&membership, &mut changed.events)?;
         }
         changed.events.extend(origins_changed);
-        let before = view
-            .membership_end(&group.id, &member)?
-            .filter(|_| is_member);
-        let after = ends
-            .get(&member)
-            .copied()
-            .unwrap_or(before)
-            .filter(|_| added);
+        let stored_end = view.membership_end(&group.id, &member)?;
+        let before = if is_member { stored_end } else { None };
+        let requested_end = ends.get(&member).copied().unwrap_or(before);
+        let after = if added { requested_end } else { None };
         if is_member != added || before != after {
             check_agrees(view, rule.as_ref(), &membership, added, after.is_some())?;
         }

@@ -233,7 +233,7 @@ pub(crate) fn check_agrees<V: StateView>(
     is_added: bool,
     gets_end: bool,
 ) -> Checked<(), V> {
-    let Some(rule) = rule.filter(|_| membership.kind == ObjectKind::Person) else {
+    let (Some(rule), ObjectKind::Person) = (rule, membership.kind) else {
         return Ok(());
     };
     // An end from before the rule must be able to pass, or it would hold up all deadlines.
@@ -270,7 +270,9 @@ impl<V: StateView> OperationExecution<'_, V> {
         }
         let step = self.retention.settled_members_max;
         let objects = view.objects_after(&pass.after, step)?;
-        if let Some(last) = objects.last().filter(|_| objects.len() == step) {
+        if objects.len() == step
+            && let Some(last) = objects.last()
+        {
             let rest = DueTask::ApplyRule(RulePass {
                 after: last.id,
                 ..pass
@@ -297,8 +299,11 @@ impl<V: StateView> OperationExecution<'_, V> {
             } else {
                 let mut origins = Origins::read(view, membership, is_member)?;
                 origins.remove(&Origin::Rule);
-                if origins.is_member() || !is_member {
-                    events.extend(origins.into_event().filter(|_| is_member));
+                if !is_member {
+                    continue;
+                }
+                if origins.is_member() {
+                    events.extend(origins.into_event());
                     continue;
                 }
                 false

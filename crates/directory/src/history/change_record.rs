@@ -319,7 +319,11 @@ impl ChangeRecord {
             name: String::new(),
             attributes,
             tokens: Vec::new(),
-            origin: self.origin.clone().filter(|_| keeps_permissions),
+            origin: if keeps_permissions {
+                self.origin.clone()
+            } else {
+                None
+            },
             reason: String::new(),
             ..self.clone()
         }

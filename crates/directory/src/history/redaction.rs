@@ -57,7 +57,9 @@ fn redact<V: StateView>(
 ) -> Result<Option<Revision>, V::Error> {
     let keeps_permissions = view.level()? >= FeatureLevel::LASTING_REPORTS;
     let (mut next, mut bytes) = (Some(from), 0);
-    while let Some(revision) = next.filter(|_| bytes <= bytes_max) {
+    while let Some(revision) = next
+        && bytes <= bytes_max
+    {
         let Some(record) = view.stored_change(revision)? else {
             return Ok(None);
         };

@@ -183,8 +183,11 @@ impl SearchFilter {
             } => any(object, *attribute, |text| lower(text).eq(folded.chars())),
             Self::Like { attribute, like } => {
                 // A pattern with a beginning may use an index, which has the stored spelling only.
-                let row = objects.schema().by_number(*attribute);
-                let row = row.filter(|_| like.begins.is_empty());
+                let row = if like.begins.is_empty() {
+                    objects.schema().by_number(*attribute)
+                } else {
+                    None
+                };
                 any(object, *attribute, |text| {
                     let mut others = row.iter().flat_map(|row| row.syntax.respell(text));
                     like.matches(text) || others.any(|it| like.matches(&it))

@@ -185,8 +185,10 @@ fn name_parts(mut name: &str) -> Vec<Part<'_>> {
 
 fn address_parts(address: &str) -> Vec<Part<'_>> {
     // Punycode takes quadratic time, and searches bring texts of any length.
-    let fits = address.len() <= AttributeSyntax::Mail.bytes_max();
-    let Some(at) = address.rfind('@').filter(|_| fits) else {
+    if address.len() > AttributeSyntax::Mail.bytes_max() {
+        return vec![Part::fixed(address)];
+    }
+    let Some(at) = address.rfind('@') else {
         return vec![Part::fixed(address)];
     };
     let (local, domain) = address.split_at(at + 1);

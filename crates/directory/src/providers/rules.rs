@@ -311,9 +311,9 @@ impl<V: StateView> OperationExecution<'_, V> {
         let is_active = account.may_log_in(self.stamp.time);
         let changes = RequestedObjectChanges::of_attributes(edits);
         let mut executed = change(self.view, self.revision, self.stamp, account, &changes)?;
-        executed
-            .events
-            .extend(ended.into_iter().filter(|_| is_active));
+        if is_active {
+            executed.events.extend(ended);
+        }
         Ok(executed)
     }
 }
@@ -331,8 +331,10 @@ fn check_provider<V: ObjectView>(
     let is_secret = view.token(id)?.is_some_and(|it| {
         it.purpose == TokenPurpose::ProviderSecret && it.account == link.provider
     });
-    let provider = link.active_provider(view, now)?.filter(|_| is_secret);
-    provider.ok_or(refused(Refusal::ProviderOff))
+    match link.active_provider(view, now)? {
+        Some(provider) if is_secret => Ok(provider),
+        _ => Err(refused(Refusal::ProviderOff)),
+    }
 }
 
 /// Returns the provider that vouches for a link, and the person who has the link and may log in.

@@ -180,8 +180,16 @@ impl<V: StateView> OperationExecution<'_, V> {
         };
         let (mut events, since) = (Vec::new(), receiver.since);
         let is_scim = receiver.id.protocol == Protocol::Scim;
-        let copies = report.copies.iter().filter(|_| is_scim);
-        for (item, copy) in BTreeMap::from_iter(copies.map(|it| (it.item, it.copy.clone()))) {
+        let mut copies = BTreeMap::new();
+        if is_scim {
+            copies.extend(
+                report
+                    .copies
+                    .iter()
+                    .map(|reported| (reported.item, reported.copy.clone())),
+            );
+        }
+        for (item, copy) in copies {
             let before = self.view.copies_of(since, &item.object)?.remove(&item);
             receiver.count(item, before.as_ref(), copy.as_ref());
             events.push(StateChangeEvent::CopySet { since, item, copy });

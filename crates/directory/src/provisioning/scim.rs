@@ -225,8 +225,9 @@ impl<'v, V: StateView> Scope<'v, V> {
                 };
                 match access::decide(self.view, &applicant, target, self.now)? {
                     Ok(admission) => {
-                        let last = admission.paths.iter().filter_map(|path| path.last());
-                        groups.extend(last.filter(|_| self.has_groups));
+                        if self.has_groups {
+                            groups.extend(admission.paths.iter().filter_map(|path| path.last()));
+                        }
                         Some(Wanted::Person(Box::new(Person::of(
                             person,
                             self.user_name(person),

@@ -144,7 +144,10 @@ impl Certificates {
 
     /// Returns the warning about an item that is due and was not sent yet.
     pub fn due_warning(&self, expiring: &Expiring, now: Time) -> Option<SentWarning> {
-        let days = expiring.threshold(now).filter(|_| now < expiring.expires)?;
+        if now >= expiring.expires {
+            return None;
+        }
+        let days = expiring.threshold(now)?;
         let was_sent = self.warnings.iter().any(|sent| {
             sent.item == expiring.item && sent.expires == expiring.expires && sent.days <= days
         });

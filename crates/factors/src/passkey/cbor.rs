@@ -22,7 +22,11 @@ impl CborMap {
             maps.push(Self(entries));
         }
         let is_at_end = reader.fill(1).ok()?.as_ref().is_empty();
-        maps.try_into().ok().filter(|_| is_at_end)
+        if is_at_end {
+            maps.try_into().ok()
+        } else {
+            None
+        }
     }
 
     pub(super) fn integer(&self, key: &Value) -> Option<i128> {

@@ -159,8 +159,11 @@ impl SniCertificateResolver {
         };
         let host = hello.server_name()?;
         let mut candidates = self.public.clone().into_iter().chain(acme);
-        let found = candidates.find(|candidate| has_host(&candidate.cert[0], host));
-        found.filter(|_| !(prefers_own && has_host(&self.own, host)))
+        let found = candidates.find(|candidate| has_host(&candidate.cert[0], host))?;
+        if prefers_own && has_host(&self.own, host) {
+            return None;
+        }
+        Some(found)
     }
 }
 

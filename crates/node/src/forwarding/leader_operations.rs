@@ -50,7 +50,9 @@ impl RaftNode {
     ) -> BoxFuture<'_, Option<ThrottleDecision>> {
         Box::pin(async move {
             let state = self.state();
-            let leader = state.leader_member().filter(|_| !state.leads())?;
+            let leader = state
+                .leader_member()
+                .filter(|leader| leader.id != state.this)?;
             let until = Instant::now() + GUESS_TIMEOUT;
             let channel = &self.inner.leader;
             channel.count_guess(self, leader, guess, until).await
@@ -248,7 +250,9 @@ impl<'n> LeaderDiscoveryRetryLoop<'n> {
             // voters is reachable.
             Err(_) => return Err(self.end(ServerUnavailable::NoQuorum)),
         };
-        let other = state.leader_member().filter(|_| !state.leads());
+        let other = state
+            .leader_member()
+            .filter(|leader| leader.id != state.this);
         let refused = || self.node.not_leader(state.leader);
         if Instant::now() >= self.until {
             return Err(self.failed.clone().unwrap_or_else(refused));

@@ -65,7 +65,9 @@ async fn greet_one(
             round_trips.record(*id, began.elapsed());
             peers.standing().record_answer(server);
             let answer = answer.into_inner();
-            if let Some(heard) = answer.roll.filter(|_| answer.server_id == *id) {
+            if answer.server_id == *id
+                && let Some(heard) = answer.roll
+            {
                 roll.update_from_peer(heard);
             }
             let touch = |lane| async move {

@@ -111,8 +111,10 @@ impl LeadershipCheckStreams {
             is_voter(voter.id) && server_of(voter.id).is_some_and(|server| *server == voter.server)
         });
         for id in members.voter_ids().filter(|id| *id != this) {
-            let known = self.voters.iter().any(|voter| voter.id == id);
-            let Some(server) = server_of(id).filter(|_| !known) else {
+            if self.voters.iter().any(|voter| voter.id == id) {
+                continue;
+            }
+            let Some(server) = server_of(id) else {
                 continue;
             };
             let (question, questions) = watch::channel(proto::BarrierRequest::default());

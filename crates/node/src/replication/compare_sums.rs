@@ -68,9 +68,12 @@ pub(crate) async fn compare(
     timer.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
         timer.tick().await;
-        let Some((index, own)) = store.last_sum().filter(|_| follows_current_log(&raft)) else {
+        let Some((index, own)) = store.last_sum() else {
             continue;
         };
+        if !follows_current_log(&raft) {
+            continue;
+        }
         let members = current_members(&raft);
         let members = members.membership();
         let this = peers.this();
@@ -78,7 +81,9 @@ pub(crate) async fn compare(
         for id in members.voter_ids() {
             voters += 1;
             is_voter |= id == this;
-            if let Some(member) = members.get_node(&id).filter(|_| id != this) {
+            if id != this
+                && let Some(member) = members.get_node(&id)
+            {
                 asked.push(ask(&peers, id, &member.server, index));
             }
         }

@@ -82,13 +82,13 @@ impl RaftNode {
         };
         let (about, current, reader) = self.inner.threads.run_in_pool(open).await??;
         // The current secret is enough: the state has the earlier ones, encrypted with it.
-        let secret = match current.filter(|_| with_secret) {
-            Some(current) => Some(
+        let secret = match current {
+            Some(current) if with_secret => Some(
                 self.obtain_secret(current)
                     .await?
                     .ok_or(BackupError::SecretMissing)?,
             ),
-            None => None,
+            _ => None,
         };
         Ok(StateBackupReader {
             about,

@@ -66,8 +66,10 @@ pub fn sole_member(state: &DirectoryStore) -> Result<Option<(u64, NamedServer)>,
     let stored = state.read()?.position()?.membership;
     let stored = wire::decode_stored_membership(&stored)?;
     let mut members = stored.membership().nodes();
-    let only = members.next().filter(|_| members.next().is_none());
-    Ok(only.map(|(id, member)| (*id, member.server.clone())))
+    match (members.next(), members.next()) {
+        (Some((id, member)), None) => Ok(Some((*id, member.server.clone()))),
+        _ => Ok(None),
+    }
 }
 
 /// Converts the directory's state and the log into those of a new cluster with one member. The

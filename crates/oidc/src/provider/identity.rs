@@ -50,7 +50,11 @@ impl Identity {
         });
         let is_verified = verification.map(|it| *it == ["true"] || is_entra && *it == ["1"]);
         let address = Some(text(claims, "email")).filter(|it| !it.is_empty());
-        let mail = address.filter(|_| is_verified == Some(true));
+        let mail = if is_verified == Some(true) {
+            address
+        } else {
+            None
+        };
         let domain = mail
             .and_then(|it| it.split_once('@'))
             .map(|(_, domain)| domain.to_ascii_lowercase());

@@ -333,7 +333,10 @@ impl Settings {
 
     /// The tenant in the issuer of Entra ID.
     pub(super) fn tenant(&self) -> Option<&str> {
-        tenant(&self.issuer).filter(|_| self.preset == Preset::Entra)
+        if self.preset != Preset::Entra {
+            return None;
+        }
+        tenant(&self.issuer)
     }
 
     /// Whether a token or a response with this `iss` names the provider.

@@ -119,7 +119,11 @@ fn notices_of(
         .collect();
     addresses.sort_by_key(|it| it.to_ascii_lowercase());
     addresses.dedup_by(|a, b| a.eq_ignore_ascii_case(b));
-    let deadline = account.dormancy_deadline().filter(|_| is_warning);
+    let deadline = if is_warning {
+        account.dormancy_deadline()
+    } else {
+        None
+    };
     let changes = change
         .into_iter()
         .chain(deadline.map(CredentialChange::Dormant))

@@ -293,7 +293,8 @@ impl Factors<'_> {
             (LoginRequirement::FreshLogin, is_fresh),
             (LoginRequirement::SecondFactor, user.login.is_multi_factor()),
         ] {
-            if let Some(app) = app.as_ref().filter(|_| !is_met)
+            if !is_met
+                && let Some(app) = &app
                 && requirement.applies_at_app(&view, &user.account.id, app)?
             {
                 return Ok(Some(requirement));

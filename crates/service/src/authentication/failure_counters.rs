@@ -214,7 +214,7 @@ impl WrongPasswordCounterTable {
             CounterKey::Familiar(..) if failures == 0 => PasswordHashPriority::Known,
             CounterKey::Familiar(..) | CounterKey::Target(_) | CounterKey::Source(_) => {
                 PasswordHashPriority::Unknown {
-                    from: origin.source.filter(|_| !origin.shared),
+                    from: if origin.shared { None } else { origin.source },
                     failures,
                 }
             }

@@ -130,7 +130,7 @@ impl PasswordGuessThrottle {
     ) -> Result<PasswordCheckResult, ServiceError> {
         let origin = self.origin(attempt.caller, attempt.target());
         let by = self.guesses.lock().counter_key(origin);
-        if let Some(account) = attempt.account.filter(|_| !locked) {
+        if !locked && let Some(account) = attempt.account {
             self.guesses
                 .lock()
                 .reset_if_unlocked(origin, account.version);
@@ -139,7 +139,11 @@ impl PasswordGuessThrottle {
         // counted the wrong passwords. The stored hash is withheld, so the response and its
         // duration are the same as for a wrong password.
         let is_locked_out = locked && !attempt.proven && matches!(by, CounterKey::Target(_));
-        let verifier = attempt.verifier.clone().filter(|_| !is_locked_out);
+        let verifier = if is_locked_out {
+            None
+        } else {
+            attempt.verifier.clone()
+        };
         let line = self.lines.entry(by);
         let _turn = line.acquire().await;
         let priority = if attempt.proven {
@@ -149,10 +153,13 @@ impl PasswordGuessThrottle {
         };
         // Other servers may have counted more wrong passwords, so the Raft leader decides whether
         // the client must wait.
-        let also_count_at = leader.filter(|_| {
-            let guesses = self.guesses.lock();
-            !attempt.proven && guesses.has_failures(origin, limits, Instant::now())
-        });
+        let asks_leader = leader.is_some()
+            && !attempt.proven
+            && self
+                .guesses
+                .lock()
+                .has_failures(origin, limits, Instant::now());
+        let also_count_at = if asks_leader { leader } else { None };
         if let Some(node) = also_count_at {
             let guess = self.attempt_report(attempt.caller, origin, AttemptOutcome::NotYet);
             let counted = node.count_guess(guess).await;
@@ -169,12 +176,18 @@ impl PasswordGuessThrottle {
         let tried = if source.is_some() { 1 } else { usize::MAX };
         for password in attempt.passwords.iter().take(tried) {
             // A user of a source pays for a hash too, so that the time does not single them out.
-            let hash = verifier.clone().filter(|_| source.is_none());
+            let hash = if source.is_some() {
+                None
+            } else {
+                verifier.clone()
+            };
             let verified = self
                 .passwords
                 .verify((*password).clone(), hash, priority, scope);
             let mut is_right = verified.await?;
-            if let Some(source) = source.filter(|_| verifier.is_some()) {
+            if let Some(source) = source
+                && verifier.is_some()
+            {
                 is_right = Box::pin(source.bind(password)).await?;
             }
             if is_right {
@@ -298,7 +311,7 @@ impl PasswordGuessThrottle {
                     .reached_limit
             }
         };
-        if let Some((account, _)) = account.filter(|_| last) {
+        if last && let Some((account, _)) = account {
             // The Raft leader does not propose to lock the account, because the follower that
             // reported the attempt does so.
             guesses.record_lock(origin, account.version);

@@ -148,7 +148,11 @@ impl<'a> Passwords<'a> {
         let locked = account.is_some_and(|account| account.is_locked(self.service.clock.now()));
         // An account that has no password, or is disabled, expired or not valid yet, need not be
         // locked.
-        let account = account.filter(|_| attempt.verifier.is_some());
+        let account = if attempt.verifier.is_some() {
+            account
+        } else {
+            None
+        };
         let sources = self.service.sources();
         let source = account.map(|account| sources.password_source(account));
         let source = source.transpose()?.flatten().zip(account);
@@ -167,8 +171,9 @@ impl<'a> Passwords<'a> {
             .await?
         {
             PasswordCheckResult::Right => Ok(true),
-            PasswordCheckResult::Wrong { last } => {
-                match account.filter(|_| last) {
+            PasswordCheckResult::Wrong { last: false } => Ok(false),
+            PasswordCheckResult::Wrong { last: true } => {
+                match account {
                     Some(account) if locked => {
                         let target = LoginTarget::of_account(account);
                         self.state.guard.locked(caller, target, account.version);

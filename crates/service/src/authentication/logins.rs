@@ -96,7 +96,9 @@ impl<'a> Authenticator<'a> {
         let mut caller = self.service.after_read_barrier(caller).await?;
         // A client with an operator's certificate is already authenticated, so a login that it also
         // sends is not verified.
-        if let Some(login) = caller.login.as_ref().filter(|_| caller.operator.is_none()) {
+        if let Some(login) = &caller.login
+            && caller.operator.is_none()
+        {
             let principal = self.authenticate(&caller).await?;
             caller.login = Some(credentials_without_password(&principal, login));
             caller.principal = Some(principal);

@@ -126,7 +126,9 @@ impl Logins<'_> {
         all.sort_by_key(|entry| Reverse(entry.last));
         let mut merged = Vec::new();
         for mut repeats in all {
-            repeats.attempt.address = repeats.attempt.address.filter(|_| reader.sees_addresses);
+            if !reader.sees_addresses {
+                repeats.attempt.address = None;
+            }
             if !repeats.merge_into(&mut merged) {
                 merged.push(repeats);
             }

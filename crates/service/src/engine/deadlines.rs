@@ -58,7 +58,11 @@ impl DirectoryService {
             task,
             DueTask::EndMembership(_) | DueTask::PassValidity(_) | DueTask::ApplyRule(_)
         );
-        let line = self.audit().command_line(&command).filter(|_| is_change);
+        let line = if is_change {
+            self.audit().command_line(&command)
+        } else {
+            None
+        };
         let pass = self.propose_command(quorid_node::IfNotLeader::Refuse, command);
         self.audit()
             .execute(line, pass, audit::tell_proposed)

@@ -70,9 +70,8 @@ impl Groups<'_> {
         let own = view.groups_of(person)?;
         for id in ids {
             let end = view.membership_end(&id, person)?;
-            if let Some(group) = view
-                .object(&id)?
-                .filter(|_| end.is_some() || !own.contains(&id))
+            if let Some(group) = view.object(&id)?
+                && (end.is_some() || !own.contains(&id))
                 && let Some(latest) = latest_end(&view, &group, person, now)?
             {
                 let (name, longest_ms) = (group.group_name().to_owned(), latest.0 - now.0);

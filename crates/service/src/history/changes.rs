@@ -564,7 +564,7 @@ impl History<'_> {
         }
         let roles = usable_roles(caller, view, principal)?;
         let reads_all = roles.iter().any(|role| role.includes(Role::Auditor));
-        let own = principal.account().filter(|_| !reads_all);
+        let own = if reads_all { None } else { principal.account() };
         Ok(ChangeHistoryVisibility {
             addresses: roles.contains(&Role::Operator) || own.is_some(),
             secret_paths: roles.contains(&Role::Operator),

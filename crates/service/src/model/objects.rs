@@ -112,8 +112,9 @@ impl<'a> Objects<'a> {
                 .authorize_account_change(caller, &claim)
                 .await?;
             let renames = change.edits.iter().any(|it| it.attribute == LOGIN_NAME);
-            let itself = proven.principal.account().filter(|_| proven.is_itself);
-            if let Some(id) = itself.filter(|_| renames)
+            if renames
+                && proven.is_itself
+                && let Some(id) = proven.principal.account()
                 && !self
                     .service
                     .permissions()

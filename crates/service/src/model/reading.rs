@@ -194,15 +194,18 @@ impl Objects<'_> {
             // waits in the queue of searches again.
             reading.wait_for_turn().await;
         }
-        let denial = denial.filter(|_| accounts.is_empty() && cursor.is_none_or(|it| it.is_blind));
-        let is_blind = denial.is_some();
+        let is_blind =
+            denial.is_some() && accounts.is_empty() && cursor.is_none_or(|cursor| cursor.is_blind);
         if let Some(denial) = denial
+            && is_blind
             && search.has_ended()
         {
             return Err(denial.into());
         }
-        let next = search.after().filter(|_| !search.has_ended());
-        let next = next.map(|after| AccountCursor { after, is_blind });
+        let next = match search.after() {
+            Some(after) if !search.has_ended() => Some(AccountCursor { after, is_blind }),
+            _ => None,
+        };
         Ok(AtRevision {
             value: ListPage {
                 items: accounts,

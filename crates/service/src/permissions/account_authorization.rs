@@ -164,9 +164,14 @@ impl Permissions<'_> {
             // The command of a retried request must only return the stored outcome. No password has
             // version 0, so with this version the state machine would refuse to execute the command
             // again.
-            let version = account.password_version.filter(|_| !known);
-            let (id, password) = (account.id, version.unwrap_or(Revision(0)));
-            let principal = Principal::Account { id, password };
+            let password = match account.password_version {
+                Some(version) if !known => version,
+                _ => Revision(0),
+            };
+            let principal = Principal::Account {
+                id: account.id,
+                password,
+            };
             if !known {
                 self.service
                     .factors()
@@ -201,8 +206,7 @@ impl Permissions<'_> {
         let password = claim
             .current_password
             .or(self.own_password(caller, account)?);
-        let login = caller.login.as_ref().filter(|_| password.is_none());
-        let Some(login) = login else {
+        let (Some(login), None) = (&caller.login, &password) else {
             return Ok(None);
         };
         let principal = self.service.authenticator().authenticate(caller).await?;

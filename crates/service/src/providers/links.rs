@@ -30,7 +30,8 @@ impl Providers<'_> {
         account: &DirectoryObject,
     ) -> Result<Option<ObjectId>, ServiceError> {
         let provider = bound_to(&self.service.node.read()?, account)?;
-        Ok(provider.filter(|_| account.password_version.is_none()))
+        let has_password = account.password_version.is_some();
+        Ok(if has_password { None } else { provider })
     }
 
     /// Lists the links of an account, for its owner and for clients with a role.

@@ -273,7 +273,9 @@ impl Providers<'_> {
             (source, &fetched),
             (Source::Client(_), Err(Error::Protocol(_)))
         );
-        cached.documents.take_if(|_| cached.is_withdrawn);
+        if cached.is_withdrawn {
+            cached.documents = None;
+        }
         let now = self.service.clock.now();
         match &fetched {
             Ok(documents) => {

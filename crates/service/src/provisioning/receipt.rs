@@ -112,9 +112,12 @@ impl Receipt {
     /// Number of apps that have not confirmed that a user who has left is out, and that nobody has marked as done.
     #[must_use]
     pub fn open_tasks(&self) -> usize {
+        if !self.has_left {
+            return 0;
+        }
         let lines = self.confirmations.iter().chain(&self.by_hand);
         let open = lines.filter(|line| line.tick.is_none() && line.answer.obstacle().is_some());
-        open.filter(|_| self.has_left).count()
+        open.count()
     }
 }
 
@@ -279,7 +282,11 @@ impl Deliveries<'_> {
                 Protocol::Webhook => receiver.webhook_answer(revision)?,
             };
             if let Some(answer) = answer {
-                let line = checklist.line(&receiver.app.id).filter(|_| has_left);
+                let line = if has_left {
+                    checklist.line(&receiver.app.id)
+                } else {
+                    None
+                };
                 confirmations.push(confirmation(
                     &view,
                     &receiver.app,
@@ -411,9 +418,8 @@ fn confirmation(
     line: Option<&Line>,
 ) -> Result<Confirmation, Fault> {
     let mut tick = None;
-    if let Some(stamp) = line
-        .and_then(|line| line.tick.as_ref())
-        .filter(|_| answer.obstacle().is_some())
+    if let Some(stamp) = line.and_then(|line| line.tick.as_ref())
+        && answer.obstacle().is_some()
     {
         let name = match &stamp.actor {
             ChangeAuthor::Account(id) => view.text_of(id, LOGIN_NAME)?,
@@ -458,11 +464,10 @@ impl ReceiverView {
         had_access: bool,
     ) -> Result<Option<Answer>, Fault> {
         let (plan, progress) = (self.scope()?.plan(&account.id)?, &self.receiver.progress);
-        // Below the level of evidence, nobody can ask about her.
-        let Some(own) = plan
-            .own()
-            .filter(|_| !plan.is_for_receipt || plan.evidence_after.is_some())
-        else {
+        // A step that exists only for the checklist is useless if there is nothing to confirm.
+        let is_needless = plan.is_for_receipt && plan.evidence_after.is_none();
+        let own = if is_needless { None } else { plan.own() };
+        let Some(own) = own else {
             // Until its lists are read, the receiver may have anybody.
             let is_unread = progress.read.is_none() && account.kind == ObjectKind::Person;
             return is_unread.then(|| self.delay(None)).transpose();

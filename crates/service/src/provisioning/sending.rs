@@ -286,9 +286,9 @@ impl ReceiverView {
         let has_ends = records
             .clone()
             .any(|record| ended_members(record).next().is_some());
-        let ended = match after.filter(|_| has_ends) {
-            Some(after) => self.ended_groups(after)?,
-            None => Vec::new(),
+        let ended = match after {
+            Some(after) if has_ends => self.ended_groups(after)?,
+            _ => Vec::new(),
         };
         let groups = scope.groups_at_any_depth(&ended)?;
         Ok(records

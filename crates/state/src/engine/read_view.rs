@@ -124,7 +124,7 @@ impl ReadView {
             }
             Ok(!more)
         })?;
-        Ok((found, last.filter(|_| more)))
+        Ok((found, if more { last } else { None }))
     }
 
     /// Returns an account or group as it was right after a change, for the response to a retried

@@ -261,7 +261,11 @@ fn stored_step(
         }
         !has_more
     })?;
-    let next = members.last().filter(|_| has_more).copied();
+    let next = if has_more {
+        members.last().copied()
+    } else {
+        None
+    };
     Ok(GroupMembersStep { members, next })
 }
 

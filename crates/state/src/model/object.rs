@@ -280,7 +280,7 @@ impl SearchPageBuilder {
     }
 
     fn whole(self) -> (Vec<DirectoryObject>, Option<ObjectId>) {
-        (self.objects, self.last.filter(|_| self.more))
+        (self.objects, if self.more { self.last } else { None })
     }
 }
 

@@ -92,7 +92,11 @@ pub fn check_grant<O: ObjectView>(
     let Some(app) = view.object(&grant.app)? else {
         return Ok(Err(InvalidGrant::AppDeleted));
     };
-    let api = token.api.as_ref().filter(|_| !grant.state.is_final());
+    let api = if grant.state.is_final() {
+        None
+    } else {
+        token.api.as_ref()
+    };
     let login = Login::new(view, &app, grant, api, token.login)?;
     let flow = login.flow;
     let is_unchecked = is_planted(PlantedBug::AppLoginUnchecked);

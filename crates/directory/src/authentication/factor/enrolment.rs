@@ -98,7 +98,7 @@ impl<V: StateView> OperationExecution<'_, V> {
         };
         // The session in which the first factor is added has just proved that factor.
         let own = tokens.iter().find(|token| token.id == *session);
-        if let Some((own, first)) = own.zip(first).filter(|_| is_first) {
+        if is_first && let Some((own, first)) = own.zip(first) {
             events.push(StateChangeEvent::TokenStored(Box::new(AccountToken {
                 login: if own.login.is_by_provider() {
                     LoginMethod::ProviderAnd(first.kind)

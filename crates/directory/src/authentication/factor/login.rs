@@ -72,8 +72,10 @@ impl<V: StateView> OperationExecution<'_, V> {
         }
         events.push(use_factor(self.revision, now, factor, login)?);
         // A remembered device cannot extend its own time.
-        let device = login.device.as_ref().filter(|_| method.used_factor());
-        let device = device.map(|device| (device, LoginMethod::Password));
+        let device = match &login.device {
+            Some(device) if method.used_factor() => Some((device, LoginMethod::Password)),
+            _ => None,
+        };
         for (new, method) in [(&login.session, method)].into_iter().chain(device) {
             // The events for the session and for the device both remove the account's expired tokens.
             for event in self.new_token_events(&account, new, method)? {

@@ -115,7 +115,9 @@ pub fn owners<V: StateView>(
     let mut accounts = BTreeSet::from_iter(references(group, OWNED_BY));
     let mut next = references(group, OWNED_BY_GROUP);
     let mut known = BTreeSet::new();
-    while let Some(owning) = next.pop().filter(|_| accounts.len() < limit) {
+    while accounts.len() < limit
+        && let Some(owning) = next.pop()
+    {
         if known.insert(owning) {
             accounts.extend(view.members(&owning, ObjectKind::Person, limit - accounts.len())?);
             next.extend(view.nested_groups(&owning)?);

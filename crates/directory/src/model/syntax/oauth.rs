@@ -326,8 +326,7 @@ impl OauthSyntax {
         if self == Self::Link {
             return text.split(' ').next().unwrap_or_default().into();
         }
-        let parts = text.split_once("://").filter(|_| self == Self::ApiAddress);
-        let Some((scheme, rest)) = parts else {
+        let (Self::ApiAddress, Some((scheme, rest))) = (self, text.split_once("://")) else {
             return text.into();
         };
         let (host, path) = rest.split_at(rest.find(['/', '?']).unwrap_or(rest.len()));

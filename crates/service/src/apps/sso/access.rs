@@ -62,9 +62,11 @@ impl Access {
             flow,
             ..
         } = &active.valid;
-        let session = session
-            .as_ref()
-            .filter(|_| !active.grant.outlives_session());
+        let session = if active.grant.outlives_session() {
+            None
+        } else {
+            session.as_ref()
+        };
         let session_end = session.and_then(|session| session.expires);
         Self {
             profile: Arc::clone(&active.profile),

@@ -213,7 +213,10 @@ impl Sso<'_> {
         for api in &mut apis {
             api.is_optional = true;
         }
-        Ok(refusal.filter(|_| apis.is_empty()).map_or(Ok(apis), Err))
+        match refusal {
+            Some(refusal) if apis.is_empty() => Ok(Err(refusal)),
+            _ => Ok(Ok(apis)),
+        }
     }
 
     /// Decides a login of any strength.

@@ -89,7 +89,11 @@ impl Sso<'_> {
             },
         };
         Ok(AuthenticatedClient {
-            credential: credential.filter(|_| !app.registration.is_public),
+            credential: if app.registration.is_public {
+                None
+            } else {
+                credential
+            },
             credential_until,
             app,
             revision,
@@ -258,7 +262,10 @@ fn find_client(view: &ReadView, client_id: &str) -> Result<Option<SsoApp>, Fault
     let is_taken = view
         .holder_of(CLIENT_ALIAS, &name)?
         .is_some_and(|holder| holder.id != account.id);
-    Ok(named(account, &name).filter(|_| !is_taken))
+    if is_taken {
+        return Ok(None);
+    }
+    Ok(named(account, &name))
 }
 
 /// Id by which access tokens name the keys that a client publishes. It changes with their address, which ends those tokens.

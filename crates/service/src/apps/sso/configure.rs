@@ -229,7 +229,9 @@ impl Sso<'_> {
             self.set_icon(icon, &mut appearance)?;
         }
         let site = self.changed_site(stored.as_ref(), change)?;
-        if let Some(stored) = stored.as_ref().filter(|_| change.renews_keys) {
+        if change.renews_keys
+            && let Some(stored) = &stored
+        {
             // Without the present secret, the seeds of authenticator apps are lost.
             self.service.node.obtain_secret(stored.secret).await?;
         }
@@ -237,7 +239,9 @@ impl Sso<'_> {
             .as_ref()
             .is_some_and(|stored| !stored.saml_keys.is_empty());
         let saml_keys_min = change.saml_keys_min.max(uses_saml.into());
-        if let Some(mut kept) = stored.filter(|_| !change.renews_keys) {
+        if !change.renews_keys
+            && let Some(mut kept) = stored
+        {
             if kept.saml_keys.len() > 1 {
                 kept.saml_keys
                     .retain(|key| Certificate(key.public.clone()).id() != change.removed_saml_key);

@@ -29,11 +29,16 @@ pub(super) struct Requested {
 
 impl Requested {
     pub(super) fn new(app: &SsoApp, request: &ApiRequest) -> Self {
+        if !has_keycloak_format(&app.account) {
+            return Self {
+                identity: app.registration.possible_scopes(request.identity_scopes()),
+                optional: Vec::new(),
+                rest: request.clone(),
+            };
+        }
         let names = |attribute| {
             let values = app.account.texts(attribute);
-            values
-                .filter(|_| has_keycloak_format(&app.account))
-                .map(|value| split_condition(value).1)
+            values.map(|value| split_condition(value).1)
         };
         let is_further = |name: &str| OauthScopeSet::parse(name).is_empty();
         let mut rest = request.clone();
@@ -54,9 +59,7 @@ impl Requested {
         });
         let is_own = |scope: &OauthScope| {
             let mut own = names(DEFAULT_SCOPE).chain(names(OPTIONAL_SCOPE));
-            !has_keycloak_format(&app.account)
-                || *scope == OauthScope::Openid
-                || own.any(|name| name == scope.as_str())
+            *scope == OauthScope::Openid || own.any(|name| name == scope.as_str())
         };
         let identity = request
             .identity_scopes()

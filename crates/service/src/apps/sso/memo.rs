@@ -27,7 +27,10 @@ impl<K: Hash + Eq, V: Clone> Memo<K, V> {
         K: Borrow<Q>,
     {
         let (kept, values) = &*self.0.lock();
-        values.get(key).filter(|_| *kept == revision).cloned()
+        if *kept != revision {
+            return None;
+        }
+        values.get(key).cloned()
     }
 
     pub(super) fn put(&self, revision: Revision, key: K, value: V) {

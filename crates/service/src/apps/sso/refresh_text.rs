@@ -137,10 +137,10 @@ fn unwrap(sso: &CurrentIssuer, jwt: &str) -> Option<Zeroizing<String>> {
     let is_ours = jwt_signature(sso, content)
         .as_bytes()
         .ct_eq(sent.as_bytes());
-    let json = BASE64URL_NOPAD
-        .decode(content.as_bytes())
-        .ok()
-        .filter(|_| is_ours.into())?;
+    if !bool::from(is_ours) {
+        return None;
+    }
+    let json = BASE64URL_NOPAD.decode(content.as_bytes()).ok()?;
     let claims: Value = serde_json::from_slice(&json).ok()?;
     Some(Zeroizing::new(claims["token"].as_str()?.to_owned()))
 }

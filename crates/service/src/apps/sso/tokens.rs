@@ -63,12 +63,11 @@ impl Sso<'_> {
         let acr = |amr: &[&str]| levels::acr(app, &active.grant.acr, amr);
         let amr = methods(app);
         // Whether a factor that is not confirmed counts is each receiver's own choice.
-        let access_acr = match api
-            .as_ref()
-            .filter(|_| active.token.login.is_multi_factor())
-        {
-            Some(scoped) => acr(&methods(&to_sso_app(scoped.api.clone()))),
-            None => acr(&amr),
+        let access_acr = match &api {
+            Some(scoped) if active.token.login.is_multi_factor() => {
+                acr(&methods(&to_sso_app(scoped.api.clone())))
+            }
+            _ => acr(&amr),
         };
         let access = Access {
             api,

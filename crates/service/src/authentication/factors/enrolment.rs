@@ -236,7 +236,9 @@ impl Factors<'_> {
         // The rules store nothing if the same factor was added before. Then these recovery codes do not work.
         let is_stored =
             matches!(added.effect, Effect::Object(change) if change.version == added.revision);
-        let codes = codes.iter().filter(|_| is_stored);
-        Ok(codes.map(RecoveryCode::text).collect())
+        if !is_stored {
+            return Ok(Vec::new());
+        }
+        Ok(codes.iter().map(RecoveryCode::text).collect())
     }
 }

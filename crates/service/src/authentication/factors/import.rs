@@ -178,8 +178,11 @@ impl Factors<'_> {
             let app = view
                 .find(app)?
                 .map_err(|why| ServiceError::rejected(why, service.revision()))?;
-            let chosen = PresentedToken::chosen(&app.id, secret)
-                .filter(|_| allows_short || PresentedToken::can_be_chosen(secret));
+            let chosen = if allows_short || PresentedToken::can_be_chosen(secret) {
+                PresentedToken::chosen(&app.id, secret)
+            } else {
+                None
+            };
             let Some(PresentedToken { id, digest }) = chosen else {
                 let why = format!(
                     "a client secret needs {} to 512 ASCII characters without spaces",

@@ -166,11 +166,17 @@ impl Factors<'_> {
         Ok(PasswordLoginOutcome::LoggedIn(NewBrowserSession {
             account,
             token,
-            persistent_cookie_lifetime_ms: self
-                .persistent_cookie_lifetime_ms()
-                .filter(|_| browser.stays),
+            persistent_cookie_lifetime_ms: self.cookie_lifetime_ms(browser),
             device: None,
         }))
+    }
+
+    /// Returns the lifetime in ms of the session cookie, if the user has chosen to stay logged in.
+    fn cookie_lifetime_ms(self, browser: &BrowserStateAtLogin) -> Option<u64> {
+        if !browser.stays {
+            return None;
+        }
+        self.persistent_cookie_lifetime_ms()
     }
 
     /// Returns the lifetime in ms of a session cookie that outlasts the browser, if the site's sessions are long enough.
@@ -363,8 +369,9 @@ impl Factors<'_> {
         let person = found.ok_or(SecondFactorError::UnknownPasskey)?;
         let account = person.id;
         let (logins, way) = (self.service.logins(), LoginWay::Passkey);
-        let bar = person.bar(self.service.clock.now());
-        if let Some(bar) = bar.filter(|_| !self.service.passwords().may_log_in(&person)) {
+        if let Some(bar) = person.bar(self.service.clock.now())
+            && !self.service.passwords().may_log_in(&person)
+        {
             logins.failed(caller, Some(account), way, bar.into());
             return Err(SecondFactorError::UnknownPasskey);
         }
@@ -507,9 +514,7 @@ impl Factors<'_> {
         Ok(NewBrowserSession {
             account,
             token,
-            persistent_cookie_lifetime_ms: self
-                .persistent_cookie_lifetime_ms()
-                .filter(|_| browser.stays),
+            persistent_cookie_lifetime_ms: self.cookie_lifetime_ms(browser),
             device: device_text.map(|text| (text, remembered_ms)),
         })
     }

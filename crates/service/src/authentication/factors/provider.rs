@@ -46,10 +46,10 @@ impl Factors<'_> {
             },
         );
         if has_second_factor(person) && (is_fresh || !login.is_trusted) {
-            let Some(proof) = self
-                .remembered_device(&account, &browser.devices)?
-                .filter(|_| !is_fresh)
-            else {
+            let device = self.remembered_device(&account, &browser.devices)?;
+            // A remembered device does not count for re-authentication.
+            let device = if is_fresh { None } else { device };
+            let Some(proof) = device else {
                 let data =
                     Zeroizing::new([secret.as_bytes(), link.to_string().as_bytes()].concat());
                 let state = SecondFactorStepState {

@@ -58,15 +58,17 @@ impl Logins<'_> {
                 .collect(),
             range,
         );
-        let next = found
-            .last()
-            .filter(|_| found.len() >= limit)
-            .map(|(_, oldest)| oldest.last);
+        let next = match found.last() {
+            Some((_, oldest)) if found.len() >= limit => Some(oldest.last),
+            _ => None,
+        };
         let view = service.node.read()?;
         let sees_addresses = is_operator(caller, &view, &principal)?;
         let mut entries = Vec::new();
         for (account, mut repeats) in found {
-            repeats.attempt.address.take_if(|_| !sees_addresses);
+            if !sees_addresses {
+                repeats.attempt.address = None;
+            }
             if let Some(name) = login_name(&view, &account)? {
                 entries.push((account, name, entry(&view, repeats)?));
             }

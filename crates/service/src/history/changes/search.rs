@@ -89,7 +89,9 @@ impl History<'_> {
             Ok::<_, Fault>(view.last_change_until(until)?.max(restore))
         };
         let mut next = last_until(until)?;
-        while let Some(revision) = next.filter(|_| changes.len() < limits.changes) {
+        while let Some(revision) = next
+            && changes.len() < limits.changes
+        {
             let restore = restores.iter().find(|restore| restore.revision == revision);
             if let Some(record) = view
                 .recorded(revision)?

@@ -25,10 +25,10 @@ impl Visibility {
         view: &ReadView,
         filter: &SearchFilter,
     ) -> Result<Option<AccessDenied>, Fault> {
-        let Some(own) = self
-            .own
-            .filter(|_| self.of_persons != VisibleAttributes::ALL)
-        else {
+        if self.of_persons == VisibleAttributes::ALL {
+            return Ok(None);
+        }
+        let Some(own) = self.own else {
             return Ok(None);
         };
         let own_name = view.text_of(&own, LOGIN_NAME)?.unwrap_or_default();

@@ -122,7 +122,8 @@ impl Events {
                 next = record.previous_of(id);
             }
             let is_gone = view.object(id)?.is_none() && view.tombstone(id)?.is_none();
-            let members = deletion.last_members.take().filter(|_| is_gone);
+            let members = deletion.last_members.take();
+            let members = if is_gone { members } else { None };
             deletion.lacks_members = deletion.kind == ObjectKind::Group
                 && next.is_some()
                 && is_gone

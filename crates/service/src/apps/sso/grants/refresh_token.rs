@@ -60,7 +60,9 @@ impl Sso<'_> {
         let allowed = self.target(client, request, active.token.apis())?;
         let mut of_api = api_scopes(request);
         // An app without APIs may send any scope.
-        of_api.retain(|_| !app.account.values(CALLS_API).is_empty());
+        if app.account.values(CALLS_API).is_empty() {
+            of_api.clear();
+        }
         let is_allowed = |scope| {
             active
                 .token

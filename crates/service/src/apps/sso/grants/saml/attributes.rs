@@ -44,7 +44,9 @@ impl<'a> Attributes<'a> {
             });
             let values = values.entry(name.to_owned()).or_default();
             let is_usual = app.values(SAML_ATTRIBUTE).is_empty() && *values == filled;
-            values.extend(filled.into_iter().filter(|_| !is_usual));
+            if !is_usual {
+                values.extend(filled);
+            }
         }
         values.retain(|_, values| !values.is_empty());
         Self {

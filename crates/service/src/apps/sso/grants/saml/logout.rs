@@ -114,7 +114,10 @@ impl Sso<'_> {
     ) -> Result<Result<Vec<AccountToken>, &'static str>, ServiceError> {
         let keys = app.account.texts(SAML_APP_KEY);
         let keys = Vec::from_iter(keys.filter_map(JwtVerificationKey::from_spki));
-        let Some(signed) = signature.filter(|_| !keys.is_empty()) else {
+        if keys.is_empty() {
+            return Ok(Ok(Vec::new()));
+        }
+        let Some(signed) = signature else {
             return Ok(Ok(Vec::new()));
         };
         let hash = match signed.algorithm {
@@ -204,7 +207,7 @@ impl Sso<'_> {
                 app: app_id,
                 grant: id.to_string(),
                 session: grant.indexes_session.then(|| session.id.to_string()),
-                name: name.filter(|_| !grant.is_transient),
+                name: if grant.is_transient { None } else { name },
             });
             if logout.to_json().len() > BYTES_MAX {
                 logout.apps.pop();
