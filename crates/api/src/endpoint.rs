@@ -57,10 +57,11 @@ impl FromStr for Endpoint {
         if text.contains("://") {
             return Err(invalid("it is a URL; remove everything before the host"));
         }
-        let (host, port) = text
-            .rsplit_once(':')
-            .filter(|_| !(text.starts_with('[') && text.ends_with(']')))
-            .ok_or_else(|| invalid("the port is missing"))?;
+        let is_bare_ipv6 = text.starts_with('[') && text.ends_with(']');
+        let (host, port) = match text.rsplit_once(':') {
+            Some(parts) if !is_bare_ipv6 => parts,
+            Some(_) | None => return Err(invalid("the port is missing")),
+        };
         let bracketed = host.starts_with('[') && host.ends_with(']');
         if host.is_empty() || host == "[]" {
             return Err(invalid("the host is missing"));

@@ -144,7 +144,10 @@ impl RetryingRpcSender {
                 if Instant::now() >= deadline {
                     return Err(trail.error(start, &self.finder));
                 }
-                hinted = busy.take().filter(|_| !news_came);
+                hinted = busy.take();
+                if news_came {
+                    hinted = None;
+                }
                 round.restart(round.term);
                 continue;
             };
@@ -419,6 +422,9 @@ impl FailedCallTries {
     /// other can be reached. `None` if a change may have been made, because that is more important
     /// to report.
     fn decisive_tls_error(&self, finder: &LeaderFinder) -> Option<&TlsError> {
+        if self.outcome_unknown {
+            return None;
+        }
         let most_telling = self.failures.iter().map(|end| end.obstacle).max()?;
         let known = finder.leadership().borrow().clone();
         let decides = |end: &&LastServerFailure| match most_telling {
@@ -431,8 +437,7 @@ impl FailedCallTries {
             | Obstacle::Behind => false,
         };
         let mut refused = self.failures.iter().filter(|end| end.tls.is_some());
-        let decisive = refused.find(decides).filter(|_| !self.outcome_unknown);
-        decisive?.tls.as_ref()
+        refused.find(decides)?.tls.as_ref()
     }
 
     fn refused_by_all(&self) -> bool {

@@ -24,7 +24,9 @@ pub fn caller(remote: &Remote, interface: Interface) -> Result<Caller, ServiceEr
         Holder::Server(_) | Holder::Other => None,
     };
     let mut caller = Caller::new(address);
-    caller.certificate = remote.certificate.clone().filter(|_| operator.is_some());
+    if operator.is_some() {
+        caller.certificate.clone_from(&remote.certificate);
+    }
     caller.operator = operator;
     caller.interface = interface;
     Ok(caller)

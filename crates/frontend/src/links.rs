@@ -22,10 +22,11 @@ impl Frontend {
 
     fn console_link(&self, path: &str) -> String {
         // The link omits the default HTTPS port, as browsers do.
-        let issuer = self.issuer().filter(|_| self.console_follows_issuer);
-        let address = issuer
-            .as_ref()
-            .map_or(&*self.console_address, |sso| sso.issuer.authority());
+        let issuer = self.issuer();
+        let address = match &issuer {
+            Some(sso) if self.console_follows_issuer => sso.issuer.authority(),
+            Some(_) | None => &*self.console_address,
+        };
         let address = format!("{address}/").replacen(":443/", "/", 1);
         format!("https://{address}console/{path}")
     }
@@ -38,19 +39,21 @@ impl Frontend {
 
     /// URL for a mail, of the page with this path below the console.
     pub fn mailed_page(&self, path: &str) -> String {
-        match self.issuer().filter(|_| self.has_default_console_address) {
-            Some(sso) => sso.issuer.url(&format!("/console/{path}")),
-            None => self.console_link(path),
+        match self.issuer() {
+            Some(sso) if self.has_default_console_address => {
+                sso.issuer.url(&format!("/console/{path}"))
+            }
+            Some(_) | None => self.console_link(path),
         }
     }
 
     /// The setting `url`. The issuer replaces one from the table `fallback`.
     #[must_use]
     pub fn url(&self) -> Option<String> {
-        let issuer = self.issuer().filter(|_| self.shared.fallback.has_url);
-        issuer
-            .map(|sso| sso.issuer.to_string())
-            .or_else(|| self.shared.url.clone())
+        match self.issuer() {
+            Some(sso) if self.shared.fallback.has_url => Some(sso.issuer.to_string()),
+            Some(_) | None => self.shared.url.clone(),
+        }
     }
 
     /// The issuer as this server knows it; `None` if it cannot do single sign-on.

@@ -164,9 +164,11 @@ impl Frontend {
                 .bucket
                 .filter(|stored| stored.access_key == wanted.access_key);
             let found = self.secret(&request.bucket_secret, kept.map(|kept| kept.secret))?;
-            let found = found.filter(|_| !wanted.access_key.is_empty());
             let why = "the bucket needs an access key and its secret, or a role";
-            (secret, bucket.secret) = found.ok_or_else(|| invalid("backups.access_key", why))?;
+            (secret, bucket.secret) = match found {
+                Some(found) if !wanted.access_key.is_empty() => found,
+                Some(_) | None => return Err(invalid("backups.access_key", why)),
+            };
         }
         let failed =
             |why: String| invalid("backups.bucket", format!("the bucket does not work: {why}"));

@@ -135,9 +135,10 @@ fn invitation(shown: ShownInvitation, sso: Option<&Issuer>) -> proto::AccountInv
         create_time: Some(timestamp(shown.invitation.requested.time)),
         update_time: Some(timestamp(shown.time())),
         expire_time: shown.expires().map(timestamp),
-        host: sso
-            .filter(|_| shown.expires().is_some())
-            .map_or_else(String::new, |sso| sso.passkey_host(shown.time()).to_owned()),
+        host: match sso {
+            Some(sso) if shown.expires().is_some() => sso.passkey_host(shown.time()).to_owned(),
+            Some(_) | None => String::new(),
+        },
         login_name: shown.login_name,
         mail_address: shown.invitation.address,
     }

@@ -515,8 +515,10 @@ fn other_attributes(shown: &VisibleObject) -> Vec<proto::Attribute> {
 
 /// Client address from which an object was created or changed. Empty if there is none that the reader may see.
 fn address(shown: &VisibleObject, stamp: &ChangeMetadata) -> String {
-    let address = stamp.address().filter(|_| shown.addresses);
-    address.map(ToString::to_string).unwrap_or_default()
+    match stamp.address() {
+        Some(address) if shown.addresses => address.to_string(),
+        Some(_) | None => String::new(),
+    }
 }
 
 pub(super) fn timestamp(time: Time) -> Timestamp {

@@ -27,7 +27,9 @@ impl GrpcCall<'_> {
         // different ones.
         let clear = |etag: &mut String, ids: [&mut String; 2]| {
             etag.clear();
-            ids.into_iter().filter(|_| is_new).for_each(String::clear);
+            if is_new {
+                ids.into_iter().for_each(String::clear);
+            }
         };
         let account = |mut it: proto::Account| {
             clear(&mut it.etag, [&mut it.name, &mut it.id]);

@@ -53,10 +53,12 @@ impl LdapServerSession {
         }
         // A password in an LDAP add request for a group is ignored, although some schemas allow one
         // (RFC 2307, 2.2).
-        match asked.password.filter(|_| unit != OrgUnit::Groups) {
-            Some(PasswordChange::Set(password)) => new.password = Some(password),
-            Some(PasswordChange::SetVerifier(verifier)) => new.verifier = Some(verifier),
-            Some(PasswordChange::Keep | PasswordChange::Remove) | None => {}
+        if unit != OrgUnit::Groups {
+            match asked.password {
+                Some(PasswordChange::Set(password)) => new.password = Some(password),
+                Some(PasswordChange::SetVerifier(verifier)) => new.verifier = Some(verifier),
+                Some(PasswordChange::Keep | PasswordChange::Remove) | None => {}
+            }
         }
         let group = self.primary_group(asked.primary_group).await?;
         let added = service.objects().create(&self.caller()?, new).await?.value;

@@ -155,7 +155,11 @@ impl<'a> LdapMembersDraft<'a> {
         keeps_groups: bool,
     ) -> Result<(), LdapError> {
         let stored = self.membership(&member)?;
-        let through = stored.through.filter(|_| name == BY_NAME);
+        let through = if name == BY_NAME {
+            stored.through
+        } else {
+            None
+        };
         let was_shown = !self.replaced.contains(name) && (stored.is_direct || through.is_some());
         let is_shown = self
             .shown

@@ -384,10 +384,10 @@ impl<'a> LdapEntryDraft<'a> {
             }
             Some(before) if text(FAMILY_NAME).is_some() && !values.contains_key(&GIVEN_NAME) => {
                 let keeps_name = text(REAL_NAME).is_none_or(|it| it == before.text(REAL_NAME));
-                (
-                    GIVEN_NAME,
-                    default_value(before, "givenName").filter(|_| keeps_name),
-                )
+                if !keeps_name {
+                    return;
+                }
+                (GIVEN_NAME, default_value(before, "givenName"))
             }
             Some(_) | None => return,
         };

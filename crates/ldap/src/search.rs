@@ -338,7 +338,11 @@ impl LdapSearchResponder<'_> {
         if more && page.is_none() && count < most {
             return Ok(Err(LdapSortError(LdapResultCode::AdminLimitExceeded, None)));
         }
-        let mut cookie = spots.last().filter(|_| more).map(LdapSortCursor::cookie);
+        let mut cookie = if more {
+            spots.last().map(LdapSortCursor::cookie)
+        } else {
+            None
+        };
         let ids: Vec<_> = spots.into_iter().map(|spot| spot.id).collect();
         let mut since = Instant::now();
         for id in &ids {

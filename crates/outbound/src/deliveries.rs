@@ -114,11 +114,12 @@ impl Load {
     /// Counts changes, and returns whether deliveries should wait.
     fn add(&mut self, changes: usize) -> bool {
         self.changes += changes;
-        if self.changes >= BURST_CHANGES {
+        let is_burst = self.changes >= BURST_CHANGES;
+        if is_burst {
             self.burst_began.get_or_insert_with(Instant::now);
         }
         if self.began.elapsed() >= LOOK {
-            let burst_began = self.burst_began.filter(|_| self.changes >= BURST_CHANGES);
+            let burst_began = if is_burst { self.burst_began } else { None };
             *self = Self {
                 burst_began,
                 ..Self::new()

@@ -540,11 +540,9 @@ impl<'a> ScimResourceDraft<'a> {
             // The new value is ignored.
             return Ok(());
         }
-        let mut at = 0;
-        own.retain(|_| {
-            at += 1;
-            !meant.contains(&(at - 1))
-        });
+        for &at in meant.iter().rev() {
+            own.remove(at);
+        }
         if let (Some(new), Some(&first)) = (new, meant.first()) {
             own.retain(|value| row.syntax.key(value) != row.syntax.key(&new));
             own.insert(first.min(own.len()), new);

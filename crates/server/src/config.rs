@@ -272,10 +272,11 @@ impl ValidatedServerConfig {
         let fallback_url = fallback_url.transpose().map_err(of("fallback.url"))?;
         let has_fallback_url = url.is_none() && fallback_url.is_some();
         let url = url.or(fallback_url);
-        let fallback_audit_log = fallback
-            .audit_log
-            .clone()
-            .filter(|_| settings.audit_log.is_none());
+        let fallback_audit_log = if settings.audit_log.is_none() {
+            fallback.audit_log.clone()
+        } else {
+            None
+        };
         let audit_log_bytes = settings
             .audit_log_bytes
             .or(fallback_audit_log.as_ref().map(|_| 256 * MEBIBYTE));

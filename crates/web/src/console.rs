@@ -491,10 +491,11 @@ fn render(answer: Reply, visit: Option<&Visit>, prefix: Option<&ProxyPathPrefix>
                 Some(visit) => page.with_branding(&visit.web),
                 None => page,
             };
-            match page.html(
-                visit.filter(|_| has_navigation).map(navigation::frame),
-                prefix,
-            ) {
+            let frame = match visit {
+                Some(visit) if has_navigation => Some(navigation::frame(visit)),
+                Some(_) | None => None,
+            };
+            match page.html(frame, prefix) {
                 Ok(html) => {
                     let kind = [(header::CONTENT_TYPE, "text/html; charset=utf-8")];
                     (page.status, kind, html).into_response()

@@ -19,11 +19,12 @@ pub(crate) fn factor_list(
     let (codes, factors): (Vec<_>, Vec<_>) = listed.factors.iter().partition(is_recovery_code);
     let factors = factors.into_iter().map(|token| SecondFactor {
         id: token.id.to_string(),
-        host: issuer
-            .filter(|_| token.second_factor() == Some(SecondFactorKind::Passkey))
-            .map_or_else(String::new, |issuer| {
+        host: match issuer {
+            Some(issuer) if token.second_factor() == Some(SecondFactorKind::Passkey) => {
                 issuer.passkey_host(token.created.time).to_owned()
-            }),
+            }
+            Some(_) | None => String::new(),
+        },
         kind: token.purpose.as_str().to_owned(),
         label: token.label.as_str().to_owned(),
         create_time: Some(timestamp(token.created.time)),

@@ -155,9 +155,14 @@ impl<Cursor> PageTokenFormat<Cursor> {
         let start = || {
             let bytes = URL_SAFE_NO_PAD.decode(token).ok()?;
             let (content, crc) = bytes.split_last_chunk::<4>()?;
-            let whole = crc32fast::hash(content).to_be_bytes() == *crc;
+            if crc32fast::hash(content).to_be_bytes() != *crc {
+                return None;
+            }
             let (list, content) = content.split_first()?;
-            (self.decode)(content).filter(|_| whole && *list == self.list)
+            if *list != self.list {
+                return None;
+            }
+            (self.decode)(content)
         };
         let why = "the page token is invalid for this list; send next_page_token unchanged, or no token for the first page";
         let invalid = || RequestError::PageToken(why.to_owned());

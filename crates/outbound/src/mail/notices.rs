@@ -93,10 +93,10 @@ async fn send(mail: Arc<MailClient>, notice: OwnerNotice, brand: Brand, email: E
     while let Err(why) = mail.send(&notice.recipient.address, &brand, &email).await {
         warn!(event = "mail_failed", account, %why, "failed to send the notification {subject:?} \
             to {account:?}: {why}");
-        let Some(pause) = pauses.next().filter(|_| why.may_pass()) else {
-            return;
-        };
-        sleep(pause).await;
+        match pauses.next() {
+            Some(pause) if why.may_pass() => sleep(pause).await,
+            Some(_) | None => return,
+        }
     }
     info!(
         event = "notice_mailed",

@@ -171,7 +171,9 @@ impl Transport {
             .as_ref()
             .err()
             .is_none_or(|error| error.status().is_some());
-        if let Some(connection) = open.filter(|_| is_answered) {
+        if let Some(connection) = open
+            && is_answered
+        {
             if matches!(step, Step::Recipient | Step::Data | Step::Text) {
                 self.keep(connection, sent.is_err()).await;
             } else {

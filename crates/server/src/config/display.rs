@@ -35,7 +35,9 @@ impl fmt::Display for ValidatedServerConfig {
         writeln!(f, "access = \"{}\"", self.access)?;
         lines!(f, self => self_rename, console);
         writeln!(f, "language = {}", quoted(self.language.tag()))?;
-        if let Some(url) = self.url.as_ref().filter(|_| !self.has_fallback_url) {
+        if !self.has_fallback_url
+            && let Some(url) = &self.url
+        {
             writeln!(f, "url = {}", quoted(url))?;
         }
         if !self.console_follows_issuer {

@@ -342,7 +342,10 @@ impl ScheduledBackupTask {
             archives: self.node.archive_epoch().ok()?.is_some(),
         };
         if kind == PlaceKind::Bucket {
-            job.bucket = Some(schedule.bucket.filter(|_| !job.recipients.is_empty())?);
+            if job.recipients.is_empty() {
+                return None;
+            }
+            job.bucket = Some(schedule.bucket?);
             return Some(job);
         }
         let own = self.own.as_ref()?;
@@ -433,11 +436,11 @@ impl Place<'_> {
         };
         let now = self.frontend.clock.now();
         let by_date = Duration::from_millis(now.0.saturating_sub(last.time.0));
-        let timer = progress
-            .made_at
-            .filter(|_| !is_planted(PlantedBug::ScheduleTrustsDates));
-        let by_timer = timer.map(|at| at.elapsed());
-        by_date.max(by_timer.unwrap_or_default()) >= self.every() || last.revision < self.job.due
+        let by_timer = match progress.made_at {
+            Some(made_at) if !is_planted(PlantedBug::ScheduleTrustsDates) => made_at.elapsed(),
+            Some(_) | None => Duration::ZERO,
+        };
+        by_date.max(by_timer) >= self.every() || last.revision < self.job.due
     }
 
     /// The newest backup of the current timeline that no wrong clock has dated in the future.

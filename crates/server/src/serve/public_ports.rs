@@ -123,11 +123,13 @@ impl PublicPortTask {
         };
         let uses_client_port =
             self.settings.https_listen.is_none() && https_port == Some(self.client_port);
-        let https_port = https_port.filter(|_| !uses_client_port);
+        let https_port = if uses_client_port { None } else { https_port };
         installed
             .https
             .take_if(|open| Some(open.number) != https_port);
-        installed.http.take_if(|_| !is_on);
+        if !is_on {
+            installed.http = None;
+        }
 
         let mut errors = Vec::new();
         if let (Some(number), None) = (https_port, &installed.https) {

@@ -98,17 +98,19 @@ fn health(all: &ClusterStatusReport) -> String {
     let voters = all.members.iter().filter(|it| it.member.voter);
     let running = voters.clone().filter(|it| it.status_report.is_ok()).count();
     let majority = voters.count() / 2 + 1;
-    let is_whole = all.members.iter().all(|it| it.status_report.is_ok());
-    let state = if is_whole { "Healthy" } else { "Degraded" };
-    match running
-        .checked_sub(majority)
-        .filter(|_| all.cluster.leader.is_some())
-    {
-        None => "Unavailable: changes are on hold until there is a leader".to_owned(),
-        Some(0) if is_whole => "Running, without redundancy".to_owned(),
-        Some(0) => "Degraded: cannot lose another server".to_owned(),
-        Some(1) => format!("{state}: survives the loss of 1 server"),
-        Some(spare) => format!("{state}: survives the loss of {spare} servers"),
+    let all_respond = all
+        .members
+        .iter()
+        .all(|server| server.status_report.is_ok());
+    let state = if all_respond { "Healthy" } else { "Degraded" };
+    if all.cluster.leader.is_none() || running < majority {
+        return "Unavailable: changes are on hold until there is a leader".to_owned();
+    }
+    match running - majority {
+        0 if all_respond => "Running, without redundancy".to_owned(),
+        0 => "Degraded: cannot lose another server".to_owned(),
+        1 => format!("{state}: survives the loss of 1 server"),
+        spare => format!("{state}: survives the loss of {spare} servers"),
     }
 }
 

@@ -67,13 +67,13 @@ pub(super) fn frame(visit: &Visit) -> NavigationBar {
             frame.breadcrumb = vec![PageLink::new(&link.name, &link.to)];
             frame.breadcrumb.append(&mut links);
         }
-        let waiting = visit
-            .waiting_requests
-            .get()
-            .filter(|_| link.to == Url::Requests.to_string());
+        let count = match visit.waiting_requests.get() {
+            Some(waiting) if link.to == Url::Requests.to_string() => *waiting,
+            Some(_) | None => 0,
+        };
         frame.entries.push(NavigationEntry {
             icon: area.icon,
-            count: waiting.copied().unwrap_or(0),
+            count,
             link: PageLink { is_here, ..link },
         });
     }

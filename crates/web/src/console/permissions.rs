@@ -71,7 +71,10 @@ async fn only_operator_group(
     let own = reading.memberships(&visit.visitor.account.id)?;
     let mut groups = groups(reading, &[Role::Operator]).await?;
     groups.retain(|group| own.iter().any(|it| it.id == group.id));
-    Ok(groups.first().filter(|_| groups.len() == 1).map(|it| it.id))
+    Ok(match groups.as_slice() {
+        [only] => Some(only.id),
+        _ => None,
+    })
 }
 
 fn value(role: Role) -> AttributeValue {

@@ -85,10 +85,10 @@ impl VisitorTimeZone {
 
     /// Converts the value of a picker to that of an attribute. A text with an offset of its own stays as it is.
     pub(crate) fn of_picker(&self, text: &str) -> String {
-        let local = text
-            .parse::<DateTime>()
-            .ok()
-            .filter(|_| text.parse::<Timestamp>().is_err());
+        if text.parse::<Timestamp>().is_ok() {
+            return text.to_owned();
+        }
+        let local = text.parse::<DateTime>().ok();
         let timestamp = local.and_then(|it| self.0.to_timestamp(it).ok());
         timestamp.map_or_else(|| text.to_owned(), |it| it.to_string())
     }

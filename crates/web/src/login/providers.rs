@@ -164,8 +164,11 @@ pub(crate) fn attempt(
         .service
         .providers()
         .attempt(keys, sealed, long_next.clone(), state)?;
-    let parts = names_with(NEXT_COOKIE, headers).filter(|_| attempt.next == long_next);
-    let deletions = parts.chain([name.as_str()]).map(cookies::delete).collect();
+    let mut deletions: Vec<String> = Vec::new();
+    if attempt.next == long_next {
+        deletions.extend(names_with(NEXT_COOKIE, headers).map(cookies::delete));
+    }
+    deletions.push(cookies::delete(name.as_str()));
     Some((attempt, deletions))
 }
 

@@ -22,12 +22,10 @@ pub(super) async fn token(request: &SsoHttpRequest) -> Result<Json, GrantError> 
     let answer = async {
         let asked = parsed?;
         let sso = request.service().sso();
-        let planted = sso
-            .planted_issuer()
-            .filter(|_| asked.client.secret.is_some());
+        let planted = sso.planted_issuer();
         let keys = match &planted {
-            Some(keys) => keys,
-            None => request.keys().await?,
+            Some(keys) if asked.client.secret.is_some() => keys,
+            Some(_) | None => request.keys().await?,
         };
         let client = authenticate_with_proof(request, keys, &asked.client, TOKEN_PATH).await?;
         let tokens = sso.issue_tokens(&request.caller, keys, &client, asked.grant, &asked.api);
@@ -159,7 +157,12 @@ fn log_wrong_secret(request: &SsoHttpRequest, error: &GrantError) {
 pub(super) async fn user_info(request: &SsoHttpRequest) -> Result<Json, GrantError> {
     // An access token in the URL is ignored, because it would end up in logs and in the browser's
     // history (RFC 9700, section 4.3.2).
-    let form = request.parameters().filter(|_| request.is_post);
+    let body: &[u8] = if request.is_post {
+        &request.parameters
+    } else {
+        &[]
+    };
+    let form = form_urlencoded::parse(body);
     let bound = dpop_token(request.authorization());
     let is_dpop = bound.is_some();
     let token = bound.map_or_else(|| bearer_token(request.authorization(), form), Ok)?;

@@ -290,7 +290,8 @@ pub(super) async fn accepted_visitor(
         Some(visitor) => unmet_requirement(request, pending, app, visitor)?,
         None => None,
     };
-    let visitor = visitor.filter(|_| !matches!(unmet, Some((LoginRequirement::FreshLogin, _))));
+    let needs_fresh_login = matches!(unmet, Some((LoginRequirement::FreshLogin, _)));
+    let visitor = if needs_fresh_login { None } else { visitor };
     let is_silent = pending.request.prompt.contains(&OidcPromptParameter::None);
     Ok(match visitor {
         Some(visitor) if is_expected(request.keys().await?, pending, app, &visitor) => {
@@ -636,7 +637,9 @@ pub(super) async fn refused_with_advice(
             }
             let command = format!("quorid modify {client_id} --add redirect_uri={sent}");
             section = section.setting("To allow it", command);
-            if let Some(visitor) = visitor.filter(|_| is_own_host(app, sent)) {
+            if let Some(visitor) = visitor
+                && is_own_host(app, sent)
+            {
                 section = section.form(PageForm {
                     to: Url::RedirectUris(app.id).into(),
                     hidden: vec![("seal", visitor.form_token), ("add", sent.clone())],

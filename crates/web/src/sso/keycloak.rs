@@ -54,7 +54,8 @@ pub(super) fn realm<'a>(steps: &[&'a str]) -> Option<&'a str> {
 
 /// The steps of the endpoint for which a path is an alias.
 pub(super) fn resolve(steps: &[&str]) -> Option<Vec<&'static str>> {
-    let rest = steps.get(2..).filter(|_| realm(steps).is_some())?;
+    realm(steps)?;
+    let rest = steps.get(2..)?;
     let is_alias = |(alias, _): &&(&str, &str)| alias.split('/').eq(rest.iter().copied());
     Some(ALIASES.iter().find(is_alias)?.1.split('/').collect())
 }

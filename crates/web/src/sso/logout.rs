@@ -69,7 +69,7 @@ pub(super) async fn answer(request: &SsoHttpRequest) -> Result<BrowserReply, Ser
         return Ok(BrowserReply::Next(Url::Logout.with_query(parameters)));
     }
     // The ID tokens of an app that was disabled or deleted prove nothing.
-    let hint = hint.filter(|_| app.is_some());
+    let hint = if app.is_some() { hint } else { None };
     let hinted: Option<TokenId> = hint.and_then(|hint| hint.session_id?.parse().ok());
     let cookie = session::token(&request.headers);
     if cookie.is_none() && hinted.is_none() {

@@ -46,16 +46,13 @@ pub(super) async fn metadata(request: &SsoHttpRequest) -> Result<Response, Servi
             .position(|certificate| certificate.id() == app.key)
     });
     certificates.drain(..own.unwrap_or(0));
-    let xml = identity_provider(
-        request.sso.issuer.as_str(),
-        &certificates,
-        settings.as_ref(),
-    )
-    .ok();
-    Ok(document(
-        "application/samlmetadata+xml",
-        xml.filter(|_| !certificates.is_empty()),
-    ))
+    let xml = if certificates.is_empty() {
+        None
+    } else {
+        let issuer = request.sso.issuer.as_str();
+        identity_provider(issuer, &certificates, settings.as_ref()).ok()
+    };
+    Ok(document("application/samlmetadata+xml", xml))
 }
 
 /// The oldest certificate, or the one that `key` names.

@@ -67,7 +67,11 @@ async fn begin(request: &SsoHttpRequest) -> Result<BrowserReply, ServiceError> {
             &format!("the LogoutRequest is rejected: {why}"),
         ))
     };
-    let query = request.uri.query().filter(|_| !request.is_post);
+    let query = if request.is_post {
+        None
+    } else {
+        request.uri.query()
+    };
     let read = LogoutRequest::decode(&request.parameter("SAMLRequest"))
         .and_then(|asked| Ok((asked, QuerySignature::find(query.unwrap_or_default())?)));
     let (asked, signature) = match read {

@@ -252,9 +252,10 @@ impl Remote {
             None => {
                 let mut whole = compose(update.kind, update.values);
                 whole["id"] = update.id.into();
-                let mut names = update.filters.iter().filter(|_| update.deactivates());
-                if let Some(Filter::Name(name)) =
-                    names.find(|filter| matches!(filter, Filter::Name(_)))
+                let mut names = update.filters.iter();
+                if update.deactivates()
+                    && let Some(Filter::Name(name)) =
+                        names.find(|filter| matches!(filter, Filter::Name(_)))
                 {
                     whole["userName"] = (*name).into();
                 }
@@ -310,7 +311,9 @@ impl Remote {
             update.kind.name_attribute()
         };
         let answer = Resource::new(answer).filter(|shown| !shown.value[telling].is_null());
-        if let Some(shown) = answer.as_ref().filter(|_| !update.deactivates()) {
+        if !update.deactivates()
+            && let Some(shown) = &answer
+        {
             return Ok(Lookup::Found(shown.clone()));
         }
         Ok(

@@ -178,9 +178,11 @@ impl Sender<'_> {
         };
         self.change(present, &first.id.clone(), Some(first), copy)
             .await?;
-        for duplicate in own.filter(|_| present.kind == Kind::User) {
-            self.deactivate(&duplicate.id.clone(), Some(duplicate), &present.filters())
-                .await?;
+        if present.kind == Kind::User {
+            for duplicate in own {
+                self.deactivate(&duplicate.id.clone(), Some(duplicate), &present.filters())
+                    .await?;
+            }
         }
         Ok(())
     }
@@ -226,7 +228,9 @@ impl Sender<'_> {
             }
         }
         let sent = present.person.map(|_| digests(&values));
-        if let Some(current) = current.as_ref().filter(|_| present.person.is_some()) {
+        if present.person.is_some()
+            && let Some(current) = current.as_ref()
+        {
             values.retain(|edit| !is_targets_choice(edit, current, copy));
         }
         let unowned = copy.unowned;

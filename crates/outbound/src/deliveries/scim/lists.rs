@@ -306,8 +306,11 @@ impl Lists {
 
     /// Finds the memberships that the receiver lacks or should not have.
     fn check_memberships(&self, id: ObjectId, user: &RemoteCopy, plan: &Plan) -> Vec<CopyChange> {
+        if user.id.is_empty() {
+            return Vec::new();
+        }
         let mut found = Vec::new();
-        for (group, (remote, members)) in self.groups.iter().filter(|_| !user.id.is_empty()) {
+        for (group, (remote, members)) in &self.groups {
             let item = Item {
                 object: id,
                 group: Some(*group),
@@ -348,7 +351,10 @@ pub(super) fn namesake_of(
             return Ok(None);
         }
     }
-    Ok(persons.into_iter().next().filter(|_| user.is_active()))
+    if !user.is_active() {
+        return Ok(None);
+    }
+    Ok(persons.into_iter().next())
 }
 
 fn different(copy: RemoteCopy) -> RemoteCopy {

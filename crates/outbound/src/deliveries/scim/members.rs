@@ -206,12 +206,9 @@ impl Remote {
         let mut body = group.edited(Kind::Group, &[]);
         let mut members = entries(&body["members"]).to_vec();
         members.retain(|member| !users.contains(&text(&member["value"]).as_str()));
-        members.extend(
-            users
-                .iter()
-                .filter(|_| is_added)
-                .map(|id| json!({"value": id})),
-        );
+        if is_added {
+            members.extend(users.iter().map(|id| json!({"value": id})));
+        }
         body["members"] = members.into();
         self.request(Method::PUT, &Kind::Group.location(&group.id), Some(body))
             .await?;

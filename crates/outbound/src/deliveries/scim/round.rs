@@ -105,12 +105,10 @@ impl<'a> Sender<'a> {
         let first = Vec::from_iter(queue.iter().take(OBJECTS_MAX).copied());
         for (task, steps) in first.iter().zip(self.needed(&first)?) {
             if round.open.len() < ITEMS_MAX {
-                tasks.extend(
-                    queue
-                        .pop_front()
-                        .filter(|_| !steps.is_empty())
-                        .map(|_| *task),
-                );
+                queue.pop_front();
+                if !steps.is_empty() {
+                    tasks.push(*task);
+                }
                 round.open.extend(steps.into_iter().map(|it| (it.item, it)));
             }
         }

@@ -6,7 +6,10 @@ use quorid_runtime::http_client::Answer;
 
 /// Removes path and query of `address` from an answer. Pages for errors and redirects often repeat them.
 pub(super) fn without_path(mut answer: Answer, address: &str) -> Answer {
-    let Some(target) = secret_path(address).filter(|_| !answer.status.is_success()) else {
+    if answer.status.is_success() {
+        return answer;
+    }
+    let Some(target) = secret_path(address) else {
         return answer;
     };
     let (path, query) = target.split_once('?').unwrap_or((target, ""));

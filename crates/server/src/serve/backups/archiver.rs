@@ -240,8 +240,12 @@ impl Archiver {
             self.end = None;
             self.gap = None;
         }
-        let backups = survey.current().split_last();
-        let Some((base, earlier)) = backups.filter(|_| !survey.is_doubtful) else {
+        let backups = if survey.is_doubtful {
+            None
+        } else {
+            survey.current().split_last()
+        };
+        let Some((base, earlier)) = backups else {
             // The task for full backups sees an empty place by itself.
             let is_news = !survey.backups.is_empty();
             if is_news && !std::mem::replace(&mut self.awaits_backup, true) {

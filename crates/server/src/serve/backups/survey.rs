@@ -143,7 +143,8 @@ impl Place<'_> {
 
 /// The path of the backup or segment that ends at this revision.
 pub(super) fn file_at(revision: u64, base: &Made, segments: &[SegmentName]) -> String {
-    let segment = segments.iter().find(|segment| segment.last == revision);
-    let later = segment.filter(|_| revision > base.revision);
-    later.map_or(&base.name, |segment| &segment.path).clone()
+    match segments.iter().find(|segment| segment.last == revision) {
+        Some(segment) if revision > base.revision => segment.path.clone(),
+        Some(_) | None => base.name.clone(),
+    }
 }

@@ -176,7 +176,10 @@ impl WebConsoleImportProgress {
 
     /// The file, as long as the visitor may choose the meanings of its columns and its encoding.
     fn csv(&self) -> Option<&UploadedImportFile> {
-        self.upload.as_ref().filter(|_| !self.columns.is_empty())
+        if self.columns.is_empty() {
+            return None;
+        }
+        self.upload.as_ref()
     }
 
     /// The CSV file with the columns or the encoding that a form chooses.

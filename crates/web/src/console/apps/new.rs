@@ -240,7 +240,9 @@ async fn form_page(
     let flows = flows_field(visit, &reading, form, wrong)?;
     // Without the boxes, this field gives a preset the usual flows.
     let has_flows = flows.is_some().then(|| (HAS_FLOWS, "true".to_owned()));
-    all.extend(flows.filter(|_| preset.is_none()));
+    if preset.is_none() {
+        all.extend(flows);
+    }
     all.extend(confirmation::field(visit));
     let chosen = preset_names(visit, kind);
     let inputs = PageForm {
@@ -293,11 +295,17 @@ fn flows_field(
 }
 
 fn preset_for(visit: &Visit, kind: Kind) -> Option<&'static SsoAppPreset> {
-    presets::chosen(visit).filter(|_| kind == Kind::App)
+    if kind != Kind::App {
+        return None;
+    }
+    presets::chosen(visit)
 }
 
 fn saml_preset_for(visit: &Visit, kind: Kind) -> Option<&'static SamlPreset> {
-    presets::chosen_saml(visit).filter(|_| kind == Kind::App)
+    if kind != Kind::App {
+        return None;
+    }
+    presets::chosen_saml(visit)
 }
 
 /// The name and the display name of the chosen preset, for either protocol.

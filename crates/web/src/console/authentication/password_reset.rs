@@ -67,10 +67,10 @@ async fn send(web: &Web, caller: &Caller, language: Language, named: &str) {
     }
     let mut pauses = PAUSES.into_iter();
     while let Err(why) = post(web, mail, &link).await {
-        let Some(pause) = pauses.next().filter(|_| why.may_pass()) else {
-            return;
-        };
-        sleep(pause).await;
+        match pauses.next() {
+            Some(pause) if why.may_pass() => sleep(pause).await,
+            Some(_) | None => return,
+        }
     }
 }
 

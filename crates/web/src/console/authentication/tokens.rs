@@ -247,7 +247,11 @@ pub(crate) async fn create(
         purpose,
         scope: TokenScope::parse(form.get("scope")).unwrap_or(TokenScope::Read),
         label,
-        lifetime_ms: lifetime_ms.filter(|_| purpose == TokenPurpose::Program),
+        lifetime_ms: if purpose == TokenPurpose::Program {
+            lifetime_ms
+        } else {
+            None
+        },
         secret: None,
         request: None,
     };

@@ -270,15 +270,15 @@ async fn all_members(
         visit.language.text("desk-no-members"),
         rows.into_iter(),
     );
-    table.more = memberships.last().filter(|_| has_more).map(|last| {
+    if has_more && let Some(last) = memberships.last() {
         let to = format!(
             "{}?kind={}&after={}",
             path(group.kind, group.id),
             last.kind.byte(),
             last.member
         );
-        PageLink::new(visit.language.text("desk-more-members"), to)
-    });
+        table.more = Some(PageLink::new(visit.language.text("desk-more-members"), to));
+    }
     Ok(table)
 }
 
@@ -526,8 +526,8 @@ pub(crate) fn find_member(
     };
     let account = LoginName::parse(name).ok().map(ObjectSelector::LoginName);
     let group = GroupName::parse(name).ok().map(ObjectSelector::GroupName);
-    let account = account.filter(|_| kind != "group");
-    let group = group.filter(|_| kind != "account");
+    let account = if kind == "group" { None } else { account };
+    let group = if kind == "account" { None } else { group };
     let mut found = Vec::new();
     for named in [account, group].into_iter().flatten() {
         if reading.find(&named)?.is_some() {

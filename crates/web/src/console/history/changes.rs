@@ -222,20 +222,22 @@ fn of_object(
         lines.push(format!("undid the change of revision {reverts}"));
     }
     // The page does not show the attributes of a deleted object, which are only recorded for restoring it.
-    let shown = !matches!(record.done, ObjectChangeKind::Deleted);
-    for (number, values) in record.attributes.iter().filter(|_| shown) {
-        let row = change.schema.by_number(*number);
-        let text = |values| of_values(visit, reading, row, values);
-        let name = attribute_name(&change.schema, *number);
-        lines.push(if values.before.is_empty() {
-            format!("{name}: {}", text(&values.after)?)
-        } else {
-            format!(
-                "{name}: {}, before: {}",
-                text(&values.after)?,
-                text(&values.before)?
-            )
-        });
+    let is_deleted = matches!(record.done, ObjectChangeKind::Deleted);
+    if !is_deleted {
+        for (number, values) in &record.attributes {
+            let row = change.schema.by_number(*number);
+            let text = |values| of_values(visit, reading, row, values);
+            let name = attribute_name(&change.schema, *number);
+            lines.push(if values.before.is_empty() {
+                format!("{name}: {}", text(&values.after)?)
+            } else {
+                format!(
+                    "{name}: {}, before: {}",
+                    text(&values.after)?,
+                    text(&values.before)?
+                )
+            });
+        }
     }
     match record.password {
         PasswordEffect::Kept => {}
@@ -253,15 +255,17 @@ fn of_object(
             format!("Removed member: {name}")
         });
     }
-    for (group, joined) in record.own_memberships().filter(|_| shown) {
-        let name = reading
-            .object(&group)?
-            .map_or_else(|| group.to_string(), |group| group.name().to_owned());
-        lines.push(if joined {
-            format!("Joined: {name}")
-        } else {
-            format!("Left: {name}")
-        });
+    if !is_deleted {
+        for (group, joined) in record.own_memberships() {
+            let name = reading
+                .object(&group)?
+                .map_or_else(|| group.to_string(), |group| group.name().to_owned());
+            lines.push(if joined {
+                format!("Joined: {name}")
+            } else {
+                format!("Left: {name}")
+            });
+        }
     }
     for (end, name) in record.ends.iter().zip(&change.ends) {
         if let Some(after) = end.after {

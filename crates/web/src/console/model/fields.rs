@@ -90,8 +90,10 @@ pub(crate) fn shown_value(
     value: &AttributeValue,
 ) -> Result<String, ServiceError> {
     let text = value.to_string();
-    let id = text.parse::<ObjectId>().ok();
-    let name = match id.filter(|_| row.syntax.is_reference()) {
+    if !row.syntax.is_reference() {
+        return Ok(text);
+    }
+    let name = match text.parse::<ObjectId>().ok() {
         Some(id) if row.syntax == AttributeSyntax::GroupReference => {
             reading.name_of(ObjectKind::Group, &id)?
         }

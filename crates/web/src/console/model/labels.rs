@@ -73,9 +73,9 @@ pub(crate) fn object_type(language: Language, object: &DirectoryObject) -> &'sta
 
 /// Label of an attribute on admin pages.
 pub(crate) fn for_staff(language: Language, row: &SchemaAttribute) -> String {
-    match staff_message(row).filter(|_| language != Language::ENGLISH) {
-        Some(message) => language.text(message).to_owned(),
-        None => fields::label(row),
+    match staff_message(row) {
+        Some(message) if language != Language::ENGLISH => language.text(message).to_owned(),
+        Some(_) | None => fields::label(row),
     }
 }
 

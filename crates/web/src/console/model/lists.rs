@@ -54,7 +54,7 @@ pub(crate) async fn search(visit: &Visit, kind: ListKind) -> Result<Reply, Servi
                 (after.as_ref(), skipped),
                 &found,
             );
-            let total = total.filter(|_| !query.has_conditions());
+            let total = if query.has_conditions() { None } else { total };
             table.range = range(language, skipped, &found, total);
             table
         }

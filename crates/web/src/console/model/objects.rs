@@ -444,7 +444,9 @@ async fn new_page(
             is_required: false,
             ..new_password::field(visit.service(), Language::ENGLISH, None)
         });
-        fields.extend(invitations::field(visit).filter(|_| !is_service));
+        if !is_service {
+            fields.extend(invitations::field(visit));
+        }
         fields.push(HtmlFormField {
             legend: Some("Memberships"),
             help: Some("Optional. One name per line.".to_owned()),

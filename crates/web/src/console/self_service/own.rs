@@ -121,11 +121,14 @@ pub(crate) async fn change_password(
         }
     };
     let account = &visit.visitor.account;
+    let current_password = if visit.has_password() {
+        ClearTextPassword::presented(form.get("password")).ok()
+    } else {
+        None
+    };
     let change = ChangeRequest {
         password: PasswordChange::Set(new.clone()),
-        current_password: ClearTextPassword::presented(form.get("password"))
-            .ok()
-            .filter(|_| visit.has_password()),
+        current_password,
         ..ChangeRequest::new(ObjectSelector::AccountId(account.id), Vec::new())
     };
     let changed = if !visit.has_password() {

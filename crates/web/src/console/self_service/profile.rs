@@ -31,7 +31,9 @@ pub(crate) async fn page(visit: &Visit) -> Result<Page, ServiceError> {
     let mut details = PageSection::new(language.text("profile-details"));
     for row in reading.schema().rows() {
         let value = fields::readable_values(&reading, &visit.zone, row, &object)?;
-        if let Some(label) = labels::for_owner(language, row).filter(|_| !value.is_empty()) {
+        if let Some(label) = labels::for_owner(language, row)
+            && !value.is_empty()
+        {
             details = details.fact(&label, value);
         }
     }

@@ -211,7 +211,11 @@ pub(crate) async fn sync(visit: &Visit, name: &str) -> Result<Reply, ServiceErro
 fn unapplied_preview(source: &Source) -> Option<&SourceRun> {
     let [previewed, synced] = [source.preview.as_ref()?.end_time, source.last_success_time]
         .map(|time| time.map(|time| (time.seconds, time.nanos)));
-    source.preview.as_ref().filter(|_| previewed > synced)
+    if previewed > synced {
+        source.preview.as_ref()
+    } else {
+        None
+    }
 }
 
 /// Shows the consequences of removing a source, or removes it.

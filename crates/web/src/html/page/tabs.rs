@@ -28,6 +28,9 @@ impl Page {
         let is_first = *self.current_tab.get_or_insert(key) == key;
         for section in &mut self.sections[start..] {
             section.tab = Some(key);
+            if is_first {
+                continue;
+            }
             let forms = section.form.iter_mut().map(|form| &mut form.hidden);
             let cells = section
                 .table
@@ -36,7 +39,7 @@ impl Page {
             let buttons = cells
                 .flat_map(|cell| &mut cell.button)
                 .map(|button| &mut button.hidden);
-            for hidden in forms.chain(buttons).filter(|_| !is_first) {
+            for hidden in forms.chain(buttons) {
                 hidden.push((TAB, key.to_owned()));
             }
         }

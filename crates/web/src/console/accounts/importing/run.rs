@@ -32,8 +32,10 @@ impl WebConsoleImportJob {
     pub(super) fn begin(self: Arc<Self>, visit: &Visit) {
         let upload = {
             let mut state = self.state.lock();
-            let is_planned = state.phase == WebConsoleImportPhase::Planned;
-            let Some(upload) = state.upload.take_if(|_| is_planned) else {
+            if state.phase != WebConsoleImportPhase::Planned {
+                return;
+            }
+            let Some(upload) = state.upload.take() else {
                 return;
             };
             *state = WebConsoleImportProgress::new();

@@ -153,12 +153,16 @@ fn row(
         InvitationStage::Waiting => Tone::Plain,
     };
     let mut details = vec![visit.translated_time(shown.time())];
-    let expires = shown.expires().filter(|_| !shown.is_expired);
-    details.extend(expires.map(|it| {
-        visit
-            .language
-            .format("desk-valid-until", &[("time", &visit.translated_time(it))])
-    }));
+    if !shown.is_expired
+        && let Some(expires) = shown.expires()
+    {
+        let time = visit.translated_time(expires);
+        details.push(
+            visit
+                .language
+                .format("desk-valid-until", &[("time", &time)]),
+        );
+    }
     details.extend(Some(shown.reason()).filter(|it| !it.is_empty()));
     let button = |name, action: Action| ButtonForm {
         name,

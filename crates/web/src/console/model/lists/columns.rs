@@ -179,11 +179,10 @@ impl ListColumn {
             (Self::Apps, _) => {
                 let mut names = Vec::new();
                 for value in object.values(OPENS_APP) {
-                    let app = value
-                        .to_string()
-                        .parse()
-                        .ok()
-                        .filter(|_| names.len() < VALUES_MAX);
+                    if names.len() >= VALUES_MAX {
+                        break;
+                    }
+                    let app = value.to_string().parse().ok();
                     let app = app.map(|id| reading.object(&id)).transpose()?.flatten();
                     names.extend(app.map(|app| apps::display_name(&app).to_owned()));
                 }

@@ -79,10 +79,10 @@ pub(super) async fn find(
     after: Option<ListPosition>,
     limit: usize,
 ) -> Result<FoundPage, ServiceError> {
-    let after_id = after
-        .as_ref()
-        .filter(|_| query.sorted_by().is_none())
-        .map(|it| it.id);
+    let after_id = match &after {
+        Some(position) if query.sorted_by().is_none() => Some(position.id),
+        Some(_) | None => None,
+    };
     let search = reading.search(filter, after_id).await?;
     // Service accounts are few among the usernames, so the search index finds them sooner.
     let follows_login_names =
@@ -194,8 +194,10 @@ impl ListScan<'_> {
         }
         let is_full = objects.len() > self.limit;
         objects.truncate(self.limit);
-        let last = objects.last().filter(|_| is_full);
-        let key = last.map_or(name, |it| it.login_name().to_owned());
+        let key = match objects.last() {
+            Some(last) if is_full => last.login_name().to_owned(),
+            Some(_) | None => name,
+        };
         let has_more = is_full || !self.search.has_ended();
         Ok(FoundPage {
             next: has_more.then_some(ListPosition {
@@ -242,11 +244,12 @@ impl ListScan<'_> {
         }
         let has_more = first.len() > self.limit && self.search.has_ended();
         first.truncate(self.limit);
+        let next = match first.last() {
+            Some((position, _)) if has_more => Some(position.clone()),
+            Some(_) | None => None,
+        };
         Ok(FoundPage {
-            next: first
-                .last()
-                .filter(|_| has_more)
-                .map(|(position, _)| position.clone()),
+            next,
             objects: first.into_iter().map(|(_, object)| object).collect(),
             is_unfinished: !self.search.has_ended(),
         })

@@ -125,8 +125,10 @@ pub(crate) async fn act(visit: &Visit, kind: ListKind) -> Result<Reply, ServiceE
     } else {
         selected(&reading, kind, form)?
     };
-    let group = find_group(&reading, form.get("to-group"))?
-        .filter(|_| action == SelectionAction::AddToGroup);
+    let group = match find_group(&reading, form.get("to-group"))? {
+        Some(group) if action == SelectionAction::AddToGroup => Some(group),
+        Some(_) | None => None,
+    };
     let obstacle = match accounts.len() {
         0 => Some("no user is selected"),
         count if count > ACCOUNTS_MAX => {
