@@ -32,7 +32,7 @@ use time::OffsetDateTime;
 
 pub use authority::Authority;
 pub use error::CertError;
-pub use inspect::{CertificateDetails, CertificatePurpose, facts, inspect};
+pub use inspect::{CertificateDetails, CertificatePurpose, InvalidCertificate, facts, inspect};
 pub use remote_keys::{NewCertificateSubject, check_applicant, key_of};
 pub use renewals::have_same_original;
 

@@ -73,6 +73,12 @@ pub enum NamedServerError {
          use to reach this server"
     )]
     Unspecified(Endpoint),
+    /// The text is not a name with two addresses.
+    #[error(
+        "`{0}` is not of the form name=peer_address,client_address, such as \
+         n1=10.0.0.1:7401,10.0.0.1:7400"
+    )]
+    Form(String),
 }
 
 /// Returns an error if the text is not a valid server name. The name must be a valid label of a
@@ -99,18 +105,15 @@ pub fn check_reachable(address: &str) -> Result<(), NamedServerError> {
 }
 
 impl FromStr for NamedServer {
-    type Err = String;
+    type Err = NamedServerError;
 
-    fn from_str(text: &str) -> Result<Self, String> {
+    fn from_str(text: &str) -> Result<Self, NamedServerError> {
         let parts = text.split_once('=').and_then(|(name, addresses)| {
             let (peer_address, client_address) = addresses.split_once(',')?;
             Some((name, peer_address, client_address))
         });
         let Some((name, peer_address, client_address)) = parts else {
-            return Err(format!(
-                "`{text}` is not of the form name=peer_address,client_address, such as \
-                 n1=10.0.0.1:7401,10.0.0.1:7400"
-            ));
+            return Err(NamedServerError::Form(text.to_owned()));
         };
         Ok(Self {
             name: name.trim().to_owned(),

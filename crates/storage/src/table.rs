@@ -1,6 +1,6 @@
 //! Definitions of the state's tables, and their representation in `redb`.
 
-use std::{fmt, ops::Bound};
+use std::{fmt, ops::Bound, str::Utf8Error};
 
 use redb::{
     Key, ReadOnlyTable, ReadTransaction, ReadableTable, TableDefinition, Value, WriteTransaction,
@@ -176,19 +176,29 @@ pub(crate) fn open_to_write<'t>(
     open_with!(transaction, table)
 }
 
+/// Reason why bytes are not a valid key or value of a table.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum InvalidDatum {
+    #[error("{0} bytes, not 16")]
+    IdLength(usize),
+    #[error("{0}")]
+    Text(Utf8Error),
+}
+
 /// The key or the value of a table row in the representation of `redb`.
 pub(crate) trait Datum: Value + 'static {
     /// Converts bytes to a key or a value, or returns the reason why they are invalid. `redb` panics when it reads back
     /// invalid keys or values, so they must be refused here.
-    fn of(bytes: &[u8]) -> Result<Self::SelfType<'_>, String>;
+    fn of(bytes: &[u8]) -> Result<Self::SelfType<'_>, InvalidDatum>;
 
     fn bytes<'a, 'b: 'a>(cell: &'a Self::SelfType<'b>) -> &'a [u8];
 }
 
 impl Datum for RedbIdBytes {
-    fn of(bytes: &[u8]) -> Result<Self::SelfType<'_>, String> {
-        let wrong = |_| format!("{} bytes, not 16", bytes.len());
-        bytes.try_into().map_err(wrong)
+    fn of(bytes: &[u8]) -> Result<Self::SelfType<'_>, InvalidDatum> {
+        bytes
+            .try_into()
+            .map_err(|_| InvalidDatum::IdLength(bytes.len()))
     }
 
     fn bytes<'a, 'b: 'a>(cell: &'a Self::SelfType<'b>) -> &'a [u8] {
@@ -197,7 +207,7 @@ impl Datum for RedbIdBytes {
 }
 
 impl Datum for RedbByteSlice {
-    fn of(bytes: &[u8]) -> Result<Self::SelfType<'_>, String> {
+    fn of(bytes: &[u8]) -> Result<Self::SelfType<'_>, InvalidDatum> {
         Ok(bytes)
     }
 
@@ -207,8 +217,8 @@ impl Datum for RedbByteSlice {
 }
 
 impl Datum for RedbTextKey {
-    fn of(bytes: &[u8]) -> Result<Self::SelfType<'_>, String> {
-        str::from_utf8(bytes).map_err(|error| error.to_string())
+    fn of(bytes: &[u8]) -> Result<Self::SelfType<'_>, InvalidDatum> {
+        str::from_utf8(bytes).map_err(InvalidDatum::Text)
     }
 
     fn bytes<'a, 'b: 'a>(cell: &'a Self::SelfType<'b>) -> &'a [u8] {

@@ -90,7 +90,7 @@ impl Authority {
         };
         let invalid = |problem| unusable("the CA certificate", &files.certificate, problem);
         let certificate = certificates.swap_remove(0);
-        let facts = facts(&certificate).map_err(invalid)?;
+        let facts = facts(&certificate).map_err(|error| invalid(error.to_string()))?;
         let expires = u64::try_from(facts.not_after).unwrap_or(0);
         if expires <= now() {
             return Err(CertError::AuthorityExpired(files.certificate));

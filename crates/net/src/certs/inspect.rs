@@ -5,7 +5,10 @@ use std::path::Path;
 use quorid_api::{pem, pem::PemError};
 use sha2::{Digest as _, Sha256};
 use strum::IntoStaticStr;
-use x509_parser::{certificate::X509Certificate, extensions::GeneralName, prelude::FromDer as _};
+use x509_parser::{
+    certificate::X509Certificate, error::X509Error, extensions::GeneralName, nom,
+    prelude::FromDer as _,
+};
 
 use super::CertError;
 use crate::tls::{OPERATOR_UNIT, SERVER_UNIT, name_of, unit_of};
@@ -61,9 +64,14 @@ pub fn inspect(path: &Path) -> Result<Vec<CertificateDetails>, CertError> {
     Ok(facts.map_err(|problem| PemError::new(what, path, problem))?)
 }
 
-/// Parses a certificate in DER encoding. The error text describes why the certificate is invalid.
-pub fn facts(der: &[u8]) -> Result<CertificateDetails, String> {
-    let (_, certificate) = X509Certificate::from_der(der).map_err(|error| error.to_string())?;
+/// Error for bytes that are not an X.509 certificate.
+#[derive(Debug, thiserror::Error)]
+#[error("{0}")]
+pub struct InvalidCertificate(nom::Err<X509Error>);
+
+/// Parses a certificate in DER encoding.
+pub fn facts(der: &[u8]) -> Result<CertificateDetails, InvalidCertificate> {
+    let (_, certificate) = X509Certificate::from_der(der).map_err(InvalidCertificate)?;
     let purpose = match unit_of(certificate.subject()) {
         _ if certificate.is_ca() => CertificatePurpose::Authority,
         Some(SERVER_UNIT) => CertificatePurpose::Server,

@@ -40,6 +40,20 @@ const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(30);
 /// unknown after that.
 pub(crate) const CHANGE_TIMEOUT: Duration = Duration::from_secs(20);
 
+/// Reason why greeting a member failed. The message continues a sentence that begins with its name.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum GreetingError {
+    #[error(
+        "does not answer at {}: {why}; start it, or remove it permanently with: quorid cluster \
+         remove {}",
+        .server.peer_address,
+        .server.name
+    )]
+    NoAnswer { server: NamedServer, why: String },
+    #[error("is not the server that answers at {peer_address}; see: quorid cluster status")]
+    OtherServer { peer_address: String },
+}
+
 /// Reason why the members of the cluster were not changed.
 #[derive(Debug, Clone, thiserror::Error)]
 pub enum MembershipError {
@@ -345,7 +359,7 @@ impl RaftNode {
         let hello = self
             .greet_member(&target)
             .await
-            .map_err(|why| fails(&why))?;
+            .map_err(|error| fails(&error.to_string()))?;
         if hello.asker_id == 0 {
             return Err(fails("is still starting; try again"));
         }
@@ -356,26 +370,20 @@ impl RaftNode {
         }
     }
 
-    /// Greets another member. The error continues a sentence that begins with its name.
+    /// Greets another member, and checks that it is the server that answers at its address.
     pub(super) async fn greet_member(
         &self,
         member: &ClusterMember,
-    ) -> Result<HelloResponse, String> {
+    ) -> Result<HelloResponse, GreetingError> {
         let server = &member.server;
         let hello = bootstrap::hello(self.config(), self.dialer(), server).await;
-        let hello = hello.map_err(|status| {
-            format!(
-                "does not answer at {}: {}; start it, or remove it permanently with: quorid cluster remove {}",
-                server.peer_address,
-                status_text(&status),
-                server.name
-            )
+        let hello = hello.map_err(|status| GreetingError::NoAnswer {
+            server: server.clone(),
+            why: status_text(&status),
         })?;
         if hello.server_id != member.id || hello.cluster_id != self.state().cluster_id {
-            return Err(format!(
-                "is not the server that answers at {}; see: quorid cluster status",
-                server.peer_address
-            ));
+            let peer_address = server.peer_address.clone();
+            return Err(GreetingError::OtherServer { peer_address });
         }
         Ok(hello)
     }

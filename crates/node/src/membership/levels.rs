@@ -7,7 +7,7 @@ use quorid_directory::{Command, CommandOutcome, FeatureLevel};
 use quorid_storage::Fault;
 use tokio::time::Instant;
 
-use super::changes::MembershipError;
+use super::changes::{GreetingError, MembershipError};
 use crate::{RaftNode, cluster::ClusterMember, start::start_refusal::StartRefusal};
 
 /// The time after a server's start in which the level does not rise automatically, so that an
@@ -63,7 +63,7 @@ impl RaftNode {
                 name: member.server.name.clone(),
                 why,
             };
-            let highest = support.map_err(refusal)?.highest;
+            let highest = support.map_err(|error| refusal(error.to_string()))?.highest;
             if to.is_some_and(|to| to > highest) {
                 return Err(refusal(format!(
                     "supports level {highest} at most; install a newer version of quorid there first"
@@ -109,7 +109,7 @@ impl RaftNode {
             let why = match support {
                 Ok(support) if support.highest >= self.oldest_served() => continue,
                 Ok(_) => format!("runs a version before 0.5; {}", StartRefusal::UPGRADE_STEP),
-                Err(why) => why,
+                Err(error) => error.to_string(),
             };
             let name = member.server.name;
             obstacles.push(MembershipError::LevelNotSupported { name, why });
@@ -131,15 +131,15 @@ impl RaftNode {
         members.all(|(_, support)| support.is_ok_and(agrees))
     }
 
-    /// Asks all members. An error continues a sentence that begins with the member's name.
-    async fn level_support(&self) -> Vec<(ClusterMember, Result<LevelSupport, String>)> {
+    /// Asks all members.
+    async fn level_support(&self) -> Vec<(ClusterMember, Result<LevelSupport, GreetingError>)> {
         let state = self.state();
         let answers = state.servers.iter().map(|member| self.ask_level(member));
         let answers = join_all(answers).await;
         state.servers.iter().cloned().zip(answers).collect()
     }
 
-    async fn ask_level(&self, member: &ClusterMember) -> Result<LevelSupport, String> {
+    async fn ask_level(&self, member: &ClusterMember) -> Result<LevelSupport, GreetingError> {
         if member.id == self.state().this {
             return Ok(LevelSupport {
                 highest: self.supported_level(),

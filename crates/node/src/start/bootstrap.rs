@@ -122,7 +122,7 @@ pub(crate) async fn find_cluster(
                 return Ok(Enlistment { identity: own.enlisted().await, initial_members: None });
             }
             let cluster_id = new_cluster_id(entropy);
-            own.enlist(&cluster_id, 1).map_err(StartRefusal::Identity)?;
+            own.enlist(&cluster_id, 1).map_err(|error| StartRefusal::Identity(error.to_string()))?;
             let identity = own.enlisted().await;
             form(own, config, dialer, identity).await
         }

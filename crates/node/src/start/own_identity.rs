@@ -1,7 +1,10 @@
 //! Identity of this server: its cluster id and server id. The server gets them once and keeps them
 //! on disk.
 
-use std::sync::{Arc, OnceLock};
+use std::{
+    io,
+    sync::{Arc, OnceLock},
+};
 
 use parking_lot::Mutex;
 use quorid_storage::{
@@ -19,6 +22,24 @@ pub(crate) struct FormedCluster {
     pub(crate) cluster_id: String,
     /// The id of the member that has this server's name.
     pub(crate) former_id: Option<u64>,
+}
+
+/// Reason why this server cannot join a cluster.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum EnlistError {
+    #[error(
+        "{name} already belongs to cluster {cluster_id} as server {server_id}; \
+         try: move its data directory aside"
+    )]
+    AlreadyMember {
+        name: String,
+        cluster_id: String,
+        server_id: u64,
+    },
+    #[error("{name} has lost its data and cannot rejoin as server {server_id}")]
+    DataLost { name: String, server_id: u64 },
+    #[error("cannot write the identity: {0}")]
+    Write(io::Error),
 }
 
 /// The cluster id and server id of this server, in memory and on disk.
@@ -75,28 +96,27 @@ impl OwnServerIdentityStore {
         }
     }
 
-    /// Makes this server a permanent member of a cluster. The error describes why the server cannot
-    /// join it.
-    pub(crate) fn enlist(&self, cluster_id: &str, server_id: u64) -> Result<(), String> {
+    /// Makes this server a permanent member of a cluster.
+    pub(crate) fn enlist(&self, cluster_id: &str, server_id: u64) -> Result<(), EnlistError> {
         let _one = self.changing.lock();
         if let Some(known) = self.known.borrow().as_ref() {
             if known.cluster_id == cluster_id && known.server_id == server_id {
                 return Ok(());
             }
-            return Err(format!(
-                "{} already belongs to cluster {} as server {}; \
-                 try: move its data directory aside",
-                known.name, known.cluster_id, known.server_id
-            ));
+            return Err(EnlistError::AlreadyMember {
+                name: known.name.clone(),
+                cluster_id: known.cluster_id.clone(),
+                server_id: known.server_id,
+            });
         }
         if let Some(formed) = self.formed.get()
             && formed.cluster_id == cluster_id
             && formed.former_id == Some(server_id)
         {
-            return Err(format!(
-                "{} has lost its data and cannot rejoin as server {server_id}",
-                self.name
-            ));
+            return Err(EnlistError::DataLost {
+                name: self.name.clone(),
+                server_id,
+            });
         }
         let identity = ServerIdentity {
             format_version: DIRECTORY_FORMATS.newest,
@@ -107,7 +127,7 @@ impl OwnServerIdentityStore {
         };
         self.disk
             .save_identity(&identity)
-            .map_err(|error| format!("cannot write the identity: {error}"))?;
+            .map_err(EnlistError::Write)?;
         info!(
             event = "enlisted",
             cluster_id, server_id, "joined the cluster as server {server_id}"

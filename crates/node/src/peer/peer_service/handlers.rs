@@ -131,7 +131,7 @@ impl Peer for PeerService {
         self.inner
             .identity
             .enlist(&order.cluster_id, order.server_id)
-            .map_err(Status::failed_precondition)?;
+            .map_err(|error| Status::failed_precondition(error.to_string()))?;
         Ok(Response::new(proto::EnlistResponse {
             level: self.inner.supports.0,
         }))

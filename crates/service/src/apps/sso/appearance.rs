@@ -142,7 +142,7 @@ impl LoginPageAppearanceChange {
         value: &str,
     ) -> Result<Self, InvalidLoginPageAppearance> {
         let value = value.trim().replace("\r\n", "\n");
-        check_text(text, &value).map_err(|why| InvalidLoginPageAppearance::Text { text, why })?;
+        check_text(text, &value)?;
         self.texts.push((text, value));
         Ok(self)
     }
@@ -165,13 +165,14 @@ impl LoginPageAppearanceChange {
     }
 }
 
-fn check_text(text: SiteText, value: &str) -> Result<(), String> {
+fn check_text(text: SiteText, value: &str) -> Result<(), InvalidLoginPageAppearance> {
+    let invalid = |why: String| InvalidLoginPageAppearance::Text { text, why };
     let bytes_max = text.bytes_max();
     if value.len() > bytes_max {
-        return Err(format!(
+        return Err(invalid(format!(
             "it is {} bytes, but at most {bytes_max} are allowed",
             value.len()
-        ));
+        )));
     }
     let line = AttributeSyntax::Line { bytes_max };
     let (syntax, lines) = match text {
@@ -182,7 +183,7 @@ fn check_text(text: SiteText, value: &str) -> Result<(), String> {
         }
     };
     for line in lines.into_iter().filter(|line| !line.trim().is_empty()) {
-        syntax.parse(line).map_err(|why| why.to_string())?;
+        syntax.parse(line).map_err(|why| invalid(why.to_string()))?;
     }
     Ok(())
 }

@@ -9,8 +9,8 @@ use quorid_directory::{
 };
 use quorid_factors::{PasskeyError, RelyingParty};
 use quorid_oidc::{
-    ClusterSecret, JwtSigningAlgorithm, JwtSigningKey, JwtVerificationKey, OidcIssuerUrl,
-    SignatureNonces,
+    ClusterSecret, InvalidJwtSigningKey, InvalidOidcIssuerUrl, JwtSigningAlgorithm, JwtSigningKey,
+    JwtVerificationKey, OidcIssuerUrl, SignatureNonces,
 };
 use quorid_saml::Certificate;
 use quorid_storage::IntoStorageFault as _;
@@ -250,17 +250,32 @@ impl Sso<'_> {
     }
 }
 
+/// Reason why the stored configuration yields no issuer.
+#[derive(Debug, thiserror::Error)]
+enum IssuerError {
+    #[error("the cluster secret does not decrypt the signing key")]
+    WrongSecret,
+    #[error("{0}")]
+    SigningKey(InvalidJwtSigningKey),
+    #[error("there is no signing key")]
+    NoSigningKey,
+    #[error("a public key is damaged")]
+    PublicKey,
+    #[error("{0}")]
+    Url(InvalidOidcIssuerUrl),
+}
+
 fn decrypt_issuer(
     stored: SsoConfiguration,
     secret: Arc<ClusterSecret>,
     nonces: SignatureNonces,
-) -> Result<Issuer, String> {
+) -> Result<Issuer, IssuerError> {
     let decrypt = |key: &SsoSigningKey, algorithm| {
         let private = secret.unwrap_bytes(PRIVATE_KEY, &key.private);
-        let private = private.ok_or("the cluster secret does not decrypt the signing key")?;
+        let private = private.ok_or(IssuerError::WrongSecret)?;
         JwtSigningKey::from_pkcs8(algorithm, &private, nonces)
             .map(Arc::new)
-            .map_err(|error| error.to_string())
+            .map_err(IssuerError::SigningKey)
     };
     let signing_key = |algorithm: JwtSigningAlgorithm| {
         stored
@@ -278,13 +293,13 @@ fn decrypt_issuer(
         .saml_keys
         .iter()
         .map(saml_key)
-        .collect::<Result<_, String>>()?;
+        .collect::<Result<_, IssuerError>>()?;
     let rs256_key = signing_key(JwtSigningAlgorithm::Rs256)?;
     let es256_key = signing_key(JwtSigningAlgorithm::Es256)?;
-    let public = stored.keys.iter().map(|key| {
-        JwtVerificationKey::from_bytes(&key.public)
-            .ok_or_else(|| "a public key is damaged".to_owned())
-    });
+    let public = stored
+        .keys
+        .iter()
+        .map(|key| JwtVerificationKey::from_bytes(&key.public).ok_or(IssuerError::PublicKey));
     let earlier = stored.earlier_secrets.iter().filter_map(|bytes| {
         let bytes = secret.unwrap_bytes(EARLIER_SECRET, bytes)?;
         Some(ClusterSecret::new(bytes.as_slice().try_into().ok()?))
@@ -292,8 +307,8 @@ fn decrypt_issuer(
     Ok(Issuer {
         earlier_secrets: earlier.collect(),
         verified: VerifiedTokens::default(),
-        issuer: OidcIssuerUrl::parse(&stored.issuer).map_err(|error| error.to_string())?,
-        rs256_key: rs256_key.ok_or("there is no signing key")?,
+        issuer: OidcIssuerUrl::parse(&stored.issuer).map_err(IssuerError::Url)?,
+        rs256_key: rs256_key.ok_or(IssuerError::NoSigningKey)?,
         es256_key,
         saml_keys,
         public_keys: public.collect::<Result<_, _>>()?,
