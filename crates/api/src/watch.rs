@@ -4,10 +4,11 @@
 use std::{pin::pin, sync::Arc, time::Duration};
 
 use tokio::time;
-use tonic::{Request, Streaming, metadata::MetadataValue};
+use tonic::{Request, Status, Streaming, metadata::MetadataValue};
 
 use crate::{
     backoff::RetryBackoff,
+    connection::ServerConnectError,
     leader::LeaderFinder,
     proto::{ClusterView, WatchClusterRequest, cluster_client::ClusterClient},
     server::ServerConnectionPool,
@@ -46,11 +47,12 @@ pub(crate) async fn watch_elections(finder: Arc<LeaderFinder>, initial_timeout: 
             Ok(opened) => opened,
             Err(_) => {
                 has_timed_out = true;
-                Err(format!("no cluster status was received within {timeout:?}"))
+                Err(OpenError::Timeout(timeout))
             }
         };
         match opened {
             Err(error) => {
+                let error = error.to_string();
                 tracing::debug!(%server.endpoint, error, "cannot watch the cluster");
                 tried.push(server);
             }
@@ -86,27 +88,33 @@ enum LeaderWatchEndReason {
     Lost(String),
 }
 
+/// Why a server sent no first view.
+#[derive(Debug, thiserror::Error)]
+enum OpenError {
+    #[error(transparent)]
+    Connect(#[from] ServerConnectError),
+    #[error("{}", .0.message())]
+    Call(#[from] Status),
+    #[error("the stream ended before any cluster status was received")]
+    Ended,
+    #[error("no cluster status was received within {0:?}")]
+    Timeout(Duration),
+}
+
 async fn open(
     server: &Arc<ServerConnectionPool>,
-) -> Result<(ClusterView, Streaming<ClusterView>), String> {
-    let connection = server
-        .connection()
-        .await
-        .map_err(|error| error.to_string())?;
+) -> Result<(ClusterView, Streaming<ClusterView>), OpenError> {
+    let connection = server.connection().await?;
     let mut request = Request::new(WatchClusterRequest {});
     request
         .metadata_mut()
         .insert("user-agent", MetadataValue::from_static(USER_AGENT));
     let mut views = ClusterClient::new(connection)
         .watch_cluster(request)
-        .await
-        .map_err(|status| status.message().to_owned())?
+        .await?
         .into_inner();
-    match views.message().await {
-        Ok(Some(first)) => Ok((first, views)),
-        Ok(None) => Err("the stream ended before any cluster status was received".to_owned()),
-        Err(status) => Err(status.message().to_owned()),
-    }
+    let first = views.message().await?.ok_or(OpenError::Ended)?;
+    Ok((first, views))
 }
 
 async fn follow_views(

@@ -27,6 +27,23 @@ pub use self::warnings::send_warnings;
 pub(crate) use self::warnings::sentence;
 use crate::{Frontend, site::invalid};
 
+/// Why this server does not serve HTTPS with the cluster's certificate.
+#[derive(Debug, thiserror::Error)]
+pub enum HttpsError {
+    /// The certificate settings cannot be read.
+    #[error(transparent)]
+    Service(#[from] ServiceError),
+    /// The port has not been opened yet.
+    #[error("the HTTPS port is not open")]
+    PortClosed,
+    /// Opening the ports failed for this reason.
+    #[error("the HTTPS port is not open; {0}")]
+    PortFailed(String),
+    /// The cluster has a certificate that this server does not use yet.
+    #[error("the public certificate is not installed")]
+    NotInstalled,
+}
+
 /// Time after its last check for which keepalived counts as running. It checks every second.
 const KEEPALIVED_SILENCE_MAX: Duration = Duration::from_secs(10);
 
@@ -149,21 +166,22 @@ impl Frontend {
     }
 
     /// Fails if ACME is on, but this server does not serve HTTPS with the cluster's certificate.
-    pub fn check_entrance(&self) -> Result<(), String> {
-        let stored = self.service.certificates().stored();
-        let Some(acme) = stored.map_err(|error| error.to_string())?.acme else {
+    pub fn check_entrance(&self) -> Result<(), HttpsError> {
+        let Some(acme) = self.service.certificates().stored()?.acme else {
             return Ok(());
         };
         let ports = self.entrance.ports.lock();
         if !ports.serves_https {
-            Err(format!("the HTTPS port is not open; {}", ports.error)
-                .trim_end_matches("; ")
-                .to_owned())
-        } else if ports.expires_ms == 0 && !self.lacks_certificate(&acme) {
-            Err("the public certificate is not installed".to_owned())
-        } else {
-            Ok(())
+            return Err(if ports.error.is_empty() {
+                HttpsError::PortClosed
+            } else {
+                HttpsError::PortFailed(ports.error.clone())
+            });
         }
+        if ports.expires_ms == 0 && !self.lacks_certificate(&acme) {
+            return Err(HttpsError::NotInstalled);
+        }
+        Ok(())
     }
 
     /// Returns this server's part of the status. Its reader adds the renewals, from a current state.

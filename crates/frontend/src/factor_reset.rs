@@ -1,7 +1,7 @@
 //! Reset of an account's second factors, with a mail to its owner. The web console and the API share it.
 
 use quorid_directory::{ObjectSelector, RequestId};
-use quorid_outbound::mail::Email;
+use quorid_outbound::mail::{Email, MailError};
 use quorid_service::{AtRevision, Caller, SecondFactorReset, ServiceError};
 use tracing::{info, warn};
 
@@ -16,6 +16,16 @@ pub enum FactorResetMailOutcome {
     NotNeeded,
     /// No mail was sent, for this reason.
     NotSent(String),
+}
+
+#[derive(Debug, thiserror::Error)]
+enum NotifyError {
+    #[error("no mail server is configured")]
+    NotConfigured,
+    #[error("the user has no email address")]
+    NoAddress,
+    #[error(transparent)]
+    Send(#[from] MailError),
 }
 
 impl Frontend {
@@ -76,7 +86,8 @@ impl Frontend {
                 );
                 FactorResetMailOutcome::Sent
             }
-            Err(why) => {
+            Err(error) => {
+                let why = error.to_string();
                 warn!(
                     event = "mail_failed",
                     account, why, "failed to send an MFA reset email to {account:?}: {why}"
@@ -86,11 +97,11 @@ impl Frontend {
         }
     }
 
-    async fn mail_reset(&self, reset: &SecondFactorReset) -> Result<(), String> {
-        let mail = self.mail().ok_or("no mail server is configured")?;
+    async fn mail_reset(&self, reset: &SecondFactorReset) -> Result<(), NotifyError> {
+        let mail = self.mail().ok_or(NotifyError::NotConfigured)?;
         let owner = &reset.owner;
         if owner.address.is_empty() {
-            return Err("the user has no email address".to_owned());
+            return Err(NotifyError::NoAddress);
         }
         let language = mail.language(&owner.locale);
         let brand = mail.brand(&self.service);
@@ -100,7 +111,6 @@ impl Frontend {
             .paragraph(language.text("notice-factors-reset-next"))
             .paragraph(language.text("notice-factors-reset-unexpected"))
             .fact(language.text("email-username"), &owner.login_name);
-        let sent = mail.send(&owner.address, &brand, &email);
-        sent.await.map_err(|why| why.to_string())
+        Ok(mail.send(&owner.address, &brand, &email).await?)
     }
 }

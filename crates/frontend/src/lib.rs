@@ -44,6 +44,7 @@ pub use self::providers::provider_settings;
 pub use self::{
     callers::{caller, caller_of, caller_without_certificate, login},
     servers::StatusCache,
+    test_mail::TestMailError,
 };
 use crate::{backups::BackupPlaces, metrics::Metrics};
 

@@ -116,7 +116,8 @@ impl Frontend {
             .client_for(settings, &secret)
             .map_err(|why| failed(why.to_string()))?;
         if !request.skip_test {
-            in_time(Box::pin(client.test())).await.map_err(failed)?;
+            let tested = in_time(Box::pin(client.test())).await;
+            tested.map_err(|why| failed(why.to_string()))?;
         }
         Ok(Some(mail))
     }
@@ -176,7 +177,8 @@ impl Frontend {
         let client = bucket::Client::new(&bucket, access, &self.apps, Arc::clone(&self.clock));
         let client = client.map_err(|why| failed(why.to_string()))?;
         if !request.skip_test {
-            in_time(Box::pin(client.test())).await.map_err(failed)?;
+            let tested = in_time(Box::pin(client.test())).await;
+            tested.map_err(|why| failed(why.to_string()))?;
         }
         schedule.bucket = Some(bucket);
         Ok(schedule)
@@ -202,13 +204,19 @@ impl Frontend {
 
 pub(crate) type Secret = (Zeroizing<String>, Vec<u8>);
 
-async fn in_time<E: ToString>(test: impl Future<Output = Result<(), E>>) -> Result<(), String> {
+/// Why an SMTP server or a bucket failed its test.
+#[derive(Debug, thiserror::Error)]
+enum TestError<E> {
+    #[error("{0}")]
+    Failed(E),
+    #[error("it did not respond within {} s", TEST_TIMEOUT.as_secs())]
+    Timeout,
+}
+
+async fn in_time<E>(test: impl Future<Output = Result<(), E>>) -> Result<(), TestError<E>> {
     match timeout(TEST_TIMEOUT, test).await {
-        Ok(tested) => tested.map_err(|why| why.to_string()),
-        Err(_) => Err(format!(
-            "it did not respond within {} s",
-            TEST_TIMEOUT.as_secs()
-        )),
+        Ok(tested) => tested.map_err(TestError::Failed),
+        Err(_) => Err(TestError::Timeout),
     }
 }
 

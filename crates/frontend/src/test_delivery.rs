@@ -1,7 +1,7 @@
 //! Test messages, by which operators check a receiver of deliveries. The web console and the API share them.
 
 use quorid_directory::{ObjectSelector, provisioning::Protocol};
-use quorid_outbound::deliveries::Findings;
+use quorid_outbound::deliveries::{Findings, TestError};
 use quorid_service::{Caller, provisioning::Error};
 
 use super::Frontend;
@@ -13,7 +13,7 @@ impl Frontend {
         caller: &Caller,
         app: &ObjectSelector,
         protocol: Protocol,
-    ) -> Result<Result<Findings, String>, Error> {
+    ) -> Result<Result<Findings, TestError>, Error> {
         let target = self
             .service
             .deliveries()

@@ -113,7 +113,7 @@ impl GrpcCall<'_> {
                 advice: findings.advice,
             },
             Err(error) => TestReceiverResponse {
-                error,
+                error: error.to_string(),
                 ..TestReceiverResponse::default()
             },
         };

@@ -29,7 +29,9 @@ impl GrpcCall<'_> {
         Ok(AtRevision {
             value: SendTestMailResponse {
                 mail_server: mail.map_or_else(String::new, |mail| mail.settings.server()),
-                error: sent.err().unwrap_or_default(),
+                error: sent
+                    .err()
+                    .map_or_else(String::new, |error| error.to_string()),
             },
             revision: self.service.revision(),
         })

@@ -246,19 +246,24 @@ pub struct Findings {
     pub advice: Vec<String>,
 }
 
-/// Sends requests that change nothing at a receiver. The error is a line for the operator.
+/// Why a target failed its test, as a line for the admin.
+#[derive(Debug, thiserror::Error)]
+#[error("{0}")]
+pub struct TestError(String);
+
+/// Sends requests that change nothing at a receiver.
 pub async fn test(
     service: &DirectoryService,
     client: &Client,
     target: Target,
-) -> Result<Findings, String> {
+) -> Result<Findings, TestError> {
     let sent = match target.id.protocol {
         Protocol::Scim => scim::examine(service, client, target).await,
         Protocol::Webhook => webhook::test(service, client, target)
             .await
             .map(|()| Findings::default()),
     };
-    sent.map_err(|failure| failure.text)
+    sent.map_err(|failure| TestError(failure.text))
 }
 
 #[cfg(test)]

@@ -6,6 +6,14 @@ use quorid_api::{Read, ServerRole};
 
 use super::{ConditionWait, Testbed, TestbedResult};
 
+/// Too few servers follow one leader.
+#[derive(Debug, thiserror::Error)]
+#[error("{} answered: {}", .seen.len(), .seen.join(", "))]
+struct NoLeader {
+    /// Name, role and term of each server that responded.
+    seen: Vec<String>,
+}
+
 impl Testbed {
     /// Waits until all reachable servers follow one leader and the leader answers linearizable reads. Returns the
     /// leader's index.
@@ -33,15 +41,14 @@ impl Testbed {
                         Err(error) => error.to_string(),
                     }
                 }
-                Err(last) => last,
+                Err(error) => error.to_string(),
             };
             wait.pause(last).await?;
         }
     }
 
-    /// Returns the index of the leader that at least `needed` servers follow now. The error lists role and term of each
-    /// server.
-    async fn led_by(&self, needed: usize) -> Result<usize, String> {
+    /// Returns the index of the leader that at least `needed` servers follow now.
+    async fn led_by(&self, needed: usize) -> Result<usize, NoLeader> {
         let statuses = self.statuses().await;
         let leader = statuses
             .iter()
@@ -66,6 +73,6 @@ impl Testbed {
                 format!("{} {role} term {}", self.name(*server), status.term)
             })
             .collect();
-        Err(format!("{} answered: {}", seen.len(), seen.join(", ")))
+        Err(NoLeader { seen })
     }
 }

@@ -16,6 +16,11 @@ use quorid_service::{ServerUnavailable, ServiceError};
 use super::page::{Page, PageSection};
 use crate::url::Url;
 
+/// Why a form's input is rejected, in words for the visitor. The text may be translated.
+#[derive(Debug, thiserror::Error)]
+#[error("{0}")]
+pub(crate) struct InvalidInput(pub(crate) String);
+
 /// Whether the error means that the web console session has ended, so that the visitor must log in again.
 pub(crate) fn is_session_ended(error: &ServiceError) -> bool {
     matches!(

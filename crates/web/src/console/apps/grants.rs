@@ -179,7 +179,7 @@ fn requested(
     let form = &visit.form;
     let parse = |text: &str| match fields::parse(reading, GRANTS, text) {
         Ok(value) => Ok(vec![value]),
-        Err(why) => Err((StatusCode::UNPROCESSABLE_ENTITY, why)),
+        Err(why) => Err((StatusCode::UNPROCESSABLE_ENTITY, why.to_string())),
     };
     if let Ok(group) = form.get("remove").parse::<ObjectId>() {
         return Ok(parse(form.get("grant")).map(|it| (group, EditAction::Remove(it))));

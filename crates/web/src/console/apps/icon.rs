@@ -13,7 +13,10 @@ use crate::{
     console::{
         file_forms::FileForm, for_operators_only, not_found_page, site::appearance, visit::Visit,
     },
-    html::page::{AppLinkTile, FormInputType, HtmlFormField, Page, PageForm, PageSection},
+    html::{
+        page::{AppLinkTile, FormInputType, HtmlFormField, Page, PageForm, PageSection},
+        problem::InvalidInput,
+    },
     url::Url,
 };
 
@@ -91,6 +94,6 @@ pub(crate) async fn change(web: &Arc<Web>, head: &Parts, body: Body) -> Response
         app_icon: Some(icon),
         ..SsoUpdate::default()
     });
-    let update = update.map_err(|why| why.to_string());
+    let update = update.map_err(|why| InvalidInput(why.to_string()));
     appearance::save(&FORM, &visit, update, Url::SetIcon(id).done("saved")).await
 }

@@ -30,7 +30,7 @@ use crate::{
     html::{
         forms::{FormValues, is_same_origin},
         page::{FormInputType, HtmlFormField, Page, PageForm, PageSection, PasskeyFormAction},
-        problem,
+        problem::{self, InvalidInput},
     },
     login::{self, LoginFormOutcome, LoginForms, providers, session},
     url::Url,
@@ -267,11 +267,15 @@ impl OpenLink<'_> {
         let password = if form.get("new-password") == form.get("again") {
             new_password::parse(language, form)
         } else {
-            Err(language.text("link-passwords-differ").to_owned())
+            Err(InvalidInput(
+                language.text("link-passwords-differ").to_owned(),
+            ))
         };
         let (password, edits) = match password.and_then(|it| Ok((it, self.names(form)?))) {
             Ok(filled_in) => filled_in,
-            Err(why) => return self.again(form, StatusCode::UNPROCESSABLE_ENTITY, why),
+            Err(InvalidInput(why)) => {
+                return self.again(form, StatusCode::UNPROCESSABLE_ENTITY, why);
+            }
         };
         let change = ChangeRequest {
             password: PasswordChange::Set(password),
@@ -316,7 +320,9 @@ impl OpenLink<'_> {
     ) -> Result<Reply, ServiceError> {
         let edits = match self.names(form) {
             Ok(edits) => edits,
-            Err(why) => return self.again(form, StatusCode::UNPROCESSABLE_ENTITY, why),
+            Err(InvalidInput(why)) => {
+                return self.again(form, StatusCode::UNPROCESSABLE_ENTITY, why);
+            }
         };
         let forms = login_forms(self.web, self.language, headers, true);
         let begun = forms.with_first_passkey(caller, headers, &self.holder, form, edits);
@@ -354,9 +360,10 @@ impl OpenLink<'_> {
     }
 
     /// Returns the edits for the names in the form, or an error message.
-    fn names(&self, form: &FormValues) -> Result<Vec<AttributeEdit>, String> {
-        let invalid =
-            |id, why: &dyn Display| self.language.format(id, &[("reason", &why.to_string())]);
+    fn names(&self, form: &FormValues) -> Result<Vec<AttributeEdit>, InvalidInput> {
+        let invalid = |id, why: &dyn Display| {
+            InvalidInput(self.language.format(id, &[("reason", &why.to_string())]))
+        };
         let mut edits = Vec::new();
         if self.with_names && self.holder.may_rename_itself {
             let name = LoginName::parse(form.get("login_name"));

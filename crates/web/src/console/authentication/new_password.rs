@@ -7,7 +7,7 @@ use quorid_service::DirectoryService;
 use crate::html::{
     forms::FormValues,
     page::{FormInputType, HtmlFormField},
-    problem::sentence,
+    problem::{InvalidInput, sentence},
 };
 
 const NAME: &str = "new-password";
@@ -31,12 +31,15 @@ pub(crate) fn field(
 }
 
 /// Reads the new password of a form, or returns a message for the visitor.
-pub(crate) fn parse(language: Language, form: &FormValues) -> Result<ClearTextPassword, String> {
+pub(crate) fn parse(
+    language: Language,
+    form: &FormValues,
+) -> Result<ClearTextPassword, InvalidInput> {
     ClearTextPassword::parse(form.get(NAME)).map_err(|why| {
         if language == Language::ENGLISH {
-            sentence(&why.to_string())
+            InvalidInput(sentence(&why.to_string()))
         } else {
-            language.text("password-malformed").to_owned()
+            InvalidInput(language.text("password-malformed").to_owned())
         }
     })
 }

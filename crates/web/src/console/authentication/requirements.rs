@@ -45,25 +45,41 @@ enum Scope {
     App(DirectoryObject),
 }
 
+/// Why a requirement cannot be set for a scope.
+#[derive(Debug, thiserror::Error)]
+enum ScopeError {
+    #[error("Re-authentication can be required only for roles, a group or an app.")]
+    NotForEverybody,
+    #[error("No app has the client ID \"{0}\".")]
+    UnknownApp(String),
+    #[error("There is no group named \"{0}\".")]
+    UnknownGroup(String),
+    #[error("{}", WITHOUT_SSO)]
+    WithoutSso,
+}
+
 impl Scope {
-    /// Reads the fields `scope` and `name`. The error is a sentence.
-    fn parse(reading: &Reader, values: &FormValues) -> Result<Result<Self, String>, ServiceError> {
+    /// Reads the fields `scope` and `name`.
+    fn parse(
+        reading: &Reader,
+        values: &FormValues,
+    ) -> Result<Result<Self, ScopeError>, ServiceError> {
         let name = values.get("name").trim();
         Ok(match values.get("scope") {
-            "everybody" if requirement(values).setting_for_everybody().is_none() => Err(
-                "Re-authentication can be required only for roles, a group or an app.".to_owned(),
-            ),
+            "everybody" if requirement(values).setting_for_everybody().is_none() => {
+                Err(ScopeError::NotForEverybody)
+            }
             "everybody" => Ok(Self::Everybody),
             "roles" => Ok(Self::Roles),
             "app" => {
                 let named = LoginName::parse(name).ok().map(ObjectSelector::LoginName);
                 let found = named.map(|it| reading.find(&it)).transpose()?.flatten();
                 let app = found.filter(is_app).map(Self::App);
-                app.ok_or_else(|| format!("No app has the client ID \"{name}\"."))
+                app.ok_or_else(|| ScopeError::UnknownApp(name.to_owned()))
             }
             _ => {
                 let group = find_group(reading, name)?.map(Self::Group);
-                group.ok_or_else(|| format!("There is no group named \"{name}\"."))
+                group.ok_or_else(|| ScopeError::UnknownGroup(name.to_owned()))
             }
         })
     }
@@ -151,7 +167,7 @@ pub(crate) async fn page(visit: &Visit) -> Result<Page, ServiceError> {
         Ok(scope) => preview(&reading, &scope, requirement(&visit.query)).await,
         Err(why) => Ok(list(visit, &reading)
             .await?
-            .error(StatusCode::NOT_FOUND, why)),
+            .error(StatusCode::NOT_FOUND, why.to_string())),
     }
 }
 
@@ -358,7 +374,7 @@ pub(crate) async fn change(visit: &Visit) -> Result<Reply, ServiceError> {
     let (requirement, is_required) = (requirement(&visit.form), visit.form.find("waive").is_none());
     let reading = visit.reading().await?;
     let scope = match Scope::parse(&reading, &visit.form)? {
-        Ok(_) if is_required && !has_sso(visit)? => Err(WITHOUT_SSO.to_owned()),
+        Ok(_) if is_required && !has_sso(visit)? => Err(ScopeError::WithoutSso),
         parsed => parsed,
     };
     let (service, caller) = (visit.service(), &visit.caller);
@@ -367,7 +383,7 @@ pub(crate) async fn change(visit: &Visit) -> Result<Reply, ServiceError> {
         Err(why) => {
             let page = list(visit, &reading).await?;
             return Ok(Reply::Page(
-                page.error(StatusCode::UNPROCESSABLE_ENTITY, why),
+                page.error(StatusCode::UNPROCESSABLE_ENTITY, why.to_string()),
             ));
         }
     };

@@ -18,7 +18,7 @@ use crate::html::{
     forms::{FormValues, fingerprint},
     local_time::VisitorTimeZone,
     page::{FormInputType, HtmlFormField, SuggestionKind, non_empty},
-    problem::sentence,
+    problem::{InvalidInput, sentence},
 };
 
 /// Name of the hidden form field with the time zone of the form's pickers.
@@ -348,12 +348,14 @@ pub(crate) fn parse(
     reading: &Reader,
     attribute: AttributeNumber,
     text: &str,
-) -> Result<AttributeValue, String> {
-    let row = reading.schema().by_number(attribute);
-    let row = row.ok_or("The directory's feature level is too low for this setting.")?;
+) -> Result<AttributeValue, InvalidInput> {
+    let Some(row) = reading.schema().by_number(attribute) else {
+        let text = "The directory's feature level is too low for this setting.";
+        return Err(InvalidInput(text.to_owned()));
+    };
     row.syntax
         .parse(text)
-        .map_err(|why| sentence(&why.to_string()))
+        .map_err(|why| InvalidInput(sentence(&why.to_string())))
 }
 
 /// Name of the form field for an attribute. The prefix `a-` avoids conflicts with other form fields.

@@ -298,7 +298,7 @@ pub(crate) async fn set_password(
     named: &ObjectSelector,
 ) -> Result<Reply, ServiceError> {
     let refused = match new_password::parse(visit.language, &visit.form) {
-        Err(why) => (StatusCode::UNPROCESSABLE_ENTITY, why),
+        Err(why) => (StatusCode::UNPROCESSABLE_ENTITY, why.to_string()),
         Ok(password) => {
             let change = ChangeRequest {
                 password: PasswordChange::Set(password),
@@ -517,7 +517,7 @@ pub(crate) async fn create(visit: &Visit, is_group: bool) -> Result<Reply, Servi
         _ => new_password::parse(Language::ENGLISH, &visit.form).map(Some),
     };
     let refused = match password {
-        Err(why) => (StatusCode::UNPROCESSABLE_ENTITY, why),
+        Err(why) => (StatusCode::UNPROCESSABLE_ENTITY, why.to_string()),
         Ok(password) => {
             let service = visit.service();
             let new = CreateRequest {

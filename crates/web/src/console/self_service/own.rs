@@ -113,10 +113,10 @@ pub(crate) async fn change_password(
     let (form, language) = (&visit.form, visit.language);
     let new = match new_password::parse(language, form) {
         Ok(new) => new,
-        Err(text) => {
+        Err(why) => {
             let page = password_page(visit)?;
             return Ok(Reply::Page(
-                page.error(StatusCode::UNPROCESSABLE_ENTITY, text),
+                page.error(StatusCode::UNPROCESSABLE_ENTITY, why.to_string()),
             ));
         }
     };

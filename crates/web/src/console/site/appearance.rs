@@ -20,7 +20,7 @@ use crate::{
     },
     html::{
         page::{FormInputType, HtmlFormField, Page, PageForm, PageSection},
-        problem,
+        problem::{self, InvalidInput},
     },
     url::Url,
 };
@@ -205,7 +205,7 @@ pub(crate) async fn change(web: &Arc<Web>, head: &Parts, body: Body) -> Response
 pub(crate) async fn save(
     form: &FileForm,
     visit: &Visit,
-    update: Result<SsoUpdate, String>,
+    update: Result<SsoUpdate, InvalidInput>,
     next: String,
 ) -> Response {
     let invalid = |why: String| {
@@ -214,7 +214,7 @@ pub(crate) async fn save(
     };
     let update = match update {
         Ok(update) => update,
-        Err(why) => return invalid(why),
+        Err(InvalidInput(why)) => return invalid(why),
     };
     let sso = visit.service().sso();
     match sso
@@ -229,7 +229,7 @@ pub(crate) async fn save(
     }
 }
 
-fn request(visit: &Visit, logo: Option<UploadedFile>) -> Result<SsoUpdate, String> {
+fn request(visit: &Visit, logo: Option<UploadedFile>) -> Result<SsoUpdate, InvalidInput> {
     let form = &visit.form;
     let file = logo.map(|file| file.content.to_vec());
     let removal = form.find("remove-logo").or(form.find("remove-dark-logo"));
@@ -258,8 +258,8 @@ fn request(visit: &Visit, logo: Option<UploadedFile>) -> Result<SsoUpdate, Strin
         .map(OidcIssuerUrl::normalize)
         .transpose();
     Ok(SsoUpdate {
-        issuer: issuer.map_err(|why| why.to_string())?,
-        appearance: appearance.map_err(|why| why.to_string())?,
+        issuer: issuer.map_err(|why| InvalidInput(why.to_string()))?,
+        appearance: appearance.map_err(|why| InvalidInput(why.to_string()))?,
         ..SsoUpdate::default()
     })
 }

@@ -6,8 +6,9 @@ use axum::body::Bytes;
 use http::{Request, StatusCode};
 use quorid_api::{ChangeSsoRequest, Client};
 use quorid_net::tls::client_config_probe;
-use quorid_oidc::OidcIssuerUrl;
+use quorid_oidc::{InvalidOidcIssuerUrl, OidcIssuerUrl};
 use quorid_plans::public_name::Stranded;
+use quorid_runtime::http_client;
 use quorid_service::ServiceError;
 
 use crate::{
@@ -149,23 +150,30 @@ async fn act(visit: &Visit, present: &str, client: &Client) -> quorid_plans::Res
     )))
 }
 
+#[derive(Debug, thiserror::Error)]
+enum ProbeError {
+    #[error(transparent)]
+    Url(#[from] InvalidOidcIssuerUrl),
+    #[error(transparent)]
+    Request(#[from] http_client::Error),
+}
+
 /// An operator who cannot reach the new name could not undo the change in the console.
-async fn probe(visit: &Visit, present: &str, url: &str) -> Result<(), String> {
-    let parse = |url| OidcIssuerUrl::normalize(url).map_err(|why| why.to_string());
-    let mut issuer = parse(url)?;
+async fn probe(visit: &Visit, present: &str, url: &str) -> Result<(), ProbeError> {
+    let mut issuer = OidcIssuerUrl::normalize(url)?;
     let mut client = visit.web.apps.clone().with_timeout(PROBE_TIMEOUT);
     let certificates = visit.service().certificates().stored();
     if certificates.is_ok_and(|stored| stored.acme.is_some()) {
         // The new name gets its certificate after the change, so ask there for the present one.
-        let present = parse(present)?;
+        let present = OidcIssuerUrl::normalize(present)?;
         let target = format!("{}:{}", issuer.host(), present.port());
         client = client.with_tls(client_config_probe()).with_target(&target);
         issuer = present;
     }
-    let answer = client
+    client
         .send(Request::get(issuer.url("/healthz")), Bytes::new())
-        .await;
-    answer.map(drop).map_err(|why| why.to_string())
+        .await?;
+    Ok(())
 }
 
 async fn invite(visit: &Visit, present: &str, client: &Client) -> quorid_plans::Result<Page> {

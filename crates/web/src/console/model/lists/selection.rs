@@ -375,19 +375,28 @@ async fn change_each(
     let failures = accounts
         .iter()
         .zip(outcomes)
-        .filter_map(|(account, outcome)| Some([account.login_name().to_owned(), outcome.err()?]));
+        .filter_map(|(account, outcome)| {
+            Some([account.login_name().to_owned(), outcome.err()?.to_string()])
+        });
     failures.collect()
+}
+
+/// Why an action was not applied to one of the selected accounts.
+#[derive(Debug, thiserror::Error)]
+enum ChangeError {
+    #[error("This is your own account. Make this change on your account's page.")]
+    OwnAccount,
+    #[error("{}", problem::text(.0))]
+    Service(ServiceError),
 }
 
 async fn change(
     visit: &Visit,
     action: SelectionAction,
     account: &DirectoryObject,
-) -> Result<(), String> {
+) -> Result<(), ChangeError> {
     if is_skipped(visit, action, account) {
-        return Err(
-            "This is your own account. Make this change on your account's page.".to_owned(),
-        );
+        return Err(ChangeError::OwnAccount);
     }
     let (service, target) = (visit.service(), ObjectSelector::AccountId(account.id));
     let changed = if action == SelectionAction::Delete {
@@ -409,7 +418,7 @@ async fn change(
             .modify(&visit.caller, ChangeRequest::new(target, vec![edit]))
             .await
     };
-    changed.map(drop).map_err(|error| problem::text(&error))
+    changed.map(drop).map_err(ChangeError::Service)
 }
 
 fn outcome(page: Page, action: SelectionAction, selected: usize, failures: &[[String; 2]]) -> Page {
