@@ -650,8 +650,9 @@ pub(crate) fn change<V: StateView>(
         after.password_version = verifier.as_ref().map(|_| revision);
     }
     // A first passkey from a link has the effects of a new password.
-    let is_another = verifier_changed && !matches!(asked, HashChange::Rehash(_))
-        || has_second_factor(&after) && !has_second_factor(&before);
+    let is_new_password = verifier_changed && !matches!(asked, HashChange::Rehash(_));
+    let is_first_factor = has_second_factor(&after) && !has_second_factor(&before);
+    let is_another = is_new_password || is_first_factor;
     if is_another && let Some(principal) = password_by {
         after.is_vouched = vouched_after(view, principal, &before)?;
     }

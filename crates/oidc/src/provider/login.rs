@@ -212,16 +212,19 @@ impl Login {
         Ok(claims)
     }
 
-    /// Whether the person has proved their identity since this attempt began. Having asked for that must suffice where it
-    /// cannot be known: at Google and GitHub, with the `auth_time` 0 of Glewlwyd, and where an operator says so.
+    /// Whether the user has authenticated since this attempt began.
     pub fn was_fresh(&self, settings: &Settings, identity: &Identity) -> bool {
-        let time = identity.text("auth_time");
+        let auth_time = identity.text("auth_time");
         let is_recent =
             |time_s: f64| time_s + token::CLOCK_SKEW_S >= self.began_ms as f64 / 1_000.0;
-        let is_unknown = !asks_again(settings)
-            || time == "0"
-            || time.is_empty() && settings.has(Quirk::NoAuthTime);
-        self.is_fresh && is_unknown || time.parse().is_ok_and(is_recent)
+        if auth_time.parse().is_ok_and(is_recent) {
+            return true;
+        }
+        // Some providers do not tell: Google, GitHub, Glewlwyd (which sends 0), and those with the
+        // `no_auth_time` quirk. For them, it is enough that we asked for re-authentication.
+        let may_be_missing = auth_time.is_empty() && settings.has(Quirk::NoAuthTime);
+        let is_unknown = !asks_again(settings) || auth_time == "0" || may_be_missing;
+        self.is_fresh && is_unknown
     }
 }
 

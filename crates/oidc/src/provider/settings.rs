@@ -311,11 +311,9 @@ impl Settings {
                  hd=DOMAIN instead",
             );
         }
-        if self.client_id.is_empty()
-            && (self.creates
-                || !self.links_by.is_empty()
-                || !self.admits.is_empty() && self.preset != Preset::Entra)
-        {
+        let restricts_users = !self.admits.is_empty() && self.preset != Preset::Entra;
+        let is_for_users = self.creates || !self.links_by.is_empty() || restricts_users;
+        if is_for_users && self.client_id.is_empty() {
             return invalid(
                 "users cannot log in without a client id; to restrict a workload, use its subject instead",
             );

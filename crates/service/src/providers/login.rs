@@ -1,4 +1,5 @@
-//! A login at a provider: the way there, and the way back. The browser carries the attempt, so any server continues it.
+//! Login via an identity provider: the redirect to the provider, and its callback. The browser
+//! stores the attempt, so any server can handle the callback.
 
 use data_encoding::BASE64URL_NOPAD;
 use quorid_directory::{
@@ -71,7 +72,7 @@ impl Attempt {
     }
 }
 
-/// The way to a provider.
+/// A redirect to the provider's login page, with the state that the browser must store.
 pub struct Departure {
     /// URL of the provider's login.
     pub url: String,
@@ -83,7 +84,7 @@ pub struct Departure {
     pub long_next: String,
 }
 
-/// The result of a return from a provider.
+/// The result of a provider's callback.
 pub enum Outcome {
     /// The code is spent, perhaps by a server that then lost the leader. The browser goes to the provider once more.
     Repeat(Departure),
@@ -141,14 +142,22 @@ impl Providers<'_> {
         let mut attempt: Attempt =
             serde_json::from_slice(&sso.secret.open(ATTEMPT, sealed)?).ok()?;
         if let Some(expected) = attempt.next_digest.take() {
-            attempt.next = Some(long_next).filter(|next| digest(next) == expected)?;
+            if digest(&long_next) != expected {
+                return None;
+            }
+            attempt.next = long_next;
         }
-        let is_recent = self.service.clock.now().0
-            < attempt
-                .login
-                .began_ms()
-                .saturating_add(Attempt::LIFETIME_MS);
-        (is_recent && attempt.login.state() == state).then_some(attempt)
+        let expires_ms = attempt
+            .login
+            .began_ms()
+            .saturating_add(Attempt::LIFETIME_MS);
+        if self.service.clock.now().0 >= expires_ms {
+            return None;
+        }
+        if attempt.login.state() != state {
+            return None;
+        }
+        Some(attempt)
     }
 
     /// Completes an attempt. `name` is the provider in the path of the callback, and `query` its query.

@@ -39,14 +39,14 @@ fn check_reserved(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Resu
     time(value)?;
     let reserved = reserved_of_key(key)?;
     let owner = &reserved.owner;
-    let holds = unique::find(batch, &reserved.key)? == Some(*owner);
-    let there = object::find(batch, owner)?;
-    let gone = tombstone::find(batch, owner)?.map(|tombstone| tombstone.object);
-    let has = there.or(gone).is_some_and(|it| {
-        let mut keys = it.unique_keys(quorid_directory::Schema::builtin());
+    let points_to_owner = unique::find(batch, &reserved.key)? == Some(*owner);
+    let existing = object::find(batch, owner)?;
+    let deleted = tombstone::find(batch, owner)?.map(|tombstone| tombstone.object);
+    let is_in_use = existing.or(deleted).is_some_and(|object| {
+        let mut keys = object.unique_keys(quorid_directory::Schema::builtin());
         keys.any(|(key, _)| key == reserved.key)
     });
-    if !holds || has {
+    if !points_to_owner || is_in_use {
         let why = "a reserved value does not point to its last owner, or is in use";
         return invalid_row(why);
     }

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use quorid_directory::{CALLS_API, Operation, PresentedToken, Principal, TokenSecret};
+use quorid_directory::{ApiAccess, CALLS_API, Operation, PresentedToken, Principal, TokenSecret};
 use quorid_oidc::{ApiRequest, OauthScope, OauthScopeSet, SecretFromOauthClient};
 
 use super::{
@@ -58,33 +58,15 @@ impl Sso<'_> {
         }
         let scopes = narrowed.unwrap_or(granted);
         let allowed = self.target(client, request, active.token.apis())?;
-        let mut of_api = api_scopes(request);
-        // An app without APIs may send any scope.
-        if app.account.values(CALLS_API).is_empty() {
-            of_api.clear();
-        }
-        let is_allowed = |scope| {
-            active
-                .token
-                .apis()
-                .any(|access| access.scopes.contains(scope))
-        };
-        if scopes.is_empty() && allowed.is_none()
-            || !scopes.is_subset(granted)
-            || !of_api.iter().all(is_allowed)
-        {
+        // The new token must be good for something: an API or the userinfo endpoint.
+        if scopes.is_empty() && allowed.is_none() {
             return Err(GrantError::Scopes);
         }
-        // Apps repeat the scopes of all their APIs.
-        let names_scopes = !of_api.is_empty();
-        of_api.retain(|scope| allowed.is_some_and(|access| access.scopes.contains(scope)));
-        if names_scopes
-            && of_api.is_empty()
-            && allowed.is_some_and(|access| !access.scopes.is_empty())
-        {
+        // A refresh can narrow the scopes, but never widen them.
+        if !scopes.is_subset(granted) {
             return Err(GrantError::Scopes);
         }
-        let narrowed = Some(of_api).filter(|scopes| !scopes.is_empty());
+        let narrowed = narrow_api_scopes(client, request, &active, allowed)?;
         let mut api = self.api_of_grant(&active, allowed, narrowed, refused)?;
         if api.is_none() {
             self.target(client, request, [].into_iter())?;
@@ -153,4 +135,36 @@ impl Sso<'_> {
             .await?
             .map_err(|invalid| GrantError::RefreshToken(invalid.into()))
     }
+}
+
+/// Returns the requested scopes of the `target` API, or `None` if the request names none of them.
+fn narrow_api_scopes(
+    client: &AuthenticatedClient,
+    request: &ApiRequest,
+    active: &ActiveGrant,
+    target: Option<&ApiAccess>,
+) -> Result<Option<Vec<String>>, GrantError> {
+    // An app without APIs may send any scope.
+    if client.app.account.values(CALLS_API).is_empty() {
+        return Ok(None);
+    }
+    let mut requested = api_scopes(request);
+    if requested.is_empty() {
+        return Ok(None);
+    }
+    for scope in &requested {
+        if !active.token.apis().any(|api| api.scopes.contains(scope)) {
+            return Err(GrantError::Scopes);
+        }
+    }
+    let target_scopes = match target {
+        Some(target) if !target.scopes.is_empty() => &target.scopes,
+        _ => return Ok(None),
+    };
+    // Apps repeat the scopes of all their APIs, but at least one must be the target's.
+    requested.retain(|scope| target_scopes.contains(scope));
+    if requested.is_empty() {
+        return Err(GrantError::Scopes);
+    }
+    Ok(Some(requested))
 }

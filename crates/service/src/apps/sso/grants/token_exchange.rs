@@ -1,7 +1,8 @@
-//! Token exchange (RFC 8693): an API trades a token that it has received for one to another API. Nothing is stored.
+//! Token exchange (RFC 8693): an API trades a token that it has received, the subject token, for a
+//! token to another API. Nothing is stored.
 //!
-//! **Invariant:** the new token has the subject and the origin of the old one, expires no later, and has no scope that the
-//! old one lacks. It always names the API that got it as its actor.
+//! **Invariant:** the new token has the subject and the origin of the subject token, expires no
+//! later, and has no additional scopes. Its actor is always the API that requested it.
 
 use quorid_directory::{API_SCOPE, LoginMethod, Time, exchangeable_scopes};
 use quorid_oidc::{Actor, ApiRequest, OauthScope, OauthScopeSet, OauthTokenResponse, acr};
@@ -10,11 +11,14 @@ use super::error::{GrantError, GrantRefusal};
 use crate::{
     Caller,
     apps::sso::{
-        AuthenticatedClient, CurrentIssuer, Sso, access::Access, apis::choose_api, apps::to_sso_app,
+        AuthenticatedClient, CurrentIssuer, Sso,
+        access::Access,
+        apis::{ScopedApi, choose_api},
+        apps::to_sso_app,
     },
 };
 
-/// Maximum number of exchanges in a row. Each makes the token longer, and its check dearer.
+/// Maximum number of exchanges in a row. Each makes the token longer and slower to verify.
 const ACTORS_MAX: usize = 4;
 
 impl Sso<'_> {
@@ -27,65 +31,57 @@ impl Sso<'_> {
         request: &ApiRequest,
     ) -> Result<OauthTokenResponse, GrantError> {
         let refused = GrantError::SubjectToken;
-        let from = &*client.app.account;
-        let old = self.verify_access_token(sso, subject_token);
-        let old = old.map_err(|_| refused(GrantRefusal::Invalid))?;
-        let held = self
-            .access_of(&old)
-            .await?
-            .ok_or(refused(GrantRefusal::Ended))?;
-        let held_api = held.api.as_ref().filter(|_| held.is_addressed_to(client));
-        let held_api = held_api.ok_or(refused(GrantRefusal::OtherAudience))?;
-        if held.actors.len() >= ACTORS_MAX {
+        let actor = &*client.app.account;
+        let subject_claims = self
+            .verify_access_token(sso, subject_token)
+            .map_err(|_| refused(GrantRefusal::Invalid))?;
+        let Some(subject) = self.access_of(&subject_claims).await? else {
+            return Err(refused(GrantRefusal::Ended));
+        };
+        // Only the token's audience may exchange it.
+        let subject_api = match &subject.api {
+            Some(api) if subject.is_addressed_to(client) => api,
+            _ => return Err(refused(GrantRefusal::OtherAudience)),
+        };
+        if subject.actors.len() >= ACTORS_MAX {
             return Err(refused(GrantRefusal::TooManyActors));
         }
 
         let view = self.service.node.read()?;
-        let mut wanted = choose_api(&view, from, request)?.ok_or(GrantError::NoTarget)?;
-        let allowed = exchangeable_scopes(from, &held_api.scopes, &wanted.api);
-        let (identity, allowed_identity) = (
-            request.identity_scopes(),
-            exchangeable_identity_scopes(held.scopes),
-        );
-        let has_scopes = !wanted.api.values(API_SCOPE).is_empty();
-        if wanted.scopes.iter().any(|scope| !allowed.contains(scope))
-            || has_scopes && allowed.is_empty()
-            || !identity.is_subset(allowed_identity)
-        {
-            return Err(GrantError::Widened);
+        let mut target = choose_api(&view, actor, request)?.ok_or(GrantError::NoTarget)?;
+        let allowed_scopes = exchangeable_scopes(actor, &subject_api.scopes, &target.api);
+        check_api_scopes(&target, &allowed_scopes)?;
+        if target.scopes.is_empty() {
+            target.scopes = allowed_scopes;
         }
-        if wanted.scopes.is_empty() {
-            wanted.scopes = allowed;
-        }
-        let api = self.grant_scopes(&view, held.exchange_by(from), wanted)??;
+        let identity_scopes = choose_identity_scopes(request, subject.scopes)?;
+        let api = self.grant_scopes(&view, subject.exchange_by(actor), target)??;
         drop(view);
-        // Whether a factor that is not confirmed counts is each receiver's own choice.
-        let person = &held.profile.account().id;
-        let counts = held.login.is_some_and(LoginMethod::is_trusted)
+
+        // Each API decides for itself whether an unconfirmed factor counts as MFA.
+        let user = &subject.profile.account().id;
+        let keeps_acr = subject.login.is_some_and(LoginMethod::is_trusted)
             || self
                 .service
                 .factors()
-                .count_as_mfa(&to_sso_app(api.api.clone()), person)?;
-        let mut authentication = old.authentication;
-        if let Some(login) = authentication.as_mut().filter(|_| !counts) {
+                .count_as_mfa(&to_sso_app(api.api.clone()), user)?;
+        let mut authentication = subject_claims.authentication;
+        if !keeps_acr && let Some(login) = &mut authentication {
             acr(&[]).clone_into(&mut login.acr);
         }
+
         let access = Access {
-            scopes: if request.scopes.is_empty() {
-                allowed_identity
-            } else {
-                identity
-            },
-            until: held.until.min(Time(old.expires_at_ms)),
+            scopes: identity_scopes,
+            until: subject.until.min(Time(subject_claims.expires_at_ms)),
             api: Some(api),
             authentication,
             actor: Some(Actor {
-                sub: from.id.to_string(),
+                sub: actor.id.to_string(),
                 client_id: client.app.registration.client_id.clone(),
-                act: held.actor.map(Box::new),
+                act: subject.actor.map(Box::new),
             }),
-            actors: held.actors.into_iter().chain([from.clone()]).collect(),
-            ..held
+            actors: subject.actors.into_iter().chain([actor.clone()]).collect(),
+            ..subject
         };
         let (claims, response) = self.sign_access_token(caller, sso, client, &access).await?;
         self.service.audit().token_issued(
@@ -99,10 +95,35 @@ impl Sso<'_> {
     }
 }
 
-/// The scopes of OpenID Connect that an exchange keeps. The others belong to the app's login.
-fn exchangeable_identity_scopes(scopes: OauthScopeSet) -> OauthScopeSet {
-    scopes
+/// Checks that the new token gets no more access to the target API than the subject token allows.
+fn check_api_scopes(target: &ScopedApi, allowed: &[String]) -> Result<(), GrantError> {
+    if target.scopes.iter().any(|scope| !allowed.contains(scope)) {
+        return Err(GrantError::Widened);
+    }
+    // If the API defines scopes, the subject token must allow at least one of them.
+    let defines_scopes = !target.api.values(API_SCOPE).is_empty();
+    if defines_scopes && allowed.is_empty() {
+        return Err(GrantError::Widened);
+    }
+    Ok(())
+}
+
+/// Returns the new token's OpenID Connect scopes, which the subject token must have too.
+fn choose_identity_scopes(
+    request: &ApiRequest,
+    subject_scopes: OauthScopeSet,
+) -> Result<OauthScopeSet, GrantError> {
+    // These two scopes belong to the app's login, and are never passed on.
+    let allowed: OauthScopeSet = subject_scopes
         .iter()
         .filter(|scope| ![OauthScope::Openid, OauthScope::OfflineAccess].contains(scope))
-        .collect()
+        .collect();
+    if request.scopes.is_empty() {
+        return Ok(allowed);
+    }
+    let requested = request.identity_scopes();
+    if !requested.is_subset(allowed) {
+        return Err(GrantError::Widened);
+    }
+    Ok(requested)
 }
