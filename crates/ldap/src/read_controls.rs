@@ -104,7 +104,7 @@ impl LdapServerSession {
     ) -> Result<Option<LdapControl>, Failure> {
         let found = entry(reading, &self.ldap.settings.tree, object, wanted)?;
         let entry = LdapOp::SearchResultEntry(found.entry).into();
-        let is_whole = found.lists.is_empty();
-        Ok(is_whole.then(|| entry_read(is_after, entry)))
+        let is_complete = found.lists.is_empty();
+        Ok(is_complete.then(|| entry_read(is_after, entry)))
     }
 }

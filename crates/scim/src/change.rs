@@ -68,7 +68,7 @@ impl UpdateBody {
         match self {
             Self::Whole(resource) => {
                 draft.apply_resource(PatchKind::Replace, resource)?;
-                draft.is_whole()
+                draft.check_required()
             }
             Self::Operations(operations) => {
                 operations.iter().try_for_each(|it| operation(draft, it))

@@ -121,7 +121,7 @@ impl<'a> ScimResourceDraft<'a> {
     }
 
     /// Fails if a SCIM PUT request lacks a required attribute.
-    pub(super) fn is_whole(&self) -> Result<(), ScimError> {
+    pub(super) fn check_required(&self) -> Result<(), ScimError> {
         let lacks = |row: &&SchemaAttribute| {
             is_needed(row) && self.values.get(&row.number).is_none_or(Vec::is_empty)
         };
@@ -215,7 +215,7 @@ impl<'a> ScimResourceDraft<'a> {
             self.name()?;
         }
         if self.before.is_none() {
-            self.is_whole()?;
+            self.check_required()?;
         }
         let before = self.before;
         let is_active = self.values.get(&DISABLED).map(Vec::is_empty);

@@ -276,10 +276,13 @@ async fn metrics(State(web): State<Arc<Web>>, request: Request) -> Response {
 }
 
 fn may_read_metrics(remote: &Remote, networks: &[IpNetwork]) -> bool {
-    matches!(remote.holder, Holder::Operator(_)) && !remote.is_revoked()
-        || networks
-            .iter()
-            .any(|network| network.contains(remote.address.ip()))
+    let is_admin = matches!(remote.holder, Holder::Operator(_));
+    if is_admin && !remote.is_revoked() {
+        return true;
+    }
+    networks
+        .iter()
+        .any(|network| network.contains(remote.address.ip()))
 }
 
 fn fault(error: &ServiceError) -> Response {

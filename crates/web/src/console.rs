@@ -296,13 +296,8 @@ async fn respond(web: &Arc<Web>, request: Request) -> Response {
         Ok(form) => form,
         Err((status, text)) => return plain(status, text),
     };
-    // A login and a password link start a new web console session even if the browser already has a session. So these
-    // requests are handled as unauthenticated.
     let query = FormValues::parse(parts.uri.query().unwrap_or_default().as_bytes());
-    let logs_in = route == Some(Path::ConsoleLogin)
-        && (form.is_some() || query.find(login::AGAIN).is_some())
-        || route.is_some_and(routes::is_password_link)
-        || route == Some(Path::Forgotten) && (form.is_none() || web.sends_reset_email());
+    let logs_in = route.is_some_and(|route| starts_session(web, route, &query, form.is_some()));
     let ui_locales = web.ui_locales(form.as_ref().unwrap_or(&query));
     let language = web.choose_language(&ui_locales, None, &parts.headers);
     let answered = match authenticate(web, &parts).await {
@@ -329,6 +324,18 @@ async fn respond(web: &Arc<Web>, request: Request) -> Response {
     };
     let answered = answered.unwrap_or_else(|error| Reply::Page(problem::page_in(language, &error)));
     anonymous_response(answered.with_branding(web), &parts.headers)
+}
+
+/// Whether a request is part of a new login. It is then handled as unauthenticated, even if the
+/// browser already has a session.
+fn starts_session(web: &Web, route: Path, query: &FormValues, has_form: bool) -> bool {
+    if route == Path::ConsoleLogin {
+        return has_form || query.find(login::AGAIN).is_some();
+    }
+    if route == Path::Forgotten {
+        return !has_form || web.sends_reset_email();
+    }
+    routes::is_password_link(route)
 }
 
 /// Parses the form in a POST request to the web console. `None` for GET. Refuses forms that a page of another web site

@@ -290,8 +290,8 @@ pub(super) async fn accepted_visitor(
         Some(visitor) => unmet_requirement(request, pending, app, visitor)?,
         None => None,
     };
-    let needs_fresh_login = matches!(unmet, Some((LoginRequirement::FreshLogin, _)));
-    let visitor = if needs_fresh_login { None } else { visitor };
+    let is_stale = matches!(unmet, Some((LoginRequirement::FreshLogin, _)));
+    let visitor = if is_stale { None } else { visitor };
     let is_silent = pending.request.prompt.contains(&OidcPromptParameter::None);
     Ok(match visitor {
         Some(visitor) if is_expected(request.keys().await?, pending, app, &visitor) => {
@@ -336,21 +336,7 @@ fn unmet_requirement(
     else {
         return Ok(None);
     };
-    if pending.request.wants_fresh_second_factor() && user.login.is_remembered()
-        || pending.request.wants_recent_login() && user.login.is_silent()
-    {
-        return Ok(Some((LoginRequirement::FreshLogin, app.clone())));
-    }
-    // A login with a passkey can follow one without, but only once for a request.
-    if app.needs_passkey(&pending.request)
-        && service.sso().met_level(app, pending, user).is_none()
-        && visitor.logged_in_ms() < pending.received_at_ms
-        && user
-            .account
-            .texts(SECOND_FACTORS)
-            .any(|kind| kind == "passkey")
-        && service.factors().are_confirmed(&user.account.id)?
-    {
+    if needs_fresh_login(request, pending, app, visitor)? {
         return Ok(Some((LoginRequirement::FreshLogin, app.clone())));
     }
     let needs_any_factor =
@@ -358,18 +344,77 @@ fn unmet_requirement(
     // An API decides for its own tokens whether a factor counts.
     let apis = apis.into_iter().map(|admitted| admitted.api);
     for receiver in [app.clone()].into_iter().chain(apis) {
-        let lacks_factor = needs_any_factor
-            && !user.login.is_trusted()
-            && !(user.login.is_multi_factor()
-                && service
-                    .factors()
-                    .count_as_mfa(&receiver, &user.account.id)?);
+        let lacks_factor = needs_any_factor && !satisfies_mfa(request, &receiver, visitor)?;
         let unmet = service.factors().unmet_login_requirement(&receiver, user)?;
         if let Some(unmet) = unmet.or(lacks_factor.then_some(LoginRequirement::SecondFactor)) {
             return Ok(Some((unmet, receiver)));
         }
     }
     Ok(None)
+}
+
+/// Whether the user has to log in again for this authorization request.
+fn needs_fresh_login(
+    request: &SsoHttpRequest,
+    pending: &PendingAuthorization,
+    app: &SsoApp,
+    visitor: &LoggedInBrowserUser,
+) -> Result<bool, ServiceError> {
+    let service = request.service();
+    let user = &visitor.user;
+    if pending.request.wants_fresh_second_factor() && user.login.is_remembered() {
+        return Ok(true);
+    }
+    if pending.request.wants_recent_login() && user.login.is_silent() {
+        return Ok(true);
+    }
+
+    // The remaining reason is that the app needs a passkey, and the login did not use one.
+    if !app.needs_passkey(&pending.request) || service.sso().met_level(app, pending, user).is_some()
+    {
+        return Ok(false);
+    }
+    // Ask only once per request, and only users who have a confirmed passkey.
+    if visitor.logged_in_ms() >= pending.received_at_ms {
+        return Ok(false);
+    }
+    let has_passkey = user
+        .account
+        .texts(SECOND_FACTORS)
+        .any(|kind| kind == "passkey");
+    Ok(has_passkey && service.factors().are_confirmed(&user.account.id)?)
+}
+
+/// Whether the visitor's login counts as MFA at this app or API.
+fn satisfies_mfa(
+    request: &SsoHttpRequest,
+    app: &SsoApp,
+    visitor: &LoggedInBrowserUser,
+) -> Result<bool, ServiceError> {
+    let user = &visitor.user;
+    if user.login.is_trusted() {
+        return Ok(true);
+    }
+    let factors = request.service().factors();
+    Ok(user.login.is_multi_factor() && factors.count_as_mfa(app, &user.account.id)?)
+}
+
+/// Whether to offer the visitor to add an MFA method for the app or API that requires one.
+fn may_enroll(
+    request: &SsoHttpRequest,
+    app: &SsoApp,
+    visitor: &LoggedInBrowserUser,
+) -> Result<bool, ServiceError> {
+    let service = request.service();
+    let account = &visitor.user.account;
+    if visitor.user.must_add_factor || service.factors().count_as_mfa(app, &account.id)? {
+        return Ok(true);
+    }
+    if has_second_factor(account) {
+        return Ok(false);
+    }
+    let receipt = session::receipt(&request.headers);
+    service.factors().is_receipt_of(receipt, &account.id)
 }
 
 /// Leads to the enrolment if a new factor is required, or would count at this app. Otherwise tells the person how to get
@@ -387,13 +432,7 @@ fn second_factor_needed(
     service
         .logins()
         .app_visited(&request.caller, account.id, app, failure);
-    let may_enrol = visitor.user.must_add_factor
-        || service.factors().count_as_mfa(demanding, &account.id)?
-        || !has_second_factor(account)
-            && service
-                .factors()
-                .is_receipt_of(session::receipt(&request.headers), &account.id)?;
-    if may_enrol || !request.web.console {
+    if may_enroll(request, demanding, visitor)? || !request.web.console {
         return Ok(login::add_second_factor(request, language, &next));
     }
     let text = language.format(
@@ -476,14 +515,12 @@ async fn proceed(
             });
         }
     };
-    let person = &visitor.user.account.id;
-    let must_ask = asked.prompt.contains(&OidcPromptParameter::Consent)
-        || app.is_agent
-        || app.registration.asks_consent
-            && !service
-                .sso()
-                .has_consented(app, person, asked.scopes, &apis)
-                .await?;
+    let user_id = &visitor.user.account.id;
+    let always_asks = asked.prompt.contains(&OidcPromptParameter::Consent) || app.is_agent;
+    let sso = service.sso();
+    let must_ask = always_asks
+        || (app.registration.asks_consent
+            && !sso.has_consented(app, user_id, asked.scopes, &apis).await?);
     if must_ask {
         return Ok(if is_silent {
             fails(
