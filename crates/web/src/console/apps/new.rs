@@ -237,7 +237,7 @@ async fn form_page(
         error: wrong.get(&OPENS_APP).cloned(),
         ..HtmlFormField::new(field, label, visit.form.get(field))
     });
-    let flows = flows_field(visit, &reading, form, wrong)?;
+    let flows = flows_field(visit, &reading, form, wrong);
     // Without the boxes, this field gives a preset the usual flows.
     let has_flows = flows.is_some().then(|| (HAS_FLOWS, "true".to_owned()));
     if preset.is_none() {
@@ -269,29 +269,28 @@ async fn form_page(
         .section(PageSection::default().form(inputs)))
 }
 
-/// The boxes for the flows, unless the kind or the feature level has none.
+/// The boxes for the flows, unless this kind of app has none.
 fn flows_field(
     visit: &Visit,
     reading: &Reader,
     form: &Form,
     wrong: &FormFieldErrors,
-) -> Result<Option<HtmlFormField>, ServiceError> {
-    let level = reading.level()?;
-    let row = reading.schema().by_number(CLIENT_FLOW);
-    let Some(row) = row.filter(|row| row.level <= level && !form.flows.is_empty()) else {
-        return Ok(None);
-    };
+) -> Option<HtmlFormField> {
+    if form.flows.is_empty() {
+        return None;
+    }
+    let row = reading.schema().by_number(CLIENT_FLOW)?;
     let input = fields::as_app_option(row, fields::field(row));
     let name = fields::name(row);
     let mut ticked: Vec<_> = visit.form.all(&name).collect();
     if ticked.is_empty() {
         ticked.extend(form.flows.iter().map(|flow| flow.as_str()));
     }
-    Ok(Some(HtmlFormField {
+    Some(HtmlFormField {
         value: ticked.join("\n"),
         error: wrong.get(&CLIENT_FLOW).cloned(),
         ..input
-    }))
+    })
 }
 
 fn preset_for(visit: &Visit, kind: Kind) -> Option<&'static SsoAppPreset> {
