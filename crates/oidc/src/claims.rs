@@ -216,7 +216,9 @@ impl IdTokenHintClaims {
     pub fn verify(text: &str, issuer: &OidcIssuerUrl, keys: &[JwtVerificationKey]) -> Option<Self> {
         let claims = verify(text, ID_TOKEN_TYPE, keys).filter(|claims| !is_access_token(claims))?;
         let claim = |name| claims.get(name).and_then(Value::as_str).map(str::to_owned);
-        (claim("iss")? == issuer.as_str()).then_some(())?;
+        if claim("iss")? != issuer.as_str() {
+            return None;
+        }
         Some(Self {
             client_id: claim("aud")?,
             subject: claim("sub")?,

@@ -121,9 +121,10 @@ impl Flow {
         } else {
             client.texts(CLIENT_FLOW).any(|name| name == self.as_str())
         };
-        is_allowed
-            .then_some(())
-            .ok_or(FlowRefusal::NotAllowed(self))
+        if !is_allowed {
+            return Err(FlowRefusal::NotAllowed(self));
+        }
+        Ok(())
     }
 
     /// Like [`check`](Self::check), at the directory's level. A lower level allows no less, so only

@@ -454,7 +454,10 @@ fn all(text: &str, expected: &'static str, fits: impl Fn(char) -> bool) -> Resul
 }
 
 fn shape(fits: bool, expected: &'static str) -> Result<(), ValueError> {
-    fits.then_some(()).ok_or(ValueError::Shape { expected })
+    if !fits {
+        return Err(ValueError::Shape { expected });
+    }
+    Ok(())
 }
 
 fn posix_number(text: &str) -> Result<u64, ValueError> {

@@ -34,7 +34,10 @@ fn check_row(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<()
     let schema = schema::of(batch, &object)?;
     let keys = object.index_keys(&schema);
     let fits = keys.iter().any(|it| row_key(it, object.id) == key);
-    (fits && value.is_empty()).then_some(()).ok_or_else(wrong)
+    if !fits || !value.is_empty() {
+        return Err(wrong());
+    }
+    Ok(())
 }
 
 /// Checks that every indexed attribute value of every object has a row in the index. `check_row` has checked that every

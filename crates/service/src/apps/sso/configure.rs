@@ -332,9 +332,10 @@ impl Sso<'_> {
                 to.app_icons.remove(&app);
             }
         }
-        to.icons_fit()
-            .then_some(())
-            .ok_or(SsoUpdateError::IconsTooLarge)
+        if !to.icons_fit() {
+            return Err(SsoUpdateError::IconsTooLarge);
+        }
+        Ok(())
     }
 
     /// Encrypts the present cluster secret and its predecessors with a new one, so that authenticator apps keep working.
