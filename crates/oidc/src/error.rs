@@ -32,16 +32,10 @@ pub enum OauthErrorCode {
     InvalidClientMetadata,
     /// The user refused consent, or is not allowed to use the app.
     AccessDenied,
-    /// The server has a fault.
-    ServerError,
     /// The server cannot answer now, for example because the cluster has no leader.
     TemporarilyUnavailable,
-    /// User interaction is needed, but the app forbids it (`prompt=none`).
-    InteractionRequired,
     /// No user is logged in, and the app forbids a login page (`prompt=none`).
     LoginRequired,
-    /// The user must choose an account, but the app forbids interaction (`prompt=none`).
-    AccountSelectionRequired,
     /// The user must give consent, but the app forbids interaction (`prompt=none`).
     ConsentRequired,
     /// The login is not as strong as the request demands (`acr_values`).
@@ -143,7 +137,6 @@ impl OauthError {
             Code::InvalidClient | Code::InvalidToken => 401,
             Code::InvalidDpopProof if self.is_about_dpop => 401,
             Code::InsufficientScope => 403,
-            Code::ServerError => 500,
             Code::TemporarilyUnavailable => 503,
             Code::InvalidRequest
             | Code::InvalidGrant
@@ -155,9 +148,7 @@ impl OauthError {
             | Code::InvalidRedirectUri
             | Code::InvalidClientMetadata
             | Code::AccessDenied
-            | Code::InteractionRequired
             | Code::LoginRequired
-            | Code::AccountSelectionRequired
             | Code::ConsentRequired
             | Code::UnmetAuthenticationRequirements
             | Code::RequestNotSupported
