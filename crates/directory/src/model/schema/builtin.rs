@@ -16,491 +16,293 @@ use crate::{
     engine::level::FeatureLevel,
     model::{
         object::ObjectKind,
-        syntax::{AttributeSyntax, OauthSyntax},
+        syntax::{
+            AttributeSyntax::{
+                self, Flag, Oauth, RedirectUri, Reference, Time, TokenLifetime, WebAddress,
+            },
+            OauthSyntax,
+        },
     },
     permissions::Role,
 };
 
 /// The built-in attributes, in the order of their numbers.
 pub(super) fn rows() -> Vec<SchemaAttribute> {
-    use AttributeSyntax::Oauth;
     vec![
-        SchemaAttribute {
-            kinds: ObjectKind::ACCOUNTS,
-            required: true,
-            unique: true,
-            ldap: &["uid"],
-            scim: "userName",
-            ..owners(1, "login_name", AttributeSyntax::LoginName)
-        },
-        SchemaAttribute {
-            required: true,
-            ldap: &["cn", "displayName"],
-            scim: "displayName",
-            ..owners(2, "real_name", AttributeSyntax::RealName)
-        },
-        SchemaAttribute {
-            ldap: &["givenName"],
-            scim: "name.givenName",
-            ..managers(3, "given_name", AttributeSyntax::Line { bytes_max: 128 })
-        },
-        SchemaAttribute {
-            indexed: true,
-            ldap: &["sn"],
-            scim: "name.familyName",
-            ..managers(4, "family_name", AttributeSyntax::Line { bytes_max: 128 })
-        },
-        SchemaAttribute {
-            kinds: ObjectKind::ACCOUNTS,
-            values_max: 16,
-            unique: true,
-            ldap: &["mail"],
-            scim: "emails",
-            ..managers(5, "mail", AttributeSyntax::Mail)
-        },
-        SchemaAttribute {
-            values_max: 16,
-            ldap: &["telephoneNumber"],
-            scim: "phoneNumbers",
-            ..owners(6, "phone", AttributeSyntax::Phone)
-        },
-        SchemaAttribute {
-            indexed: true,
-            ldap: &["title"],
-            scim: "title",
-            ..managers(7, "title", AttributeSyntax::Line { bytes_max: 256 })
-        },
-        SchemaAttribute {
-            indexed: true,
-            ldap: &["departmentNumber"],
-            scim: "urn:ietf:params:scim:schemas:extension:enterprise:2.0:User:department",
-            ..managers(8, "department", AttributeSyntax::Line { bytes_max: 256 })
-        },
-        SchemaAttribute {
-            unique: true,
-            read_by: ReadAccess::Staff,
-            ldap: &["employeeNumber"],
-            scim: "urn:ietf:params:scim:schemas:extension:enterprise:2.0:User:employeeNumber",
-            ..managers(
-                9,
-                "employee_number",
-                AttributeSyntax::Line { bytes_max: 64 },
-            )
-        },
-        SchemaAttribute {
-            ldap: &["preferredLanguage"],
-            scim: "preferredLanguage",
-            ..owners(10, "locale", AttributeSyntax::Language)
-        },
-        SchemaAttribute {
-            scim: "timezone",
-            ..owners(11, "zone", AttributeSyntax::Zone)
-        },
-        SchemaAttribute {
-            kinds: ObjectKind::ACCOUNTS,
-            values_max: 64,
-            ldap: &["sshPublicKey"],
-            ..owners(12, "ssh_public_key", AttributeSyntax::SshKey)
-        },
-        SchemaAttribute {
-            kinds: ObjectKind::ALL,
-            ldap: &["description"],
-            ..managers(13, "description", AttributeSyntax::Text { bytes_max: 4096 })
-        },
-        SchemaAttribute {
-            kinds: ObjectKind::GROUPS,
-            required: true,
-            unique: true,
-            ldap: &["cn"],
-            scim: "displayName",
-            ..managers(14, "group_name", AttributeSyntax::GroupName)
-        },
-        SchemaAttribute {
-            kinds: ObjectKind::ALL,
-            unique: true,
-            never_reused: true,
-            ldap: &["gidNumber", "uidNumber"],
-            ..operators(15, "posix_number", AttributeSyntax::PosixNumber)
-        },
-        SchemaAttribute {
-            ldap: &["homeDirectory"],
-            ..of_accounts(managers(16, "home", AttributeSyntax::Path))
-        },
-        SchemaAttribute {
-            ldap: &["loginShell"],
-            ..of_accounts(managers(17, "shell", AttributeSyntax::Path))
-        },
-        SchemaAttribute {
-            ldap: &["gecos"],
-            ..of_accounts(managers(18, "gecos", AttributeSyntax::Gecos))
-        },
-        SchemaAttribute {
-            // SCIM's `active` has the opposite value: an account is active if it is not disabled.
-            scim: "active",
-            ..of_accounts(managers(19, "disabled", AttributeSyntax::Flag))
-        },
-        of_accounts(managers(20, "valid_from", AttributeSyntax::Time)),
-        of_accounts(managers(21, "expires", AttributeSyntax::Time)),
-        SchemaAttribute {
-            kinds: ObjectKind::GROUPS,
-            values_max: Role::ALL.len(),
-            indexed: true,
-            ..operators(22, "role", AttributeSyntax::Role)
-        },
-        SchemaAttribute {
-            indexed: true,
-            level: FeatureLevel::REFERENCES,
-            ldap: &["manager"],
-            scim: "urn:ietf:params:scim:schemas:extension:enterprise:2.0:User:manager",
-            ..of_accounts(managers(23, "manager", AttributeSyntax::Reference))
-        },
-        SchemaAttribute {
-            kinds: ObjectKind::ALL,
-            values_max: 16,
-            unique: true,
-            level: FeatureLevel::SERVICES,
-            scim: "externalId",
-            ..managers(24, "external_id", AttributeSyntax::Line { bytes_max: 256 })
-        },
-        SchemaAttribute {
-            level: FeatureLevel::LOCKS,
-            ..of_accounts(managers(25, "locked_until", AttributeSyntax::Time))
-        },
-        SchemaAttribute {
-            values_max: 32,
-            // Redirect URIs are indexed, so that listing the apps does not read all accounts.
-            indexed: true,
-            ..of_apps(26, "redirect_uri", AttributeSyntax::RedirectUri)
-        },
-        SchemaAttribute {
-            values_max: 32,
-            ..of_apps(27, "logout_uri", AttributeSyntax::RedirectUri)
-        },
-        of_apps(28, "logout_notice_address", AttributeSyntax::WebAddress),
-        of_apps(29, "app_address", AttributeSyntax::WebAddress),
-        of_apps(30, "public_client", AttributeSyntax::Flag),
-        of_apps(31, "asks_consent", AttributeSyntax::Flag),
-        SchemaAttribute {
-            kinds: ObjectKind::GROUPS,
-            values_max: 256,
-            indexed: true,
-            level: FeatureLevel::SSO,
-            ..managers(32, "opens_app", AttributeSyntax::Reference)
-        },
-        of_apps(33, "app_name", AttributeSyntax::Line { bytes_max: 64 }),
-        SchemaAttribute {
-            level: FeatureLevel::APP_TOKEN_OPTIONS,
-            ..of_apps(34, "id_token_lifetime", AttributeSyntax::TokenLifetime)
-        },
-        SchemaAttribute {
-            level: FeatureLevel::APP_TOKEN_OPTIONS,
-            ..of_apps(35, "signing_algorithm", AttributeSyntax::SigningAlgorithm)
-        },
-        SchemaAttribute {
-            values_max: 2,
-            indexed: true,
-            level: FeatureLevel::SECOND_FACTORS,
-            changed_by: WriteAccess::Server,
-            read_by: ReadAccess::Staff,
-            ..owners(
-                36,
-                "second_factors",
-                AttributeSyntax::Line { bytes_max: 16 },
-            )
-        },
+        owners(1, "login_name", AttributeSyntax::LoginName)
+            .kinds(ObjectKind::ACCOUNTS)
+            .required()
+            .unique()
+            .ldap(&["uid"])
+            .scim("userName"),
+        owners(2, "real_name", AttributeSyntax::RealName)
+            .required()
+            .ldap(&["cn", "displayName"])
+            .scim("displayName"),
+        managers(3, "given_name", line(128))
+            .ldap(&["givenName"])
+            .scim("name.givenName"),
+        managers(4, "family_name", line(128))
+            .indexed()
+            .ldap(&["sn"])
+            .scim("name.familyName"),
+        managers(5, "mail", AttributeSyntax::Mail)
+            .kinds(ObjectKind::ACCOUNTS)
+            .values_max(16)
+            .unique()
+            .ldap(&["mail"])
+            .scim("emails"),
+        owners(6, "phone", AttributeSyntax::Phone)
+            .values_max(16)
+            .ldap(&["telephoneNumber"])
+            .scim("phoneNumbers"),
+        managers(7, "title", line(256))
+            .indexed()
+            .ldap(&["title"])
+            .scim("title"),
+        managers(8, "department", line(256))
+            .indexed()
+            .ldap(&["departmentNumber"])
+            .scim("urn:ietf:params:scim:schemas:extension:enterprise:2.0:User:department"),
+        managers(9, "employee_number", line(64))
+            .unique()
+            .staff_only()
+            .ldap(&["employeeNumber"])
+            .scim("urn:ietf:params:scim:schemas:extension:enterprise:2.0:User:employeeNumber"),
+        owners(10, "locale", AttributeSyntax::Language)
+            .ldap(&["preferredLanguage"])
+            .scim("preferredLanguage"),
+        owners(11, "zone", AttributeSyntax::Zone).scim("timezone"),
+        owners(12, "ssh_public_key", AttributeSyntax::SshKey)
+            .kinds(ObjectKind::ACCOUNTS)
+            .values_max(64)
+            .ldap(&["sshPublicKey"]),
+        managers(13, "description", text(4096))
+            .kinds(ObjectKind::ALL)
+            .ldap(&["description"]),
+        managers(14, "group_name", AttributeSyntax::GroupName)
+            .kinds(ObjectKind::GROUPS)
+            .required()
+            .unique()
+            .ldap(&["cn"])
+            .scim("displayName"),
+        operators(15, "posix_number", AttributeSyntax::PosixNumber)
+            .kinds(ObjectKind::ALL)
+            .unique()
+            .never_reused()
+            .ldap(&["gidNumber", "uidNumber"]),
+        managers(16, "home", AttributeSyntax::Path)
+            .kinds(ObjectKind::ACCOUNTS)
+            .ldap(&["homeDirectory"]),
+        managers(17, "shell", AttributeSyntax::Path)
+            .kinds(ObjectKind::ACCOUNTS)
+            .ldap(&["loginShell"]),
+        managers(18, "gecos", AttributeSyntax::Gecos)
+            .kinds(ObjectKind::ACCOUNTS)
+            .ldap(&["gecos"]),
+        // SCIM's `active` has the opposite value: an account is active if it is not disabled.
+        managers(19, "disabled", Flag)
+            .kinds(ObjectKind::ACCOUNTS)
+            .scim("active"),
+        managers(20, "valid_from", Time).kinds(ObjectKind::ACCOUNTS),
+        managers(21, "expires", Time).kinds(ObjectKind::ACCOUNTS),
+        operators(22, "role", AttributeSyntax::Role)
+            .kinds(ObjectKind::GROUPS)
+            .values_max(Role::ALL.len())
+            .indexed(),
+        managers(23, "manager", Reference)
+            .kinds(ObjectKind::ACCOUNTS)
+            .indexed()
+            .level(FeatureLevel::REFERENCES)
+            .ldap(&["manager"])
+            .scim("urn:ietf:params:scim:schemas:extension:enterprise:2.0:User:manager"),
+        managers(24, "external_id", line(256))
+            .kinds(ObjectKind::ALL)
+            .values_max(16)
+            .unique()
+            .level(FeatureLevel::SERVICES)
+            .scim("externalId"),
+        managers(25, "locked_until", Time)
+            .kinds(ObjectKind::ACCOUNTS)
+            .level(FeatureLevel::LOCKS),
+        // Redirect URIs are indexed, so that listing the apps does not read all accounts.
+        of_apps(26, "redirect_uri", RedirectUri)
+            .values_max(32)
+            .indexed(),
+        of_apps(27, "logout_uri", RedirectUri).values_max(32),
+        of_apps(28, "logout_notice_address", WebAddress),
+        of_apps(29, "app_address", WebAddress),
+        of_apps(30, "public_client", Flag),
+        of_apps(31, "asks_consent", Flag),
+        managers(32, "opens_app", Reference)
+            .kinds(ObjectKind::GROUPS)
+            .values_max(256)
+            .indexed()
+            .level(FeatureLevel::SSO),
+        of_apps(33, "app_name", line(64)),
+        of_apps(34, "id_token_lifetime", TokenLifetime).level(FeatureLevel::APP_TOKEN_OPTIONS),
+        of_apps(35, "signing_algorithm", AttributeSyntax::SigningAlgorithm)
+            .level(FeatureLevel::APP_TOKEN_OPTIONS),
+        owners(36, "second_factors", line(16))
+            .values_max(2)
+            .indexed()
+            .level(FeatureLevel::SECOND_FACTORS)
+            .changed_by(WriteAccess::Server)
+            .staff_only(),
         login_requirement(37, "needs_second_factor"),
         login_requirement(38, "needs_fresh_login"),
-        SchemaAttribute {
-            unique: true,
-            ..of_clients(39, "api_address", Oauth(OauthSyntax::ApiAddress), 1)
-        },
-        of_clients(
-            40,
-            "api_scope",
-            Oauth(OauthSyntax::Scope),
-            ApiAccess::SCOPES_MAX,
-        ),
-        SchemaAttribute {
-            indexed: true,
-            ..of_clients(41, "calls_api", AttributeSyntax::Reference, 64)
-        },
-        SchemaAttribute {
-            kinds: ObjectKind::GROUPS,
-            indexed: true,
-            ..of_clients(42, "grants", Oauth(OauthSyntax::Grant), 256)
-        },
-        of_clients(43, "claim", Oauth(OauthSyntax::Claim), 32),
-        of_clients(44, "staff_claim", Oauth(OauthSyntax::Claim), 32),
-        of_clients(
-            45,
-            "group_filter",
-            AttributeSyntax::Line { bytes_max: 128 },
-            32,
-        ),
-        of_clients(46, "subject", Oauth(OauthSyntax::Subject), 1),
-        SchemaAttribute {
-            unique: true,
-            ..of_clients(47, "client_alias", Oauth(OauthSyntax::ClientId), 8)
-        },
-        of_clients(48, "client_key", Oauth(OauthSyntax::PublicKey), 8),
-        SchemaAttribute {
-            indexed: true,
-            ..of_clients(49, "allows_registration", AttributeSyntax::Flag, 1)
-        },
-        of_receivers(50, "scim_address", AttributeSyntax::WebAddress),
-        of_receivers(51, "scim_adopts", AttributeSyntax::Flag),
-        of_receivers(52, "scim_deletes", AttributeSyntax::Flag),
-        of_receivers(53, "webhook_address", AttributeSyntax::WebAddress),
-        SchemaAttribute {
-            values_max: 16,
-            indexed: true,
-            ..of_joinable_groups(54, "may_join", AttributeSyntax::GroupReference)
-        },
-        of_joinable_groups(55, "longest_membership", AttributeSyntax::TokenLifetime),
-        SchemaAttribute {
-            unique: true,
-            ..of_clients(56, "saml_entity", Oauth(OauthSyntax::ClientId), 1)
-        },
-        of_clients(57, "saml_attribute", Oauth(OauthSyntax::SamlAttribute), 32),
-        of_clients(58, "saml_key", AttributeSyntax::Line { bytes_max: 16 }, 1),
-        SchemaAttribute {
-            indexed: true,
-            ..of_providers(59, "provider_issuer", AttributeSyntax::WebAddress, 1)
-        },
-        of_providers(60, "provider_preset", Oauth(OauthSyntax::ProviderPreset), 1),
-        of_providers(61, "provider_client_id", Oauth(OauthSyntax::ClientId), 1),
-        of_providers(62, "provider_scope", Oauth(OauthSyntax::ClientId), 16),
-        of_providers(63, "provider_admits", Oauth(OauthSyntax::ClaimValue), 64),
-        of_providers(64, "provider_creates", AttributeSyntax::Flag, 1),
-        of_providers(65, "provider_links_by", Oauth(OauthSyntax::LinkingClaim), 1),
-        of_providers(
-            66,
-            "provider_trusted_amr",
-            AttributeSyntax::Line { bytes_max: 128 },
-            8,
-        ),
-        of_providers(
-            67,
-            "provider_keys",
-            AttributeSyntax::Text { bytes_max: 16_384 },
-            1,
-        ),
-        SchemaAttribute {
-            kinds: ObjectKind::PERSONS,
-            unique: true,
-            changed_by: WriteAccess::Server,
-            ..of_providers(68, "provider_link", Oauth(OauthSyntax::Link), 16)
-        },
-        SchemaAttribute {
-            kinds: ObjectKind::GROUPS,
-            indexed: true,
-            ..of_providers(69, "follows_claim", Oauth(OauthSyntax::ProviderClaim), 16)
-        },
-        of_providers(70, "workload", Oauth(OauthSyntax::Workload), 16),
-        SchemaAttribute {
-            unique: true,
-            ..of_imports(71, "former_subject", 255)
-        },
-        SchemaAttribute {
-            kinds: ObjectKind::ALL,
-            ..of_imports(72, "managed_by", 128)
-        },
+        of_clients(39, "api_address", Oauth(OauthSyntax::ApiAddress)).unique(),
+        of_clients(40, "api_scope", Oauth(OauthSyntax::Scope)).values_max(ApiAccess::SCOPES_MAX),
+        of_clients(41, "calls_api", Reference)
+            .values_max(64)
+            .indexed(),
+        of_clients(42, "grants", Oauth(OauthSyntax::Grant))
+            .values_max(256)
+            .kinds(ObjectKind::GROUPS)
+            .indexed(),
+        of_clients(43, "claim", Oauth(OauthSyntax::Claim)).values_max(32),
+        of_clients(44, "staff_claim", Oauth(OauthSyntax::Claim)).values_max(32),
+        of_clients(45, "group_filter", line(128)).values_max(32),
+        of_clients(46, "subject", Oauth(OauthSyntax::Subject)),
+        of_clients(47, "client_alias", Oauth(OauthSyntax::ClientId))
+            .values_max(8)
+            .unique(),
+        of_clients(48, "client_key", Oauth(OauthSyntax::PublicKey)).values_max(8),
+        of_clients(49, "allows_registration", Flag).indexed(),
+        of_receivers(50, "scim_address", WebAddress),
+        of_receivers(51, "scim_adopts", Flag),
+        of_receivers(52, "scim_deletes", Flag),
+        of_receivers(53, "webhook_address", WebAddress),
+        of_joinable_groups(54, "may_join", AttributeSyntax::GroupReference)
+            .values_max(16)
+            .indexed(),
+        of_joinable_groups(55, "longest_membership", TokenLifetime),
+        of_clients(56, "saml_entity", Oauth(OauthSyntax::ClientId)).unique(),
+        of_clients(57, "saml_attribute", Oauth(OauthSyntax::SamlAttribute)).values_max(32),
+        of_clients(58, "saml_key", line(16)),
+        of_providers(59, "provider_issuer", WebAddress).indexed(),
+        of_providers(60, "provider_preset", Oauth(OauthSyntax::ProviderPreset)),
+        of_providers(61, "provider_client_id", Oauth(OauthSyntax::ClientId)),
+        of_providers(62, "provider_scope", Oauth(OauthSyntax::ClientId)).values_max(16),
+        of_providers(63, "provider_admits", Oauth(OauthSyntax::ClaimValue)).values_max(64),
+        of_providers(64, "provider_creates", Flag),
+        of_providers(65, "provider_links_by", Oauth(OauthSyntax::LinkingClaim)),
+        of_providers(66, "provider_trusted_amr", line(128)).values_max(8),
+        of_providers(67, "provider_keys", text(16_384)),
+        of_providers(68, "provider_link", Oauth(OauthSyntax::Link))
+            .values_max(16)
+            .kinds(ObjectKind::PERSONS)
+            .unique()
+            .changed_by(WriteAccess::Server),
+        of_providers(69, "follows_claim", Oauth(OauthSyntax::ProviderClaim))
+            .values_max(16)
+            .kinds(ObjectKind::GROUPS)
+            .indexed(),
+        of_providers(70, "workload", Oauth(OauthSyntax::Workload)).values_max(16),
+        of_imports(71, "former_subject", 255).unique(),
+        of_imports(72, "managed_by", 128).kinds(ObjectKind::ALL),
         of_imports(73, "migrated_state", 64),
         restriction(74, "open_to", Oauth(OauthSyntax::OpenTo)),
-        SchemaAttribute {
-            values_max: Flow::ALL.len(),
-            ..restriction(75, "client_flow", Oauth(OauthSyntax::Flow))
-        },
-        restriction(76, "needs_pkce", AttributeSyntax::Flag),
+        restriction(75, "client_flow", Oauth(OauthSyntax::Flow)).values_max(Flow::ALL.len()),
+        restriction(76, "needs_pkce", Flag),
         provider_permission(77, "provider_allows_local_logins"),
         provider_permission(78, "provider_allows_guests"),
         provider_permission(79, "provider_confirms_names"),
-        SchemaAttribute {
-            level: FeatureLevel::CONFIRMED_NAMES,
-            read_by: ReadAccess::Staff,
-            ..managers(
-                80,
-                "confirmed_login_name",
-                AttributeSyntax::Line { bytes_max: 256 },
-            )
-        },
-        restriction(81, "needs_confirmed_name", AttributeSyntax::Flag),
-        scim_option(82, "scim_user_name", Oauth(OauthSyntax::ScimUserName), 1),
-        scim_option(83, "scim_lacks", Oauth(OauthSyntax::ScimFeature), 16),
-        scim_option(84, "scim_brakes_creation", AttributeSyntax::Flag, 1),
-        scim_option(85, "scim_token_address", AttributeSyntax::WebAddress, 1),
-        scim_option(86, "scim_client_id", Oauth(OauthSyntax::ClientId), 1),
-        scim_option(87, "scim_scope", Oauth(OauthSyntax::ClientId), 16),
-        app_option(88, "saml_strict", AttributeSyntax::Flag, 1),
-        app_option(
-            89,
-            "saml_consumer_index",
-            Oauth(OauthSyntax::SamlConsumer),
-            32,
-        ),
-        app_option(
-            90,
-            "saml_requested_attribute",
-            Oauth(OauthSyntax::ClientId),
-            64,
-        ),
-        app_option(91, "saml_scope", Oauth(OauthSyntax::SamlScope), 1),
-        app_option(
-            92,
-            "saml_relay_state",
-            AttributeSyntax::Line { bytes_max: 2048 },
-            1,
-        ),
-        SchemaAttribute {
-            level: FeatureLevel::APP_OPTIONS,
-            ..of_providers(93, "provider_quirk", Oauth(OauthSyntax::ProviderQuirk), 8)
-        },
-        app_option(
-            94,
-            "access_token_lifetime",
-            AttributeSyntax::TokenLifetime,
-            1,
-        ),
+        managers(80, "confirmed_login_name", line(256))
+            .level(FeatureLevel::CONFIRMED_NAMES)
+            .staff_only(),
+        restriction(81, "needs_confirmed_name", Flag),
+        scim_option(82, "scim_user_name", Oauth(OauthSyntax::ScimUserName)),
+        scim_option(83, "scim_lacks", Oauth(OauthSyntax::ScimFeature)).values_max(16),
+        scim_option(84, "scim_brakes_creation", Flag),
+        scim_option(85, "scim_token_address", WebAddress),
+        scim_option(86, "scim_client_id", Oauth(OauthSyntax::ClientId)),
+        scim_option(87, "scim_scope", Oauth(OauthSyntax::ClientId)).values_max(16),
+        app_option(88, "saml_strict", Flag),
+        app_option(89, "saml_consumer_index", Oauth(OauthSyntax::SamlConsumer)).values_max(32),
+        app_option(90, "saml_requested_attribute", Oauth(OauthSyntax::ClientId)).values_max(64),
+        app_option(91, "saml_scope", Oauth(OauthSyntax::SamlScope)),
+        app_option(92, "saml_relay_state", line(2048)),
+        of_providers(93, "provider_quirk", Oauth(OauthSyntax::ProviderQuirk))
+            .values_max(8)
+            .level(FeatureLevel::APP_OPTIONS),
+        app_option(94, "access_token_lifetime", TokenLifetime),
         app_option(
             95,
             "refresh_token_lifetime",
             Oauth(OauthSyntax::RefreshLifetime),
-            1,
         ),
-        app_option(96, "mapped_claim", Oauth(OauthSyntax::MappedClaim), 128),
-        app_option(
-            97,
-            "client_keys_address",
-            Oauth(OauthSyntax::SecureAddress),
-            1,
-        ),
-        app_option(98, "allows_endpoint_audience", AttributeSyntax::Flag, 1),
-        app_option(99, "needs_dpop", AttributeSyntax::Flag, 1),
-        app_option(100, "needs_pushed_requests", AttributeSyntax::Flag, 1),
-        SchemaAttribute {
-            indexed: true,
-            ..migrated(101, "token_format", Oauth(OauthSyntax::TokenFormat), 1)
-        },
-        migrated(102, "role_filter", Oauth(OauthSyntax::Verbatim), 256),
-        migrated(103, "fixed_role", Oauth(OauthSyntax::Verbatim), 64),
-        migrated(104, "default_scope", Oauth(OauthSyntax::Verbatim), 128),
-        migrated(105, "optional_scope", Oauth(OauthSyntax::Verbatim), 128),
-        migrated(106, "token_audience", Oauth(OauthSyntax::Verbatim), 64),
-        migrated(107, "redirect_pattern", Oauth(OauthSyntax::Verbatim), 64),
-        migrated(108, "logout_pattern", Oauth(OauthSyntax::Verbatim), 64),
+        app_option(96, "mapped_claim", Oauth(OauthSyntax::MappedClaim)).values_max(128),
+        app_option(97, "client_keys_address", Oauth(OauthSyntax::SecureAddress)),
+        app_option(98, "allows_endpoint_audience", Flag),
+        app_option(99, "needs_dpop", Flag),
+        app_option(100, "needs_pushed_requests", Flag),
+        migrated(101, "token_format", Oauth(OauthSyntax::TokenFormat)).indexed(),
+        migrated(102, "role_filter", Oauth(OauthSyntax::Verbatim)).values_max(256),
+        migrated(103, "fixed_role", Oauth(OauthSyntax::Verbatim)).values_max(64),
+        migrated(104, "default_scope", Oauth(OauthSyntax::Verbatim)).values_max(128),
+        migrated(105, "optional_scope", Oauth(OauthSyntax::Verbatim)).values_max(128),
+        migrated(106, "token_audience", Oauth(OauthSyntax::Verbatim)).values_max(64),
+        migrated(107, "redirect_pattern", Oauth(OauthSyntax::Verbatim)).values_max(64),
+        migrated(108, "logout_pattern", Oauth(OauthSyntax::Verbatim)).values_max(64),
         tried_addresses(109, "tried_redirect_uri"),
         tried_addresses(110, "tried_logout_uri"),
-        migrated(111, "pkce_optional", AttributeSyntax::Flag, 1),
+        migrated(111, "pkce_optional", Flag),
         migrated(
             112,
             "offline_token_lifetime",
             Oauth(OauthSyntax::RefreshLifetime),
-            1,
         ),
-        SchemaAttribute {
-            unique: true,
-            ..migrated(
-                113,
-                "machine_subject",
-                AttributeSyntax::Line { bytes_max: 255 },
-                1,
-            )
-        },
-        SchemaAttribute {
-            kinds: ObjectKind::GROUPS,
-            ..migrated(114, "shared_role", Oauth(OauthSyntax::Verbatim), 1)
-        },
-        SchemaAttribute {
-            kinds: ObjectKind::GROUPS,
-            ..migrated(115, "group_path", Oauth(OauthSyntax::Verbatim), 1)
-        },
+        migrated(113, "machine_subject", line(255)).unique(),
+        migrated(114, "shared_role", Oauth(OauthSyntax::Verbatim)).kinds(ObjectKind::GROUPS),
+        migrated(115, "group_path", Oauth(OauthSyntax::Verbatim)).kinds(ObjectKind::GROUPS),
         migration_state(116, "source_id", Oauth(OauthSyntax::Verbatim)),
-        migration_state(
-            117,
-            "migrated_values",
-            AttributeSyntax::Text { bytes_max: 16_384 },
-        ),
-        SchemaAttribute {
-            values_max: 16,
-            indexed: true,
-            ..of_delegated_groups(118, "owned_by", AttributeSyntax::Reference)
-        },
-        SchemaAttribute {
-            values_max: 16,
-            indexed: true,
-            read_by: ReadAccess::Staff,
-            ..of_delegated_groups(119, "owned_by_group", AttributeSyntax::GroupReference)
-        },
-        SchemaAttribute {
-            indexed: true,
-            ..of_delegated_groups(120, "takes_requests", AttributeSyntax::Flag)
-        },
+        migration_state(117, "migrated_values", text(16_384)),
+        of_delegated_groups(118, "owned_by", Reference)
+            .values_max(16)
+            .indexed(),
+        of_delegated_groups(119, "owned_by_group", AttributeSyntax::GroupReference)
+            .values_max(16)
+            .indexed()
+            .staff_only(),
+        of_delegated_groups(120, "takes_requests", Flag).indexed(),
         of_delegated_groups(121, "review_period", Oauth(OauthSyntax::RefreshLifetime)),
-        SchemaAttribute {
-            kinds: ObjectKind::GROUPS,
-            level: FeatureLevel::LIFECYCLE,
-            read_by: ReadAccess::Staff,
-            ..managers(
-                122,
-                "member_rule",
-                AttributeSyntax::Line { bytes_max: 1024 },
-            )
-        },
-        SchemaAttribute {
-            indexed: true,
-            level: FeatureLevel::LIFECYCLE,
-            changed_by: WriteAccess::Server,
-            read_by: ReadAccess::Staff,
-            ..owners(123, "dormancy_deadline", AttributeSyntax::Time)
-        },
-        SchemaAttribute {
-            level: FeatureLevel::LIFECYCLE,
-            read_by: ReadAccess::Staff,
-            ..managers(124, "never_dormant", AttributeSyntax::Flag)
-        },
-        SchemaAttribute {
-            values_max: HOLDS_MAX,
-            level: FeatureLevel::HOLDS,
-            read_by: ReadAccess::Staff,
-            ..managers(125, "holds", AttributeSyntax::Line { bytes_max: 320 })
-        },
-        SchemaAttribute {
-            unique: true,
-            level: FeatureLevel::SOURCES,
-            read_by: ReadAccess::Staff,
-            ..operators(
-                126,
-                "password_source",
-                AttributeSyntax::Line { bytes_max: 256 },
-            )
-        },
-        step_up_option(127, "allows_path_wildcards", AttributeSyntax::Flag, 1),
-        step_up_option(128, "web_origin", AttributeSyntax::RedirectUri, 32),
-        step_up_option(129, "acr_level", Oauth(OauthSyntax::AcrLevel), 32),
-        step_up_option(130, "saml_logout_url", AttributeSyntax::RedirectUri, 2),
-        step_up_option(131, "saml_logout_post", AttributeSyntax::Flag, 1),
-        step_up_option(132, "saml_app_key", Oauth(OauthSyntax::PublicKey), 4),
-        step_up_option(133, "introspects_own_audience", AttributeSyntax::Flag, 1),
-        SchemaAttribute {
-            level: FeatureLevel::SAFE_DEFAULTS,
-            read_by: ReadAccess::Staff,
-            ..operators(
-                134,
-                "source_password_time",
-                AttributeSyntax::Line { bytes_max: 64 },
-            )
-        },
-        SchemaAttribute {
-            level: FeatureLevel::SAFE_DEFAULTS,
-            ..app_option(135, "allows_plain_http", AttributeSyntax::Flag, 1)
-        },
-        SchemaAttribute {
-            values_max: 4,
-            unique: true,
-            level: FeatureLevel::SAFE_DEFAULTS,
-            read_by: ReadAccess::Staff,
-            ..operators(136, "login_alias", AttributeSyntax::Line { bytes_max: 256 })
-        },
+        managers(122, "member_rule", line(1024))
+            .kinds(ObjectKind::GROUPS)
+            .level(FeatureLevel::LIFECYCLE)
+            .staff_only(),
+        owners(123, "dormancy_deadline", Time)
+            .indexed()
+            .level(FeatureLevel::LIFECYCLE)
+            .changed_by(WriteAccess::Server)
+            .staff_only(),
+        managers(124, "never_dormant", Flag)
+            .level(FeatureLevel::LIFECYCLE)
+            .staff_only(),
+        managers(125, "holds", line(320))
+            .values_max(HOLDS_MAX)
+            .level(FeatureLevel::HOLDS)
+            .staff_only(),
+        operators(126, "password_source", line(256))
+            .unique()
+            .level(FeatureLevel::SOURCES)
+            .staff_only(),
+        step_up_option(127, "allows_path_wildcards", Flag),
+        step_up_option(128, "web_origin", RedirectUri).values_max(32),
+        step_up_option(129, "acr_level", Oauth(OauthSyntax::AcrLevel)).values_max(32),
+        step_up_option(130, "saml_logout_url", RedirectUri).values_max(2),
+        step_up_option(131, "saml_logout_post", Flag),
+        step_up_option(132, "saml_app_key", Oauth(OauthSyntax::PublicKey)).values_max(4),
+        step_up_option(133, "introspects_own_audience", Flag),
+        operators(134, "source_password_time", line(64))
+            .level(FeatureLevel::SAFE_DEFAULTS)
+            .staff_only(),
+        app_option(135, "allows_plain_http", Flag).level(FeatureLevel::SAFE_DEFAULTS),
+        operators(136, "login_alias", line(256))
+            .values_max(4)
+            .unique()
+            .level(FeatureLevel::SAFE_DEFAULTS)
+            .staff_only(),
         sync_state(137, "source_attributes", 8192),
         sync_state(138, "source_revocations", 512),
     ]
@@ -508,140 +310,77 @@ pub(super) fn rows() -> Vec<SchemaAttribute> {
 
 /// An attribute in which syncs keep their state for an account or a group. Only staff read it.
 fn sync_state(number: u32, name: &'static str, bytes_max: usize) -> SchemaAttribute {
-    SchemaAttribute {
-        kinds: ObjectKind::ALL,
-        values_max: 16,
-        level: FeatureLevel::SAFE_DEFAULTS,
-        read_by: ReadAccess::Staff,
-        ..operators(number, name, AttributeSyntax::Line { bytes_max })
-    }
+    operators(number, name, line(bytes_max))
+        .kinds(ObjectKind::ALL)
+        .values_max(16)
+        .level(FeatureLevel::SAFE_DEFAULTS)
+        .staff_only()
 }
 
 /// An option of apps that needs feature level 15.
-fn step_up_option(
-    number: u32,
-    name: &'static str,
-    syntax: AttributeSyntax,
-    values_max: usize,
-) -> SchemaAttribute {
-    SchemaAttribute {
-        level: FeatureLevel::STEP_UP,
-        ..app_option(number, name, syntax, values_max)
-    }
+fn step_up_option(number: u32, name: &'static str, syntax: AttributeSyntax) -> SchemaAttribute {
+    app_option(number, name, syntax).level(FeatureLevel::STEP_UP)
 }
 
 /// An attribute by which a service behaves as it did at another identity server.
-fn migrated(
-    number: u32,
-    name: &'static str,
-    syntax: AttributeSyntax,
-    values_max: usize,
-) -> SchemaAttribute {
-    SchemaAttribute {
-        values_max,
-        level: FeatureLevel::MIGRATIONS,
-        ..of_apps(number, name, syntax)
-    }
+fn migrated(number: u32, name: &'static str, syntax: AttributeSyntax) -> SchemaAttribute {
+    of_apps(number, name, syntax).level(FeatureLevel::MIGRATIONS)
 }
 
 /// A list of addresses from strangers' requests. Only staff read it.
 fn tried_addresses(number: u32, name: &'static str) -> SchemaAttribute {
-    SchemaAttribute {
-        read_by: ReadAccess::Staff,
-        ..migrated(
-            number,
-            name,
-            AttributeSyntax::RedirectUri,
-            TriedAddress::LISTED_MAX,
-        )
-    }
+    migrated(number, name, RedirectUri)
+        .values_max(TriedAddress::LISTED_MAX)
+        .staff_only()
 }
 
 /// An attribute in which a migration keeps its state for a group or a service. Only staff read it.
 fn migration_state(number: u32, name: &'static str, syntax: AttributeSyntax) -> SchemaAttribute {
-    SchemaAttribute {
-        kinds: &[ObjectKind::Group, ObjectKind::Service],
-        read_by: ReadAccess::Staff,
-        ..migrated(number, name, syntax, 1)
-    }
+    migrated(number, name, syntax)
+        .kinds(&[ObjectKind::Group, ObjectKind::Service])
+        .staff_only()
 }
 
 /// An option of apps, APIs and machines that needs feature level 14.
-fn app_option(
-    number: u32,
-    name: &'static str,
-    syntax: AttributeSyntax,
-    values_max: usize,
-) -> SchemaAttribute {
-    SchemaAttribute {
-        values_max,
-        level: FeatureLevel::APP_OPTIONS,
-        ..of_apps(number, name, syntax)
-    }
+fn app_option(number: u32, name: &'static str, syntax: AttributeSyntax) -> SchemaAttribute {
+    of_apps(number, name, syntax).level(FeatureLevel::APP_OPTIONS)
 }
 
 /// An option of a SCIM receiver that needs feature level 14.
-fn scim_option(
-    number: u32,
-    name: &'static str,
-    syntax: AttributeSyntax,
-    values_max: usize,
-) -> SchemaAttribute {
-    SchemaAttribute {
-        values_max,
-        level: FeatureLevel::EVIDENCE,
-        ..of_receivers(number, name, syntax)
-    }
+fn scim_option(number: u32, name: &'static str, syntax: AttributeSyntax) -> SchemaAttribute {
+    of_receivers(number, name, syntax).level(FeatureLevel::EVIDENCE)
 }
 
 /// An attribute that restricts an app, an API or a machine.
 fn restriction(number: u32, name: &'static str, syntax: AttributeSyntax) -> SchemaAttribute {
-    SchemaAttribute {
-        level: FeatureLevel::STATED_ACCESS,
-        ..of_apps(number, name, syntax)
-    }
+    of_apps(number, name, syntax).level(FeatureLevel::STATED_ACCESS)
 }
 
 /// An attribute that says where an object comes from. Only staff read it.
 fn of_imports(number: u32, name: &'static str, bytes_max: usize) -> SchemaAttribute {
-    SchemaAttribute {
-        kinds: ObjectKind::PERSONS,
-        level: FeatureLevel::IMPORTS,
-        read_by: ReadAccess::Staff,
-        ..operators(number, name, AttributeSyntax::Line { bytes_max })
-    }
+    operators(number, name, line(bytes_max))
+        .kinds(ObjectKind::PERSONS)
+        .level(FeatureLevel::IMPORTS)
+        .staff_only()
 }
 
 /// An attribute that decides who gets in by a provider. Only staff read it.
-fn of_providers(
-    number: u32,
-    name: &'static str,
-    syntax: AttributeSyntax,
-    values_max: usize,
-) -> SchemaAttribute {
-    SchemaAttribute {
-        values_max,
-        level: FeatureLevel::PROVIDERS,
-        read_by: ReadAccess::Staff,
-        ..of_apps(number, name, syntax)
-    }
+fn of_providers(number: u32, name: &'static str, syntax: AttributeSyntax) -> SchemaAttribute {
+    of_apps(number, name, syntax)
+        .level(FeatureLevel::PROVIDERS)
+        .staff_only()
 }
 
 /// A flag that lifts a restriction of a provider.
 fn provider_permission(number: u32, name: &'static str) -> SchemaAttribute {
-    SchemaAttribute {
-        level: FeatureLevel::BOUND_ACCOUNTS,
-        ..of_providers(number, name, AttributeSyntax::Flag, 1)
-    }
+    of_providers(number, name, Flag).level(FeatureLevel::BOUND_ACCOUNTS)
 }
 
 /// An attribute of apps that get deliveries. Only staff read it, because some URLs contain a key.
 fn of_receivers(number: u32, name: &'static str, syntax: AttributeSyntax) -> SchemaAttribute {
-    SchemaAttribute {
-        level: FeatureLevel::DELIVERIES,
-        read_by: ReadAccess::Staff,
-        ..of_apps(number, name, syntax)
-    }
+    of_apps(number, name, syntax)
+        .level(FeatureLevel::DELIVERIES)
+        .staff_only()
 }
 
 /// An attribute for the owners, requests and reviews of a group.
@@ -650,45 +389,30 @@ fn of_delegated_groups(
     name: &'static str,
     syntax: AttributeSyntax,
 ) -> SchemaAttribute {
-    SchemaAttribute {
-        kinds: ObjectKind::GROUPS,
-        level: FeatureLevel::DELEGATION,
-        ..managers(number, name, syntax)
-    }
+    managers(number, name, syntax)
+        .kinds(ObjectKind::GROUPS)
+        .level(FeatureLevel::DELEGATION)
 }
 
 /// An attribute of groups that people may join. Only staff read it, because it names other groups.
 fn of_joinable_groups(number: u32, name: &'static str, syntax: AttributeSyntax) -> SchemaAttribute {
-    SchemaAttribute {
-        kinds: ObjectKind::GROUPS,
-        level: FeatureLevel::DEADLINES,
-        read_by: ReadAccess::Staff,
-        ..operators(number, name, syntax)
-    }
+    operators(number, name, syntax)
+        .kinds(ObjectKind::GROUPS)
+        .level(FeatureLevel::DEADLINES)
+        .staff_only()
 }
 
 /// An attribute of apps, APIs and machines that decides which tokens they get.
-fn of_clients(
-    number: u32,
-    name: &'static str,
-    syntax: AttributeSyntax,
-    values_max: usize,
-) -> SchemaAttribute {
-    SchemaAttribute {
-        values_max,
-        level: FeatureLevel::APIS,
-        ..of_apps(number, name, syntax)
-    }
+fn of_clients(number: u32, name: &'static str, syntax: AttributeSyntax) -> SchemaAttribute {
+    of_apps(number, name, syntax).level(FeatureLevel::APIS)
 }
 
 /// A flag by which an app or a group sets a requirement for logins.
 fn login_requirement(number: u32, name: &'static str) -> SchemaAttribute {
-    SchemaAttribute {
-        kinds: &[ObjectKind::Group, ObjectKind::Service],
-        indexed: true,
-        level: FeatureLevel::SECOND_FACTORS,
-        ..operators(number, name, AttributeSyntax::Flag)
-    }
+    operators(number, name, Flag)
+        .kinds(&[ObjectKind::Group, ObjectKind::Service])
+        .indexed()
+        .level(FeatureLevel::SECOND_FACTORS)
 }
 
 /// A single-valued attribute of persons that the account's owner, user managers and operators can change.
@@ -713,34 +437,88 @@ pub(super) fn owners(number: u32, name: &'static str, syntax: AttributeSyntax) -
 
 /// A single-valued attribute of persons that only user managers and operators can change.
 fn managers(number: u32, name: &'static str, syntax: AttributeSyntax) -> SchemaAttribute {
-    SchemaAttribute {
-        changed_by: WriteAccess::Manager,
-        ..owners(number, name, syntax)
-    }
-}
-
-/// Extends an attribute of persons to all accounts, that is, to services too.
-fn of_accounts(row: SchemaAttribute) -> SchemaAttribute {
-    SchemaAttribute {
-        kinds: ObjectKind::ACCOUNTS,
-        ..row
-    }
+    owners(number, name, syntax).changed_by(WriteAccess::Manager)
 }
 
 /// A single-valued attribute of persons that only operators can change.
 fn operators(number: u32, name: &'static str, syntax: AttributeSyntax) -> SchemaAttribute {
-    SchemaAttribute {
-        changed_by: WriteAccess::Operator,
-        ..owners(number, name, syntax)
-    }
+    owners(number, name, syntax).changed_by(WriteAccess::Operator)
 }
 
 /// A single-valued attribute of apps, that is, of service accounts that use single sign-on. Only operators can change it,
 /// because it decides where people's logins are sent.
 fn of_apps(number: u32, name: &'static str, syntax: AttributeSyntax) -> SchemaAttribute {
-    SchemaAttribute {
-        kinds: ObjectKind::SERVICES,
-        level: FeatureLevel::SSO,
-        ..operators(number, name, syntax)
+    operators(number, name, syntax)
+        .kinds(ObjectKind::SERVICES)
+        .level(FeatureLevel::SSO)
+}
+
+fn line(bytes_max: usize) -> AttributeSyntax {
+    AttributeSyntax::Line { bytes_max }
+}
+
+fn text(bytes_max: usize) -> AttributeSyntax {
+    AttributeSyntax::Text { bytes_max }
+}
+
+/// Setters for the rows of this table.
+impl SchemaAttribute {
+    fn level(self, level: FeatureLevel) -> Self {
+        Self { level, ..self }
+    }
+
+    fn kinds(self, kinds: &'static [ObjectKind]) -> Self {
+        Self { kinds, ..self }
+    }
+
+    fn values_max(self, values_max: usize) -> Self {
+        Self { values_max, ..self }
+    }
+
+    fn ldap(self, ldap: &'static [&'static str]) -> Self {
+        Self { ldap, ..self }
+    }
+
+    fn scim(self, scim: &'static str) -> Self {
+        Self { scim, ..self }
+    }
+
+    fn changed_by(self, changed_by: WriteAccess) -> Self {
+        Self { changed_by, ..self }
+    }
+
+    fn staff_only(self) -> Self {
+        Self {
+            read_by: ReadAccess::Staff,
+            ..self
+        }
+    }
+
+    fn required(self) -> Self {
+        Self {
+            required: true,
+            ..self
+        }
+    }
+
+    fn unique(self) -> Self {
+        Self {
+            unique: true,
+            ..self
+        }
+    }
+
+    fn indexed(self) -> Self {
+        Self {
+            indexed: true,
+            ..self
+        }
+    }
+
+    fn never_reused(self) -> Self {
+        Self {
+            never_reused: true,
+            ..self
+        }
     }
 }
