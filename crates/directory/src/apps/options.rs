@@ -18,7 +18,9 @@ use crate::model::schema::{
     REDIRECT_URI, REFRESH_TOKEN_LIFETIME, SAML_APP_KEY, SAML_ATTRIBUTE, SAML_CONSUMER_INDEX,
     SAML_ENTITY, SAML_KEY, SAML_LOGOUT_POST, SAML_LOGOUT_URL, SAML_RELAY_STATE,
     SAML_REQUESTED_ATTRIBUTE, SAML_SCOPE, SAML_STRICT, SIGNING_ALGORITHM, STAFF_CLAIM, SUBJECT,
-    Schema, Section, WEB_ORIGIN, WORKLOAD,
+    Schema,
+    Section::{self, Access, Api, Credentials, Flows, Login, Name, Saml, Tokens},
+    WEB_ORIGIN, WORKLOAD,
 };
 
 /// An attribute that admins set on an app, an API or a machine.
@@ -116,36 +118,31 @@ const AUDIENCES: &[Kind] = &[Kind::App, Kind::Api];
 
 /// All options, in the order of the form. The rows of a section are adjacent.
 pub const OPTIONS: &[AppOption] = &[
-    AppOption {
-        hint: "The name that users see, such as Gitea.",
-        ..option(APP_NAME, ALL, Section::Name, "Name")
-    },
-    AppOption {
-        hint: "A short name such as gitea. This name is used in the app's settings and to give \
-            groups access.",
-        ..option(LOGIN_NAME, ALL, Section::Name, "Client ID")
-    },
-    AppOption {
-        hint: "Enter the app's built-in client ID or the URL of its metadata document. One per \
-            line.",
-        protocols: Protocols::Oauth,
-        ..option(CLIENT_ALIAS, ALL, Section::Name, "Additional client IDs")
-    },
-    AppOption {
-        hint: "Where users open the app, such as https://git.example.org/.",
-        ..option(APP_ADDRESS, APPS, Section::Login, "Start page")
-    },
-    AppOption {
-        hint: "Where users return after login. The app's documentation may call this a callback \
-            URL. One per line.",
-        ..option(REDIRECT_URI, APPS, Section::Login, "Redirect URIs")
-    },
-    AppOption {
-        hint: "For deep links in single-page apps. Applies to HTTPS URIs that end with a slash, \
-            and requires PKCE. Any page under these URIs can then receive the authorization code.",
-        protocols: Protocols::Oauth,
-        choices: Some(["exact", "also the paths below them"]),
-        flag: Some(Flag {
+    option(APP_NAME, ALL, Name, "Name").hint("The name that users see, such as Gitea."),
+    option(LOGIN_NAME, ALL, Name, "Client ID").hint(
+        "A short name such as gitea. This name is used in the app's settings and to give \
+             groups access.",
+    ),
+    option(CLIENT_ALIAS, ALL, Name, "Additional client IDs")
+        .protocols(Protocols::Oauth)
+        .hint(
+            "Enter the app's built-in client ID or the URL of its metadata document. One per line.",
+        ),
+    option(APP_ADDRESS, APPS, Login, "Start page")
+        .hint("Where users open the app, such as https://git.example.org/."),
+    option(REDIRECT_URI, APPS, Login, "Redirect URIs").hint(
+        "Where users return after login. The app's documentation may call this a callback \
+             URL. One per line.",
+    ),
+    option(ALLOWS_PATH_WILDCARDS, APPS, Login, "Redirect URI matching")
+        .protocols(Protocols::Oauth)
+        .hint(
+            "For deep links in single-page apps. Applies to HTTPS URIs that end with a slash, \
+             and requires PKCE. Any page under these URIs can then receive the authorization \
+             code.",
+        )
+        .choices("exact", "also the paths below them")
+        .flag(Flag {
             key: "path_wildcards",
             title: "path wildcards",
             help: "Let HTTPS redirect URIs that end with a slash match the paths below them, for \
@@ -153,378 +150,279 @@ pub const OPTIONS: &[AppOption] = &[
             heading: None,
             takes_value: true,
         }),
-        ..option(
-            ALLOWS_PATH_WILDCARDS,
-            APPS,
-            Section::Login,
-            "Redirect URI matching",
+    option(ALLOWS_PLAIN_HTTP, APPS, Login, "URLs without TLS")
+        .hint(
+            "Applies to new redirect URIs, SCIM targets and webhooks. Without TLS, others on the \
+             network can read codes and tokens.",
         )
-    },
-    AppOption {
-        hint: "Applies to new redirect URIs, SCIM targets and webhooks. Without TLS, others on the \
-            network can read codes and tokens.",
-        choices: Some(["only on loopback", "allowed: the network is private"]),
-        flag: Some(Flag {
+        .choices("only on loopback", "allowed: the network is private")
+        .flag(Flag {
             key: "plain_http",
             title: "plain HTTP",
-            help: "Accept http:// redirect URIs and provisioning URLs on other hosts than loopback; \
-                only for a private network",
+            help: "Accept http:// redirect URIs and provisioning URLs on other hosts than \
+                loopback; only for a private network",
             heading: None,
             takes_value: true,
         }),
-        ..option(ALLOWS_PLAIN_HTTP, APPS, Section::Login, "URLs without TLS")
-    },
-    AppOption {
-        hint: "Origins whose scripts may send token requests with credentials, in addition to the origins of the \
-            redirect URIs. One per line.",
-        protocols: Protocols::Oauth,
-        ..option(WEB_ORIGIN, APPS, Section::Login, "Web origins")
-    },
-    AppOption {
-        hint: "Level names that the app can request for step-up authentication, such as gold=mfa or gold=phr:300. \
-            One per line.",
-        ..option(ACR_LEVEL, APPS, Section::Login, "Authentication levels")
-    },
-    AppOption {
-        protocols: Protocols::Oauth,
-        choices: Some([
+    option(WEB_ORIGIN, APPS, Login, "Web origins")
+        .protocols(Protocols::Oauth)
+        .hint(
+            "Origins whose scripts may send token requests with credentials, in addition to the \
+             origins of the redirect URIs. One per line.",
+        ),
+    option(ACR_LEVEL, APPS, Login, "Authentication levels").hint(
+        "Level names that the app can request for step-up authentication, such as gold=mfa \
+             or gold=phr:300. One per line.",
+    ),
+    option(PUBLIC_CLIENT, APPS, Login, "Client type")
+        .protocols(Protocols::Oauth)
+        .choices(
             "confidential: runs on a server, with a client secret",
             "public: browser, mobile or desktop app, without a secret",
-        ]),
-        flag: Some(Flag {
+        )
+        .flag(Flag {
             key: "public",
             title: "public client",
-            help: "Register a public client, which has no client secret: for mobile, \
-            desktop and browser apps",
+            help: "Register a public client, which has no client secret: for mobile, desktop and \
+                browser apps",
             heading: None,
             takes_value: false,
         }),
-        ..option(PUBLIC_CLIENT, APPS, Section::Login, "Client type")
-    },
-    AppOption {
-        choices: Some(["off", "on"]),
-        flag: Some(Flag {
+    option(ASKS_CONSENT, APPS, Login, "Require consent")
+        .choices("off", "on")
+        .flag(Flag {
             key: "consent",
             title: "requires consent",
             help: "Ask users for consent before the app gets their data",
             heading: None,
             takes_value: false,
         }),
-        ..option(ASKS_CONSENT, APPS, Section::Login, "Require consent")
-    },
-    AppOption {
-        hint: "For public clients, such as MCP clients. They must use this app's redirect URIs, \
-            and every user is asked for consent.",
-        protocols: Protocols::IgnoredBySaml,
-        choices: Some(["cannot use this app", "get this app's client ID"]),
-        flag: Some(Flag {
-            key: "registration",
-            title: "registration",
-            help: "Use this app for dynamic client registration: clients with matching redirect URIs get its client \
-                ID. The app becomes a public client and requires user consent",
-            heading: Some(heading::CLIENT_IDS),
-            takes_value: false,
-        }),
-        ..option(
-            ALLOWS_REGISTRATION,
-            APPS,
-            Section::Login,
-            "Dynamically registered clients",
-        )
-    },
-    AppOption {
-        protocols: Protocols::IgnoredBySaml,
-        hint: "Where users return after logout. One per line.",
-        ..option(
-            LOGOUT_URI,
-            APPS,
-            Section::Login,
-            "Post-logout redirect URIs",
-        )
-    },
-    AppOption {
-        protocols: Protocols::IgnoredBySaml,
-        hint: "The app is notified at this URL when a session ends.",
-        ..option(
-            LOGOUT_NOTICE_ADDRESS,
-            APPS,
-            Section::Login,
-            "Back-channel logout URL",
-        )
-    },
-    AppOption {
-        protocols: Protocols::Saml,
-        hint: "The redirect URIs serve as its assertion consumer service (ACS) URLs.",
-        ..option(SAML_ENTITY, APPS, Section::Saml, "Entity ID of the app")
-    },
-    AppOption {
-        protocols: Protocols::Saml,
-        hint: "One per line, such as mail={email}. If empty, the app gets the standard claims \
-            under their own names.",
-        ..option(SAML_ATTRIBUTE, APPS, Section::Saml, "Attributes")
-    },
-    AppOption {
-        protocols: Protocols::Saml,
-        hint: "Additional attribute names, such as urn:oid:2.5.4.42. One per line.",
-        ..option(
-            SAML_REQUESTED_ATTRIBUTE,
-            APPS,
-            Section::Saml,
-            "Well-known attributes",
-        )
-    },
-    AppOption {
-        protocols: Protocols::Saml,
-        hint: "Your domain. If set, the app gets eduPersonPrincipalName and subject-id.",
-        ..option(SAML_SCOPE, APPS, Section::Saml, "Scope")
-    },
-    AppOption {
-        protocols: Protocols::Saml,
-        hint: "One per line, such as 1=https://wiki.example.org/acs.",
-        ..option(SAML_CONSUMER_INDEX, APPS, Section::Saml, "ACS indexes")
-    },
-    AppOption {
-        protocols: Protocols::Saml,
-        hint: "For logins that start on the My apps page.",
-        ..option(SAML_RELAY_STATE, APPS, Section::Saml, "RelayState")
-    },
-    AppOption {
-        protocols: Protocols::Saml,
-        choices: Some(["are ignored", "deny the login"]),
-        flag: Some(Flag {
+    option(
+        ALLOWS_REGISTRATION,
+        APPS,
+        Login,
+        "Dynamically registered clients",
+    )
+    .protocols(Protocols::IgnoredBySaml)
+    .hint(
+        "For public clients, such as MCP clients. They must use this app's redirect URIs, \
+             and every user is asked for consent.",
+    )
+    .choices("cannot use this app", "get this app's client ID")
+    .flag(Flag {
+        key: "registration",
+        title: "registration",
+        help: "Use this app for dynamic client registration: clients with matching redirect \
+                URIs get its client ID. The app becomes a public client and requires user \
+                consent",
+        heading: Some(heading::CLIENT_IDS),
+        takes_value: false,
+    }),
+    option(LOGOUT_URI, APPS, Login, "Post-logout redirect URIs")
+        .protocols(Protocols::IgnoredBySaml)
+        .hint("Where users return after logout. One per line."),
+    option(
+        LOGOUT_NOTICE_ADDRESS,
+        APPS,
+        Login,
+        "Back-channel logout URL",
+    )
+    .protocols(Protocols::IgnoredBySaml)
+    .hint("The app is notified at this URL when a session ends."),
+    option(SAML_ENTITY, APPS, Saml, "Entity ID of the app")
+        .protocols(Protocols::Saml)
+        .hint("The redirect URIs serve as its assertion consumer service (ACS) URLs."),
+    option(SAML_ATTRIBUTE, APPS, Saml, "Attributes")
+        .protocols(Protocols::Saml)
+        .hint(
+            "One per line, such as mail={email}. If empty, the app gets the standard claims \
+             under their own names.",
+        ),
+    option(
+        SAML_REQUESTED_ATTRIBUTE,
+        APPS,
+        Saml,
+        "Well-known attributes",
+    )
+    .protocols(Protocols::Saml)
+    .hint("Additional attribute names, such as urn:oid:2.5.4.42. One per line."),
+    option(SAML_SCOPE, APPS, Saml, "Scope")
+        .protocols(Protocols::Saml)
+        .hint("Your domain. If set, the app gets eduPersonPrincipalName and subject-id."),
+    option(SAML_CONSUMER_INDEX, APPS, Saml, "ACS indexes")
+        .protocols(Protocols::Saml)
+        .hint("One per line, such as 1=https://wiki.example.org/acs."),
+    option(SAML_RELAY_STATE, APPS, Saml, "RelayState")
+        .protocols(Protocols::Saml)
+        .hint("For logins that start on the My apps page."),
+    option(SAML_STRICT, APPS, Saml, "Unsupported parts of a request")
+        .protocols(Protocols::Saml)
+        .choices("are ignored", "deny the login")
+        .flag(Flag {
             key: "saml_strict",
             title: "SAML strict",
-            help: "Reject SAML requests with unsupported options instead of ignoring the options, and use the ACS \
-                indexes and attributes in the app's metadata [default: true for a new app]",
+            help: "Reject SAML requests with unsupported options instead of ignoring the options, \
+                and use the ACS indexes and attributes in the app's metadata [default: true for a \
+                new app]",
             heading: Some(heading::SAML),
             takes_value: true,
         }),
-        ..option(
-            SAML_STRICT,
-            APPS,
-            Section::Saml,
-            "Unsupported parts of a request",
-        )
-    },
-    AppOption {
-        protocols: Protocols::Saml,
-        hint: "The key ID to use during key rotation. If empty, the oldest key is used.",
-        ..option(SAML_KEY, APPS, Section::Saml, "Signing key")
-    },
-    AppOption {
-        protocols: Protocols::Saml,
-        hint: "The app's SingleLogoutService URL. If responses go to a different URL, enter that URL on a second line.",
-        ..option(SAML_LOGOUT_URL, APPS, Section::Saml, "Logout URL")
-    },
-    AppOption {
-        protocols: Protocols::Saml,
-        choices: Some(["HTTP-Redirect", "HTTP-POST"]),
-        ..option(SAML_LOGOUT_POST, APPS, Section::Saml, "Logout binding")
-    },
-    AppOption {
-        protocols: Protocols::Saml,
-        hint: "Used to verify the app's logout requests. Without a key, users confirm each logout.",
-        ..option(SAML_APP_KEY, APPS, Section::Saml, "Public keys of the app")
-    },
-    AppOption {
-        hint: "The audience of the API's tokens, such as https://billing.example.org.",
-        protocols: Protocols::Oauth,
-        ..option(API_ADDRESS, APIS, Section::Api, "URL")
-    },
-    AppOption {
-        hint: "The scope names that clients request, such as billing:read. One per line.",
-        ..option(API_SCOPE, APIS, Section::Api, "Scopes")
-    },
-    AppOption {
-        hint: "Client IDs of the APIs that this app can get tokens for, one per line.",
-        protocols: Protocols::Oauth,
-        ..option(CALLS_API, ALL, Section::Tokens, "Allowed APIs")
-    },
-    AppOption {
-        hint: "Apps identify users by this claim, so they treat a user whose subject changes as a new user. Only the \
-            ID never changes.",
-        ..option(SUBJECT, AUDIENCES, Section::Tokens, "Subject (sub claim)")
-    },
-    AppOption {
-        hint: "CLAIM=ATTRIBUTE, such as dept=department. One per line.",
-        ..option(CLAIM, AUDIENCES, Section::Tokens, "Additional claims")
-    },
-    AppOption {
-        hint: "CLAIM=ATTRIBUTE, including attributes that only staff can read, such as \
-            number=employee_number. The app receives these values.",
-        ..option(STAFF_CLAIM, AUDIENCES, Section::Tokens, "Staff-only claims")
-    },
-    AppOption {
-        protocols: Protocols::Oauth,
-        hint: "One per line, such as realm_access.roles={roles} or tenant=acme.",
-        ..option(
-            MAPPED_CLAIM,
-            AUDIENCES,
-            Section::Tokens,
-            "Renamed and constant claims",
-        )
-    },
-    AppOption {
-        hint: "Patterns such as git-*, one per line. The groups claim includes only matching names. Without a \
-            pattern, it includes all groups.",
-        ..option(GROUP_FILTER, AUDIENCES, Section::Tokens, "Group filter")
-    },
-    AppOption {
-        hint: "From 1m to 24h, such as 8h. The default is one hour.",
-        ..option(
-            ID_TOKEN_LIFETIME,
-            APPS,
-            Section::Tokens,
-            "ID token lifetime",
-        )
-    },
-    AppOption {
-        protocols: Protocols::Oauth,
-        hint: "From 1m to 24h. The default is ten minutes.",
-        ..option(
-            ACCESS_TOKEN_LIFETIME,
-            ALL,
-            Section::Tokens,
-            "Access token lifetime",
-        )
-    },
-    AppOption {
-        protocols: Protocols::Oauth,
-        hint: "Counted from the login, such as 8h or 90d. The refresh_token_limit setting, 90 days by default, \
-            applies in any case.",
-        ..option(
-            REFRESH_TOKEN_LIFETIME,
-            AUDIENCES,
-            Section::Tokens,
-            "Refresh token lifetime",
-        )
-    },
-    AppOption {
-        protocols: Protocols::IgnoredBySaml,
-        hint: "Every app accepts RS256. Some apps accept ES256 only after you configure them for \
-            it.",
-        ..option(
-            SIGNING_ALGORITHM,
-            AUDIENCES,
-            Section::Tokens,
-            "Signing algorithm",
-        )
-    },
-    AppOption {
-        hint: "If none are selected, an app with a redirect URI has only browser login and refresh \
-            tokens.",
-        protocols: Protocols::Oauth,
-        ..option(CLIENT_FLOW, ALL, Section::Flows, "Flows")
-    },
-    AppOption {
-        protocols: Protocols::Oauth,
-        choices: Some(["required only without a client secret", "required"]),
-        flag: Some(Flag {
+    option(SAML_KEY, APPS, Saml, "Signing key")
+        .protocols(Protocols::Saml)
+        .hint("The key ID to use during key rotation. If empty, the oldest key is used."),
+    option(SAML_LOGOUT_URL, APPS, Saml, "Logout URL")
+        .protocols(Protocols::Saml)
+        .hint(
+            "The app's SingleLogoutService URL. If responses go to a different URL, enter that \
+             URL on a second line.",
+        ),
+    option(SAML_LOGOUT_POST, APPS, Saml, "Logout binding")
+        .protocols(Protocols::Saml)
+        .choices("HTTP-Redirect", "HTTP-POST"),
+    option(SAML_APP_KEY, APPS, Saml, "Public keys of the app")
+        .protocols(Protocols::Saml)
+        .hint(
+            "Used to verify the app's logout requests. Without a key, users confirm each logout.",
+        ),
+    option(API_ADDRESS, APIS, Api, "URL")
+        .protocols(Protocols::Oauth)
+        .hint("The audience of the API's tokens, such as https://billing.example.org."),
+    option(API_SCOPE, APIS, Api, "Scopes")
+        .hint("The scope names that clients request, such as billing:read. One per line."),
+    option(CALLS_API, ALL, Tokens, "Allowed APIs")
+        .protocols(Protocols::Oauth)
+        .hint("Client IDs of the APIs that this app can get tokens for, one per line."),
+    option(SUBJECT, AUDIENCES, Tokens, "Subject (sub claim)").hint(
+        "Apps identify users by this claim, so they treat a user whose subject changes as a \
+             new user. Only the ID never changes.",
+    ),
+    option(CLAIM, AUDIENCES, Tokens, "Additional claims")
+        .hint("CLAIM=ATTRIBUTE, such as dept=department. One per line."),
+    option(STAFF_CLAIM, AUDIENCES, Tokens, "Staff-only claims").hint(
+        "CLAIM=ATTRIBUTE, including attributes that only staff can read, such as \
+             number=employee_number. The app receives these values.",
+    ),
+    option(
+        MAPPED_CLAIM,
+        AUDIENCES,
+        Tokens,
+        "Renamed and constant claims",
+    )
+    .protocols(Protocols::Oauth)
+    .hint("One per line, such as realm_access.roles={roles} or tenant=acme."),
+    option(GROUP_FILTER, AUDIENCES, Tokens, "Group filter").hint(
+        "Patterns such as git-*, one per line. The groups claim includes only matching \
+             names. Without a pattern, it includes all groups.",
+    ),
+    option(ID_TOKEN_LIFETIME, APPS, Tokens, "ID token lifetime")
+        .hint("From 1m to 24h, such as 8h. The default is one hour."),
+    option(ACCESS_TOKEN_LIFETIME, ALL, Tokens, "Access token lifetime")
+        .protocols(Protocols::Oauth)
+        .hint("From 1m to 24h. The default is ten minutes."),
+    option(
+        REFRESH_TOKEN_LIFETIME,
+        AUDIENCES,
+        Tokens,
+        "Refresh token lifetime",
+    )
+    .protocols(Protocols::Oauth)
+    .hint(
+        "Counted from the login, such as 8h or 90d. The refresh_token_limit setting, 90 days \
+             by default, applies in any case.",
+    ),
+    option(SIGNING_ALGORITHM, AUDIENCES, Tokens, "Signing algorithm")
+        .protocols(Protocols::IgnoredBySaml)
+        .hint(
+            "Every app accepts RS256. Some apps accept ES256 only after you configure them for it.",
+        ),
+    option(CLIENT_FLOW, ALL, Flows, "Flows")
+        .protocols(Protocols::Oauth)
+        .hint(
+            "If none are selected, an app with a redirect URI has only browser login and refresh \
+             tokens.",
+        ),
+    option(NEEDS_PKCE, APPS, Flows, "PKCE")
+        .protocols(Protocols::Oauth)
+        .choices("required only without a client secret", "required")
+        .flag(Flag {
             key: "pkce",
             title: "requires PKCE",
             help: "Reject logins without PKCE, as is already done for public clients",
             heading: None,
             takes_value: false,
         }),
-        ..option(NEEDS_PKCE, APPS, Section::Flows, "PKCE")
-    },
-    AppOption {
-        protocols: Protocols::Oauth,
-        choices: Some(["possible", "required"]),
-        flag: Some(Flag {
+    option(NEEDS_DPOP, ALL, Flows, "Key-bound tokens (DPoP)")
+        .protocols(Protocols::Oauth)
+        .choices("possible", "required")
+        .flag(Flag {
             key: "dpop",
             title: "requires DPoP",
             help: "Issue only key-bound tokens (DPoP) to this client or for this API",
             heading: None,
             takes_value: true,
         }),
-        ..option(NEEDS_DPOP, ALL, Section::Flows, "Key-bound tokens (DPoP)")
-    },
-    AppOption {
-        protocols: Protocols::Oauth,
-        choices: Some(["possible", "required"]),
-        flag: Some(Flag {
+    option(NEEDS_PUSHED_REQUESTS, APPS, Flows, "Pushed requests (PAR)")
+        .protocols(Protocols::Oauth)
+        .choices("possible", "required")
+        .flag(Flag {
             key: "pushed_requests",
             title: "requires PAR",
             help: "Reject logins without a pushed authorization request (PAR)",
             heading: None,
             takes_value: true,
         }),
-        ..option(
-            NEEDS_PUSHED_REQUESTS,
-            APPS,
-            Section::Flows,
-            "Pushed requests (PAR)",
-        )
-    },
-    AppOption {
-        hint: "RSA or P-256 keys for private_key_jwt, which replaces the client secret. Paste PEM \
-            blocks that begin with -----BEGIN PUBLIC KEY-----.",
-        protocols: Protocols::Oauth,
-        ..option(CLIENT_KEY, ALL, Section::Credentials, "Public keys")
-    },
-    AppOption {
-        protocols: Protocols::Oauth,
-        hint: "The client's jwks_uri. The servers fetch its keys and follow key rotation.",
-        ..option(CLIENT_KEYS_ADDRESS, ALL, Section::Credentials, "JWKS URL")
-    },
-    AppOption {
-        protocols: Protocols::Oauth,
-        choices: Some([
-            "the issuer",
-            "also the token endpoint: another server that the client uses could impersonate the client",
-        ]),
-        flag: Some(Flag {
-            key: "endpoint_audience",
-            title: "endpoint audience",
-            help: "Accept client assertions whose aud is the token endpoint URL. Risk: if the client also uses \
-                another authorization server, that server could impersonate the client",
-            heading: Some(heading::APIS),
-            takes_value: true,
-        }),
-        ..option(
-            ALLOWS_ENDPOINT_AUDIENCE,
-            ALL,
-            Section::Credentials,
-            "Client assertion audience",
-        )
-    },
-    AppOption {
-        hint: "An identity provider and one exact subject, such as \
-            k8s:system:serviceaccount:shop:billing. The client can then authenticate with that \
-            subject's tokens instead of a client secret.",
-        protocols: Protocols::Oauth,
-        ..option(WORKLOAD, ALL, Section::Credentials, "Workloads")
-    },
-    AppOption {
-        choices: Some(["not required by this app", "required"]),
-        ..option(NEEDS_SECOND_FACTOR, AUDIENCES, Section::Access, "MFA")
-    },
-    AppOption {
-        choices: Some(["not required by this app", "required"]),
-        ..option(
-            NEEDS_FRESH_LOGIN,
-            APPS,
-            Section::Access,
-            "Re-authentication",
-        )
-    },
-    AppOption {
-        choices: Some([
-            "allowed unless the username is the identity",
-            "allowed once confirmed",
-        ]),
-        ..option(
-            NEEDS_CONFIRMED_NAME,
-            AUDIENCES,
-            Section::Access,
-            "Usernames chosen at an identity provider",
-        )
-    },
-    AppOption {
-        choices: Some(["active", "disabled: no logins and no tokens"]),
-        ..option(DISABLED, ALL, Section::Access, "Status")
-    },
+    option(CLIENT_KEY, ALL, Credentials, "Public keys")
+        .protocols(Protocols::Oauth)
+        .hint(
+            "RSA or P-256 keys for private_key_jwt, which replaces the client secret. Paste PEM \
+             blocks that begin with -----BEGIN PUBLIC KEY-----.",
+        ),
+    option(CLIENT_KEYS_ADDRESS, ALL, Credentials, "JWKS URL")
+        .protocols(Protocols::Oauth)
+        .hint("The client's jwks_uri. The servers fetch its keys and follow key rotation."),
+    option(
+        ALLOWS_ENDPOINT_AUDIENCE,
+        ALL,
+        Credentials,
+        "Client assertion audience",
+    )
+    .protocols(Protocols::Oauth)
+    .choices(
+        "the issuer",
+        "also the token endpoint: another server that the client uses could impersonate the \
+             client",
+    )
+    .flag(Flag {
+        key: "endpoint_audience",
+        title: "endpoint audience",
+        help: "Accept client assertions whose aud is the token endpoint URL. Risk: if the \
+                client also uses another authorization server, that server could impersonate the \
+                client",
+        heading: Some(heading::APIS),
+        takes_value: true,
+    }),
+    option(WORKLOAD, ALL, Credentials, "Workloads")
+        .protocols(Protocols::Oauth)
+        .hint(
+            "An identity provider and one exact subject, such as \
+             k8s:system:serviceaccount:shop:billing. The client can then authenticate with that \
+             subject's tokens instead of a client secret.",
+        ),
+    option(NEEDS_SECOND_FACTOR, AUDIENCES, Access, "MFA")
+        .choices("not required by this app", "required"),
+    option(NEEDS_FRESH_LOGIN, APPS, Access, "Re-authentication")
+        .choices("not required by this app", "required"),
+    option(
+        NEEDS_CONFIRMED_NAME,
+        AUDIENCES,
+        Access,
+        "Usernames chosen at an identity provider",
+    )
+    .choices(
+        "allowed unless the username is the identity",
+        "allowed once confirmed",
+    ),
+    option(DISABLED, ALL, Access, "Status").choices("active", "disabled: no logins and no tokens"),
 ];
 
 const fn option(
@@ -542,5 +440,30 @@ const fn option(
         hint: "",
         choices: None,
         flag: None,
+    }
+}
+
+/// Setters for the rows of [`OPTIONS`].
+impl AppOption {
+    const fn protocols(self, protocols: Protocols) -> Self {
+        Self { protocols, ..self }
+    }
+
+    const fn hint(self, hint: &'static str) -> Self {
+        Self { hint, ..self }
+    }
+
+    const fn choices(self, off: &'static str, on: &'static str) -> Self {
+        Self {
+            choices: Some([off, on]),
+            ..self
+        }
+    }
+
+    const fn flag(self, flag: Flag) -> Self {
+        Self {
+            flag: Some(flag),
+            ..self
+        }
     }
 }
