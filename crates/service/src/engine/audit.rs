@@ -16,8 +16,8 @@ use parking_lot::Mutex;
 use quorid_directory::{
     Action, AttributeEdit, ChangeAuthor, ChangeMetadata, Command, DirectoryObject, Effect,
     GROUP_NAME, GroupMemberEdits, HashChange, ImportedAccount, ImportedCredentials, LOGIN_NAME,
-    LoginName, ObjectKind, ObjectSelector, ObjectView as _, Operation, Principal, Rejection,
-    Schema, SourceStep, TokenPurpose, TokenSelector, provisioning::Control,
+    LoginName, ObjectId, ObjectKind, ObjectSelector, ObjectView as _, Operation, Principal,
+    Rejection, Schema, SourceStep, TokenPurpose, TokenSelector, provisioning::Control,
 };
 use quorid_node::{MembershipError, ServerUnavailable};
 use quorid_runtime::{
@@ -389,14 +389,10 @@ fn operation_line(operation: &Operation, schema: &Schema, by: AuditLine) -> Audi
             (action, line)
         }
         Operation::AddTimedMembers(timed) => {
-            let line = adding(
-                named_first(timed.members.iter()),
-                selector_line(&timed.group),
-            );
-            (
-                "change_members",
-                for_time(line, timed.duration_ms, &timed.reason),
-            )
+            let members = named_first(timed.members.iter());
+            let line = adding(members, selector_line(&timed.group));
+            let line = for_time(line, timed.duration_ms, &timed.reason);
+            ("change_members", line)
         }
         Operation::ChangeSourceMembers(request) => {
             let mut line = selector_line(&request.group);
@@ -415,7 +411,8 @@ fn operation_line(operation: &Operation, schema: &Schema, by: AuditLine) -> Audi
         Operation::NoteSweep(_) => ("note_sweep", AuditLine::default()),
         Operation::PassDeadline => ("pass_deadline", AuditLine::default()),
         Operation::ControlReceiver(request) => {
-            let attributes = vec![schema.name(request.protocol.address()).name.into_owned()];
+            let mut line = selector_line(&request.app);
+            line.attributes = vec![schema.name(request.protocol.address()).name.into_owned()];
             let action = match request.control {
                 Control::Pause => "pause_deliveries",
                 Control::Resume => "resume_deliveries",
@@ -425,21 +422,12 @@ fn operation_line(operation: &Operation, schema: &Schema, by: AuditLine) -> Audi
                 Control::SetSecret(_) => "set_receiver_secret",
                 Control::SetHeader(_) => "set_webhook_header",
             };
-            (
-                action,
-                AuditLine {
-                    attributes,
-                    ..selector_line(&request.app)
-                },
-            )
+            (action, line)
         }
         Operation::ReportDeliveries(_) => ("deliver", AuditLine::default()),
-        Operation::AskReceivers(question) => (
-            "ask_receivers",
-            selector_line(&ObjectSelector::AccountId(question.account)),
-        ),
+        Operation::AskReceivers(question) => ("ask_receivers", account_id_line(question.account)),
         Operation::TickOff(tick) => {
-            let mut line = selector_line(&ObjectSelector::AccountId(tick.account));
+            let mut line = account_id_line(tick.account);
             let app = named_first([&ObjectSelector::AccountId(tick.app)].into_iter());
             if tick.is_done {
                 line.added = app;
@@ -456,9 +444,7 @@ fn operation_line(operation: &Operation, schema: &Schema, by: AuditLine) -> Audi
         }
         Operation::CommitStaged(commit) => return operation_line(&commit.operation(), schema, by),
         Operation::FinishStaged { change: _ } => ("finish_staged_members", AuditLine::default()),
-        Operation::Lock { account, until: _ } => {
-            ("lock", selector_line(&ObjectSelector::AccountId(*account)))
-        }
+        Operation::Lock { account, until: _ } => ("lock", account_id_line(*account)),
         Operation::Delete {
             target,
             expected_version: _,
@@ -490,22 +476,10 @@ fn operation_line(operation: &Operation, schema: &Schema, by: AuditLine) -> Audi
             ("revoke_tokens", line)
         }
         Operation::NoteTokenUse { token } => ("use_token", named(&token.to_string())),
-        Operation::ListAddress(tried) => (
-            "list_address",
-            selector_line(&ObjectSelector::AccountId(tried.app)),
-        ),
-        Operation::NoteLogin { account } => (
-            "note_login",
-            selector_line(&ObjectSelector::AccountId(*account)),
-        ),
-        Operation::FollowDormancy { account } => (
-            "follow_dormancy",
-            selector_line(&ObjectSelector::AccountId(*account)),
-        ),
-        Operation::DeleteUnusedInvitation { account } => (
-            "delete",
-            selector_line(&ObjectSelector::AccountId(*account)),
-        ),
+        Operation::ListAddress(tried) => ("list_address", account_id_line(tried.app)),
+        Operation::NoteLogin { account } => ("note_login", account_id_line(*account)),
+        Operation::FollowDormancy { account } => ("follow_dormancy", account_id_line(*account)),
+        Operation::DeleteUnusedInvitation { account } => ("delete", account_id_line(*account)),
         Operation::ReplaceRefreshToken { grant, .. } => {
             ("refresh_grant", named(&grant.to_string()))
         }
@@ -514,10 +488,7 @@ fn operation_line(operation: &Operation, schema: &Schema, by: AuditLine) -> Audi
             "revoke_tokens",
             removing(format!("token {grant}"), AuditLine::default()),
         ),
-        Operation::EndStaleLogins { account } => (
-            "end_logins",
-            selector_line(&ObjectSelector::AccountId(*account)),
-        ),
+        Operation::EndStaleLogins { account } => ("end_logins", account_id_line(*account)),
         Operation::UseAssertion(assertion) => ("use_assertion", named(&assertion.id.to_string())),
         Operation::ConfigureSso(sso) => ("configure_sso", named(&sso.issuer)),
         Operation::Source(step) => {
@@ -527,16 +498,12 @@ fn operation_line(operation: &Operation, schema: &Schema, by: AuditLine) -> Audi
                 SourceStep::Request { .. } => "request_sync",
                 SourceStep::Record { .. } => "record_sync",
             };
-            let line = AuditLine {
-                display_name: step.name().to_owned(),
-                ..AuditLine::default()
-            };
-            (action, line)
+            (action, named(step.name()))
         }
         Operation::ConfigureCertificates(_) => ("configure_certificates", AuditLine::default()),
         Operation::ForgetLogoutNotices(_) => ("tell_apps", AuditLine::default()),
         Operation::LogIn(login) => {
-            let mut line = selector_line(&ObjectSelector::AccountId(login.account));
+            let mut line = account_id_line(login.account);
             let tokens = [&login.session].into_iter().chain(&login.device);
             line.added = tokens.map(|it| format!("token {}", it.id)).collect();
             line.display_name = format!("factor {}", login.proof.token);
@@ -688,6 +655,10 @@ fn selector_line(named: &ObjectSelector) -> AuditLine {
         display_name,
         ..AuditLine::default()
     }
+}
+
+fn account_id_line(id: ObjectId) -> AuditLine {
+    selector_line(&ObjectSelector::AccountId(id))
 }
 
 fn object_line(object: &DirectoryObject) -> AuditLine {

@@ -6,14 +6,13 @@ use quorid_directory::{
 };
 use quorid_runtime::audit::AuditLine;
 
-use super::{adding, named, removing, selector_line};
+use super::{account_id_line, adding, named, removing, selector_line};
 
 /// Returns the action of a step, and its line.
 pub(super) fn line(step: &Step) -> (&'static str, AuditLine) {
-    let account = |id: &_| selector_line(&ObjectSelector::AccountId(*id));
     let linking = |link: &Link, line| adding(vec![format!("link {link}")], line);
     match step {
-        Step::SetSecret { provider, .. } => ("set_provider_secret", account(provider)),
+        Step::SetSecret { provider, .. } => ("set_provider_secret", account_id_line(*provider)),
         Step::Link(link) => ("link", linking(link, AuditLine::default())),
         Step::Adopt { link, external_id } => (
             "link",
@@ -24,13 +23,8 @@ pub(super) fn line(step: &Step) -> (&'static str, AuditLine) {
                 .iter()
                 .find(|it| it.attribute == LOGIN_NAME)
                 .and_then(|it| it.action.values().first());
-            (
-                "create",
-                linking(
-                    link,
-                    named(&name.map(ToString::to_string).unwrap_or_default()),
-                ),
-            )
+            let name = name.map(ToString::to_string).unwrap_or_default();
+            ("create", linking(link, named(&name)))
         }
         Step::Follow {
             link,
@@ -38,23 +32,21 @@ pub(super) fn line(step: &Step) -> (&'static str, AuditLine) {
             is_member,
         } => {
             let line = selector_line(&ObjectSelector::GroupId(*group));
-            (
-                "change_members",
-                if *is_member {
-                    linking(link, line)
-                } else {
-                    removing(format!("link {link}"), line)
-                },
-            )
+            if *is_member {
+                ("change_members", linking(link, line))
+            } else {
+                ("change_members", removing(format!("link {link}"), line))
+            }
         }
         Step::LogIn {
-            account: id,
-            session,
-            ..
-        } => (
-            "provider_login",
-            adding(vec![format!("token {}", session.id)], account(id)),
-        ),
+            account, session, ..
+        } => {
+            let token = format!("token {}", session.id);
+            (
+                "provider_login",
+                adding(vec![token], account_id_line(*account)),
+            )
+        }
         Step::Revoke(link) => ("provider_revoke", named(&format!("link {link}"))),
         Step::Unlink { account, provider } => (
             "unlink",
