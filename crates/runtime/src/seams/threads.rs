@@ -46,6 +46,14 @@ pub trait Executor: Send + Sync + 'static {
 }
 
 impl dyn Executor {
+    /// Starts a task on the next thread for client connections.
+    pub fn spawn<F>(&self, task: F) -> tokio::task::JoinHandle<F::Output>
+    where
+        F: Future<Output: Send + 'static> + Send + 'static,
+    {
+        self.connection_runtime().spawn(task)
+    }
+
     /// Runs a function that needs a processor or the disk for long in the server's thread pool, and
     /// returns its result. Returns a fault if the function panics or the server shuts down.
     pub async fn run_in_pool<T: Send + 'static>(

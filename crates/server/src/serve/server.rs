@@ -235,11 +235,7 @@ impl RunningServer {
         )
         .with_audit_log(audit.clone());
         let service = Arc::new(service);
-        drop(
-            threads
-                .connection_runtime()
-                .spawn(service.raise_level_when_due()),
-        );
+        threads.spawn(service.raise_level_when_due());
         // No client is answered and no other job runs below the oldest served level.
         tokio::select! {
             biased;
@@ -249,25 +245,21 @@ impl RunningServer {
         answers_challenges.get_or_init(|| Arc::downgrade(&service));
         service.count_follower_attempts();
         service.logins().answer_peers();
-        drop(threads.connection_runtime().spawn(service.housekeeping()));
-        drop(
-            threads
-                .connection_runtime()
-                .spawn(service.sweep_stale_logins(Arc::clone(&threads))),
-        );
+        threads.spawn(service.housekeeping());
+        threads.spawn(service.sweep_stale_logins(Arc::clone(&threads)));
         service.rotate_signing_keys_when_due(Arc::clone(&threads));
-        drop(threads.connection_runtime().spawn(service.pass_deadlines()));
+        threads.spawn(service.pass_deadlines());
         let dispatcher = Dispatcher {
             service: Arc::downgrade(&service),
             client: apps.clone(),
             repeat_after: config.delivery_repeat,
         };
-        let deliveries = threads.connection_runtime().spawn(dispatcher.run());
+        let deliveries = threads.spawn(dispatcher.run());
         let notices = LogoutNoticeSender {
             service: Arc::downgrade(&service),
             client: apps.clone(),
         };
-        drop(threads.connection_runtime().spawn(notices.run()));
+        threads.spawn(notices.run());
         let frontend = Arc::new(Frontend {
             name: config.own.name.clone(),
             shared: config.shared(),
@@ -299,27 +291,27 @@ impl RunningServer {
             Box::new(move |path| Some(links.upgrade()?.mailed_page(path))),
             node.written(),
         );
-        drop(threads.connection_runtime().spawn(notices));
+        threads.spawn(notices);
         let links = Arc::downgrade(&frontend);
         let invitations = InvitationSender {
             service: Arc::downgrade(&frontend.service),
             mailer: Arc::clone(&frontend.mailer),
             url: Box::new(move |code| Some(links.upgrade()?.mailed_link(code))),
         };
-        drop(threads.connection_runtime().spawn(invitations.run()));
+        threads.spawn(invitations.run());
         let links = Arc::downgrade(&frontend);
         let group_mails = mail::groups::GroupMailSender {
             service: Arc::downgrade(&frontend.service),
             mailer: Arc::clone(&frontend.mailer),
             url: Box::new(move |path| Some(links.upgrade()?.mailed_page(path))),
         };
-        drop(threads.connection_runtime().spawn(group_mails.run()));
+        threads.spawn(group_mails.run());
         let service = &frontend.service;
         service
             .sources()
             .set_client(Box::new(source_client.clone()));
         let sources = super::sources::run(Arc::downgrade(&frontend), source_client);
-        let sources = threads.connection_runtime().spawn(sources);
+        let sources = threads.spawn(sources);
         let api = quorid_grpc::router(&frontend);
         let web = Arc::new(Web::new(
             Arc::clone(&frontend),
@@ -355,10 +347,8 @@ impl RunningServer {
             client_port: client_port.port(),
             data_dir: config.data_dir.clone(),
         };
-        other_ports.push(threads.connection_runtime().spawn(public_ports.run()));
-        let renewal = threads
-            .connection_runtime()
-            .spawn(renewal::run(Arc::downgrade(&frontend)));
+        other_ports.push(threads.spawn(public_ports.run()));
+        let renewal = threads.spawn(renewal::run(Arc::downgrade(&frontend)));
         let cluster = node.cluster();
         let service = Arc::clone(&frontend.service);
         let weak_service = Arc::downgrade(&service);
