@@ -1,31 +1,39 @@
 //! Prints the effective settings of a server as a configuration file.
 
-use std::{
-    fmt,
-    path::{Path, PathBuf},
-};
+use std::{fmt, path::Path};
 
 use quorid_plans::settings::span;
 
-use super::{FallbackConfigSection, LogMessageFormat, ValidatedServerConfig, proxy};
+use super::{
+    AcmeConfigSection, FallbackConfigSection, LogMessageFormat, ValidatedServerConfig, proxy,
+};
 
-/// Prints the listed settings as TOML lines, with each field's name as the key.
+/// Prints the listed settings as TOML lines, with each field's name as the key. `as` names the
+/// function that formats a value.
 macro_rules! lines {
-    ($f:ident, $of:expr => $($key:ident),+) => {
-        $(writeln!($f, concat!(stringify!($key), " = {}"), $of.$key)?;)+
+    ($f:ident, $of:expr => $($key:ident $(as $format:ident)?),+) => {
+        $(writeln!($f, "{} = {}", stringify!($key), $($format)?(&$of.$key))?;)+
+    };
+}
+
+/// Like `lines!`, for optional settings. Prints only those that have a value.
+macro_rules! optional_lines {
+    ($f:ident, $of:expr => $($key:ident $(as $format:ident)?),+) => {
+        $(if let Some(value) = &$of.$key {
+            writeln!($f, "{} = {}", stringify!($key), $($format)?(value))?;
+        })+
     };
 }
 
 /// Writes the effective settings of a server as a configuration file that can be loaded again.
 impl fmt::Display for ValidatedServerConfig {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let path = |path: &Path| quoted(path.display());
-        writeln!(f, "name = {}", quoted(&self.own.name))?;
-        writeln!(f, "data_dir = {}", path(&self.data_dir))?;
-        writeln!(f, "client_listen = {}", quoted(&self.client_listen))?;
-        writeln!(f, "client_address = {}", quoted(&self.own.client_address))?;
-        writeln!(f, "peer_listen = {}", quoted(&self.peer_listen))?;
-        writeln!(f, "peer_address = {}", quoted(&self.own.peer_address))?;
+        lines!(f, self.own => name as quoted);
+        lines!(f, self => data_dir as path);
+        lines!(f, self => client_listen as quoted);
+        lines!(f, self.own => client_address as quoted);
+        lines!(f, self => peer_listen as quoted);
+        lines!(f, self.own => peer_address as quoted);
         writeln!(f, "initial_servers = [")?;
         for server in &self.initial_servers {
             writeln!(f, "  {},", quoted(server))?;
@@ -41,11 +49,9 @@ impl fmt::Display for ValidatedServerConfig {
             writeln!(f, "url = {}", quoted(url))?;
         }
         if !self.console_follows_issuer {
-            writeln!(f, "console_address = {}", quoted(&self.console_address))?;
+            lines!(f, self => console_address as quoted);
         }
-        if let Some(networks) = &self.metrics_from {
-            writeln!(f, "metrics_from = {}", list(networks))?;
-        }
+        optional_lines!(f, self => metrics_from as list);
         lines!(f, self.timing => heartbeat_ms, election_min_ms, election_max_ms);
         lines!(f, self => shutdown_delay_ms);
         let raise_level_after = span(self.raise_level_after.as_millis() as u64);
@@ -53,11 +59,7 @@ impl fmt::Display for ValidatedServerConfig {
         lines!(f, self => checkpoint_interval_ms, checkpoint_bytes);
         lines!(f, self => log_keep_entries, snapshot_after_entries);
         lines!(f, self => disk_reserve_bytes, connections_max);
-        writeln!(
-            f,
-            "proxy_protocol_from = {}",
-            list(&self.proxy_protocol_from)
-        )?;
+        lines!(f, self => proxy_protocol_from as list);
         if let Some(http) = &self.http {
             writeln!(f, "http_listen = {}", quoted(&http.listen))?;
             writeln!(f, "http_proxies = {}", list(&http.proxies))?;
@@ -78,12 +80,8 @@ impl fmt::Display for ValidatedServerConfig {
             writeln!(f, "trace_collector = {}", quoted(&traces.collector))?;
             writeln!(f, "trace_one_in = {}", traces.one_in)?;
         }
-        if let Some(audit_log) = &self.audit_log {
-            writeln!(f, "audit_log = {}", quoted(audit_log))?;
-        }
-        if let Some(bytes) = self.audit_log_bytes {
-            writeln!(f, "audit_log_bytes = {bytes}")?;
-        }
+        optional_lines!(f, self => audit_log as quoted);
+        optional_lines!(f, self => audit_log_bytes);
         let log_format = match self.log_format {
             LogMessageFormat::Human => "human",
             LogMessageFormat::Json => "json",
@@ -92,7 +90,7 @@ impl fmt::Display for ValidatedServerConfig {
         lines!(f, self => verbose);
         if let Some(ldap) = &self.ldap {
             writeln!(f, "\n[ldap]")?;
-            writeln!(f, "listen = {}", list(&ldap.listen))?;
+            lines!(f, ldap => listen as list);
             writeln!(f, "base = {}", quoted(&ldap.tree))?;
             lines!(f, ldap => without_tls, stale_reads);
         }
@@ -101,59 +99,43 @@ impl fmt::Display for ValidatedServerConfig {
         if let Some(mail) = &self.mail {
             writeln!(f, "\n[mail]")?;
             writeln!(f, "server = {}", quoted(mail.server()))?;
-            writeln!(f, "from = {}", quoted(&mail.from))?;
+            lines!(f, mail => from as quoted);
             writeln!(f, "tls = \"{}\"", mail.tls.as_str())?;
             lines!(f, mail => invitations_per_minute);
-            if let Some(user) = &mail.user {
-                writeln!(f, "user = {}", quoted(user))?;
-            }
+            optional_lines!(f, mail => user as quoted);
             if let Some(oauth) = &mail.oauth {
-                writeln!(f, "token_address = {}", quoted(&oauth.token_address))?;
-                writeln!(f, "client_id = {}", quoted(&oauth.client_id))?;
-                writeln!(f, "scope = {}", quoted(&oauth.scope))?;
+                lines!(f, oauth => token_address as quoted);
+                lines!(f, oauth => client_id as quoted);
+                lines!(f, oauth => scope as quoted);
             }
             let secret_key = if mail.oauth.is_some() {
                 "client_secret_file"
             } else {
                 "password_file"
             };
-            for (key, file) in [
-                (secret_key, &mail.secret_file),
-                ("authorities", &mail.authorities),
-            ] {
-                if let Some(file) = file {
-                    writeln!(f, "{key} = {}", path(file))?;
-                }
+            if let Some(file) = &mail.secret_file {
+                writeln!(f, "{secret_key} = {}", path(file))?;
             }
+            optional_lines!(f, mail => authorities as path);
         }
-        let acme = [
-            ("https_listen", &self.acme.https_listen),
-            ("http_listen", &self.acme.http_listen),
-        ];
-        if acme.iter().any(|(_, address)| address.is_some()) {
+        if self.acme != AcmeConfigSection::default() {
             writeln!(f, "\n[acme]")?;
-        }
-        for (key, address) in acme {
-            if let Some(address) = address {
-                writeln!(f, "{key} = {}", quoted(address))?;
-            }
+            optional_lines!(f, self.acme => https_listen as quoted, http_listen as quoted);
         }
         if self.fallback != FallbackConfigSection::default() {
             write!(f, "\n{}", self.fallback)?;
         }
         writeln!(f, "\n[tls]")?;
-        writeln!(f, "ca = {}", path(&self.tls.ca))?;
-        writeln!(f, "cert = {}", path(&self.tls.cert))?;
-        writeln!(f, "key = {}", path(&self.tls.key))?;
+        lines!(f, self.tls => ca as path);
+        lines!(f, self.tls => cert as path);
+        lines!(f, self.tls => key as path);
         if let Some(public) = &self.tls.public {
             writeln!(f, "public_cert = {}", path(&public.cert))?;
             writeln!(f, "public_key = {}", path(&public.key))?;
         }
         writeln!(f, "\n[password]")?;
         lines!(f, self.password => memory_kib, iterations, parallelism, threads, queue);
-        if let Some(length_min) = self.password.length_min {
-            writeln!(f, "length_min = {length_min}")?;
-        }
+        optional_lines!(f, self.password => length_min);
         write!(
             f,
             "shared_networks = {}",
@@ -163,15 +145,8 @@ impl fmt::Display for ValidatedServerConfig {
             return Ok(());
         };
         writeln!(f, "\n\n[backup]")?;
-        writeln!(f, "directory = {}", path(&backup.directory))?;
-        for (key, value) in [
-            ("every_minutes", backup.every_minutes),
-            ("keep", backup.keep),
-        ] {
-            if let Some(value) = value {
-                writeln!(f, "{key} = {value}")?;
-            }
-        }
+        lines!(f, backup => directory as path);
+        optional_lines!(f, backup => every_minutes, keep);
         write!(f, "recipients = {}", list(&backup.recipients))
     }
 }
@@ -179,22 +154,9 @@ impl fmt::Display for ValidatedServerConfig {
 /// Writes the table of a configuration file.
 impl fmt::Display for FallbackConfigSection {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let path = |path: &Option<PathBuf>| path.as_ref().map(|path| quoted(path.display()));
         writeln!(f, "[fallback]")?;
-        for (key, value) in [
-            ("url", self.url.as_ref().map(quoted)),
-            ("backup_directory", path(&self.backup_directory)),
-            (
-                "backup_recipients",
-                self.backup_recipients.as_deref().map(list),
-            ),
-            ("audit_log", path(&self.audit_log)),
-            ("defaults", self.defaults.as_ref().map(ToString::to_string)),
-        ] {
-            if let Some(value) = value {
-                writeln!(f, "{key} = {value}")?;
-            }
-        }
+        optional_lines!(f, self => url as quoted, backup_directory as path);
+        optional_lines!(f, self => backup_recipients as list, audit_log as path, defaults);
         Ok(())
     }
 }
@@ -202,6 +164,11 @@ impl fmt::Display for FallbackConfigSection {
 /// Formats a value as a TOML string.
 fn quoted(value: impl fmt::Display) -> String {
     toml::Value::from(value.to_string()).to_string()
+}
+
+/// Formats a path as a TOML string.
+fn path(path: &Path) -> String {
+    quoted(path.display())
 }
 
 /// Formats values as a TOML array of strings, on one line.
