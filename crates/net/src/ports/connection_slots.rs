@@ -3,7 +3,6 @@
 
 use std::{
     collections::{BTreeMap, HashMap},
-    fmt,
     net::SocketAddr,
     sync::Arc,
 };
@@ -90,30 +89,17 @@ enum ConnectionSlotStatus {
 }
 
 /// Reason why a new connection gets no slot.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub(super) enum SlotRefusal {
     /// All connection slots of the port are in use. The field is their number.
+    #[error("all {0} connections are in use")]
     All(usize),
     /// The client's address has as many connections as it may have. The field is this number.
+    #[error("its address already has {0} connections")]
     Share(usize),
     /// The client's address has recently flooded a connection with HTTP/2 frames.
+    #[error("its address sent a flood of frames less than {} s ago", BARRED.as_secs())]
     Barred,
-}
-
-impl fmt::Display for SlotRefusal {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::All(max) => write!(f, "all {max} connections are in use"),
-            Self::Share(max) => write!(f, "its address already has {max} connections"),
-            Self::Barred => {
-                let seconds = BARRED.as_secs();
-                write!(
-                    f,
-                    "its address sent a flood of frames less than {seconds} s ago"
-                )
-            }
-        }
-    }
 }
 
 impl ConnectionSlotPool {
