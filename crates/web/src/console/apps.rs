@@ -144,11 +144,10 @@ fn how_to_set_up() -> PageSection {
                 here. To set it up, you need one URL through which browsers can reach any server.";
     PageSection::new("Single sign-on")
         .lead(lead)
-        .action(PageAction {
-            name: "Set up single sign-on",
-            to: Url::Appearance.into(),
-            is_quiet: false,
-        })
+        .action(PageAction::primary(
+            "Set up single sign-on",
+            Url::Appearance,
+        ))
 }
 
 /// Returns the first apps, APIs and machines, each with its service account.
@@ -391,11 +390,10 @@ fn apis(reading: &Reader, machine: &DirectoryObject) -> Result<PageSection, Serv
             these groups.",
         )
         .table(HtmlTable::new(&["API", "URL"], "", rows))
-        .action(PageAction {
-            name: "Change its groups",
-            to: subject::path(machine.kind, machine.id).into(),
-            is_quiet: true,
-        }))
+        .action(PageAction::quiet(
+            "Change its groups",
+            subject::path(machine.kind, machine.id),
+        )))
 }
 
 async fn secrets(
@@ -410,12 +408,7 @@ async fn secrets(
     if !is_app(app) || App::parse(app).has_key {
         table.empty = "No client secrets.";
     }
-    let form = PageForm {
-        to,
-        fields: confirmation::field(visit).into_iter().collect(),
-        submit: "Create client secret",
-        ..PageForm::default()
-    };
+    let form = PageForm::new(to, "Create client secret").field(confirmation::field(visit));
     Ok(PageSection::new("Client secrets")
         .lead(lead)
         .table(table)

@@ -94,15 +94,10 @@ pub(super) async fn page(visit: &Visit) -> Result<Page, ServiceError> {
     for role in Role::ALL.into_iter().rev() {
         let groups = groups(&reading, &[role]).await?;
         let rows = groups.iter().take(GROUPS_MAX).map(|group| {
-            let remove = ButtonForm {
-                name: "Remove role",
-                about: format!("from {}", group.name()),
-                to: Url::Roles.into(),
-                hidden: vec![
-                    ("role", role.as_str().to_owned()),
-                    ("remove", group.id.to_string()),
-                ],
-            };
+            let remove = ButtonForm::new(Url::Roles, "Remove role")
+                .about(format!("from {}", group.name()))
+                .hidden("role", role.as_str())
+                .hidden("remove", group.id);
             vec![
                 HtmlTableCell::link(group.name(), path(group.kind, group.id).into()),
                 HtmlTableCell::button(
@@ -129,25 +124,19 @@ pub(super) async fn page(visit: &Visit) -> Result<Page, ServiceError> {
 }
 
 fn form(visit: &Visit) -> PageForm {
-    PageForm {
-        to: Url::Roles.into(),
-        fields: vec![
-            HtmlFormField {
-                input: FormInputType::choice(
-                    Role::ALL.map(|role| (role.as_str(), role_label(Language::ENGLISH, role))),
-                ),
-                ..HtmlFormField::new("role", "Role", visit.form.get("role"))
-            },
-            HtmlFormField {
-                help: Some("The group is created if it does not exist.".to_owned()),
-                is_required: true,
-                suggestions: Some(SuggestionKind::Groups),
-                ..HtmlFormField::new("group", "Group", visit.form.get("group"))
-            },
-        ],
-        submit: "Assign role",
-        ..PageForm::default()
-    }
+    PageForm::new(Url::Roles, "Assign role")
+        .field(HtmlFormField {
+            input: FormInputType::choice(
+                Role::ALL.map(|role| (role.as_str(), role_label(Language::ENGLISH, role))),
+            ),
+            ..HtmlFormField::new("role", "Role", visit.form.get("role"))
+        })
+        .field(HtmlFormField {
+            help: Some("The group is created if it does not exist.".to_owned()),
+            is_required: true,
+            suggestions: Some(SuggestionKind::Groups),
+            ..HtmlFormField::new("group", "Group", visit.form.get("group"))
+        })
 }
 
 /// Gives a role to a group and shows the group's members, or takes a role away.

@@ -245,7 +245,11 @@ fn page(visit: &Visit, status: &Status, form: PageForm) -> Page {
     let removal = PageSection::new("Remove")
         .lead("Users without another login method are locked out, and the provider's workloads can no longer get \
             tokens. Existing sessions continue.")
-        .form(PageForm { to: to.clone(), hidden: action(Action::Remove), submit: "Remove the provider", is_danger: true, ..PageForm::default() });
+        .form(PageForm {
+hidden: action(Action::Remove),
+is_danger: true,
+..PageForm::new(to.clone(), "Remove the provider")
+});
     let is_fetched = why_not_fetched(status.settings.preset, &status.settings.keys).is_none();
     let mut page = Page::new(name)
         .with_success(match visit.query.get("done") {
@@ -288,11 +292,13 @@ pub(super) async fn links_section(
         } else {
             &link.provider_name
         };
-        let button = subject.allowed.factors.then(|| ButtonForm {
-            name: visit.language.text("desk-unlink"),
-            about: name.to_owned(),
-            to: Url::LinksOf(subject.object.id).into(),
-            hidden: vec![("provider", link.provider.to_string())],
+        let button = subject.allowed.factors.then(|| {
+            ButtonForm::new(
+                Url::LinksOf(subject.object.id),
+                visit.language.text("desk-unlink"),
+            )
+            .about(name)
+            .hidden("provider", link.provider)
         });
         let state = if link.is_usable {
             Tone::Good.badge(visit.language.text("desk-usable"))

@@ -157,13 +157,9 @@ fn new_page(visit: &Visit, protocol: Protocol) -> (ReceiverSpec, Page) {
     }
     let mut fields = form.fields;
     fields.extend(confirmation::field(visit));
-    let form = PageForm {
-        to: Url::NewReceiver.into(),
-        hidden: vec![("protocol", protocol.to_string())],
-        fields,
-        submit: "Add",
-        ..PageForm::default()
-    };
+    let form = PageForm::new(Url::NewReceiver, "Add")
+        .hidden("protocol", protocol)
+        .fields(fields);
     let page = Page::new(title).section(PageSection::default().lead(lead).form(form));
     (spec, page)
 }
@@ -297,21 +293,17 @@ fn with_receiver(page: Page, visit: &Visit, status: &Status) -> Page {
     } else {
         let help = "Provisioning continues from this revision: later changes are sent again, and earlier ones are \
             skipped.";
-        section = section.form(PageForm {
-            to: Url::Receivers(app).into(),
-            hidden: vec![
-                ("protocol", protocol.to_string()),
-                (ACTION, Action::Rewind.to_string()),
-            ],
-            fields: vec![HtmlFormField {
-                help: Some(help.to_owned()),
-                is_required: true,
-                ..HtmlFormField::new("number", "Revision", "")
-            }],
-            submit: "Rewind",
-            is_quiet: true,
-            ..PageForm::default()
-        });
+        section = section.form(
+            PageForm::new(Url::Receivers(app), "Rewind")
+                .hidden("protocol", protocol)
+                .hidden(ACTION, Action::Rewind)
+                .field(HtmlFormField {
+                    help: Some(help.to_owned()),
+                    is_required: true,
+                    ..HtmlFormField::new("number", "Revision", "")
+                })
+                .quiet(),
+        );
     }
     let page = page.section(section.table(action_table(status)));
     if status.failed_items.is_empty() {
@@ -344,16 +336,13 @@ fn action_table(status: &Status) -> HtmlTable {
         protocol == Protocol::Scim,
     );
     let button = |name, action: Action| {
-        HtmlTableCell::button(Some(ButtonForm {
-            name,
-            about: label(protocol).to_owned(),
-            to: Url::Receivers(app).into(),
-            hidden: vec![
-                ("protocol", protocol.to_string()),
-                (ACTION, action.to_string()),
-                ("number", held.to_string()),
-            ],
-        }))
+        HtmlTableCell::button(Some(
+            ButtonForm::new(Url::Receivers(app), name)
+                .about(label(protocol))
+                .hidden("protocol", protocol)
+                .hidden(ACTION, action)
+                .hidden("number", held),
+        ))
     };
     let link = |name, url| HtmlTableCell::link(name, of(url, protocol));
     let rows = [

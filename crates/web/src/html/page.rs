@@ -122,6 +122,23 @@ pub(crate) struct PageAction {
     pub(crate) is_quiet: bool,
 }
 
+impl PageAction {
+    pub(crate) fn primary(name: &'static str, to: impl Into<String>) -> Self {
+        Self {
+            name,
+            to: to.into(),
+            is_quiet: false,
+        }
+    }
+
+    pub(crate) fn quiet(name: &'static str, to: impl Into<String>) -> Self {
+        Self {
+            is_quiet: true,
+            ..Self::primary(name, to)
+        }
+    }
+}
+
 /// Label and value that are shown as one line of a web console page.
 #[derive(Debug)]
 pub(crate) struct LabeledWebPageValue {

@@ -59,9 +59,8 @@ pub(crate) fn how_to_confirm(
     if !gets_mail {
         return section;
     }
-    section.action(PageAction {
-        name: language.text("factors-confirm-get-link"),
-        to: login::help::url(next, false),
-        is_quiet: true,
-    })
+    section.action(PageAction::quiet(
+        language.text("factors-confirm-get-link"),
+        login::help::url(next, false),
+    ))
 }

@@ -49,18 +49,16 @@ fn password(web: &Web, language: Language, next: &str) -> PageSection {
     if !web.sends_reset_email() {
         return section.lead(lead("reset-unavailable"));
     }
-    section.lead(lead("reset-lead")).form(PageForm {
-        to: Url::Forgotten.into(),
-        hidden: vec![("next", next.to_owned())],
-        fields: vec![HtmlFormField {
-            help: Some(language.text("reset-exceptions").to_owned()),
-            autocomplete: Some("username"),
-            is_required: true,
-            ..HtmlFormField::new("name", language.text("login-name"), "")
-        }],
-        submit: language.text("reset-submit"),
-        ..PageForm::default()
-    })
+    section.lead(lead("reset-lead")).form(
+        PageForm::new(Url::Forgotten, language.text("reset-submit"))
+            .hidden("next", next)
+            .field(HtmlFormField {
+                help: Some(language.text("reset-exceptions").to_owned()),
+                autocomplete: Some("username"),
+                is_required: true,
+                ..HtmlFormField::new("name", language.text("login-name"), "")
+            }),
+    )
 }
 
 fn providers(web: &Web, language: Language) -> Option<PageSection> {

@@ -677,12 +677,11 @@ pub(super) async fn refused_with_advice(
             if let Some(visitor) = visitor
                 && is_own_host(app, sent)
             {
-                section = section.form(PageForm {
-                    to: Url::RedirectUris(app.id).into(),
-                    hidden: vec![("seal", visitor.form_token), ("add", sent.clone())],
-                    submit: "Allow this URL",
-                    ..PageForm::default()
-                });
+                section = section.form(
+                    PageForm::new(Url::RedirectUris(app.id), "Allow this URL")
+                        .hidden("seal", visitor.form_token)
+                        .hidden("add", &sent),
+                );
             }
         }
         page = page.section(section);

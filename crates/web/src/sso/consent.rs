@@ -41,15 +41,13 @@ pub(super) fn page(
         );
     }
     let form = |answer: &str, submit, is_quiet| PageForm {
-        to: Url::Consent.into(),
         hidden: vec![
             ("seal", visitor.form_token.clone()),
             ("answer", answer.to_owned()),
             ("request", request.seal(pending)),
         ],
-        submit,
         is_quiet,
-        ..PageForm::default()
+        ..PageForm::new(Url::Consent, submit)
     };
     let page = Page::new(language.format("consent-title", &values))
         .language(language)

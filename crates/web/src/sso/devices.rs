@@ -137,15 +137,13 @@ pub(super) async fn page(request: &SsoHttpRequest) -> Result<BrowserReply, Servi
         }));
     }
     let form = |answer: &str, submit, is_quiet| PageForm {
-        to: Url::Device.into(),
         hidden: vec![
             ("seal", visitor.form_token.clone()),
             ("user_code", code.to_string()),
             ("answer", answer.to_owned()),
         ],
-        submit,
         is_quiet,
-        ..PageForm::default()
+        ..PageForm::new(Url::Device, submit)
     };
     let zone = VisitorTimeZone::first_of([visitor.user.account.text(ZONE)]);
     let mut section = PageSection::default()
@@ -180,16 +178,11 @@ pub(super) async fn page(request: &SsoHttpRequest) -> Result<BrowserReply, Servi
 }
 
 fn question(language: Language, typed: &str) -> Page {
-    let form = PageForm {
-        to: Url::Device.into(),
-        fields: vec![HtmlFormField {
-            is_required: true,
-            autocomplete: Some("off"),
-            ..HtmlFormField::new("user_code", language.text("login-code"), typed)
-        }],
-        submit: language.text("login-continue"),
-        ..PageForm::default()
-    };
+    let form = PageForm::new(Url::Device, language.text("login-continue")).field(HtmlFormField {
+        is_required: true,
+        autocomplete: Some("off"),
+        ..HtmlFormField::new("user_code", language.text("login-code"), typed)
+    });
     let lead = language.text("device-lead");
     Page::translated(language, "device-title").section(PageSection::default().lead(lead).form(form))
 }

@@ -181,10 +181,8 @@ pub(super) fn question(
     let kept = kept.iter().map(|name| (*name, request.parameter(name)));
     let kept = kept.filter(|(_, value)| !value.is_empty());
     let form = PageForm {
-        to: to.into(),
         hidden: [("seal", form_token)].into_iter().chain(kept).collect(),
-        submit: language.text("logout-submit"),
-        ..PageForm::default()
+        ..PageForm::new(to, language.text("logout-submit"))
     };
     Page::translated(language, "logout-question")
         .section(PageSection::default().lead(lead).form(form))

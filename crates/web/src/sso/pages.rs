@@ -95,11 +95,9 @@ impl BrowserReply {
             Self::AppForm { action, fields } => {
                 let language = request.language(None);
                 let form = PageForm {
-                    to: action,
                     hidden: fields,
-                    submit: language.text("login-continue"),
                     is_automatic: true,
-                    ..PageForm::default()
+                    ..PageForm::new(action, language.text("login-continue"))
                 };
                 let section = PageSection::default().form(form);
                 // Browsers apply `form-action` also to the redirects with which the app answers, and these may lead anywhere.

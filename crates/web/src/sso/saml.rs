@@ -331,10 +331,11 @@ pub(super) fn unmet(
     }
     let language = request.language(None);
     let form = PageForm {
-        to: asked.target.redirect_uri.clone(),
         hidden: fields(asked, &xml),
-        submit: language.text("login-continue"),
-        ..PageForm::default()
+        ..PageForm::new(
+            asked.target.redirect_uri.clone(),
+            language.text("login-continue"),
+        )
     };
     let page =
         Page::translated(language, "refusal-invalid-request").error(StatusCode::BAD_REQUEST, text);

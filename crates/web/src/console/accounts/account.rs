@@ -63,12 +63,10 @@ pub(crate) async fn page(visit: &Visit, subject: &Subject) -> Result<Page, Servi
     page.badges.extend(state.map(|it| it.badge(visit.language)));
     page = with_links(page, visit, account, allowed);
     if invitations::may_invite(visit, account).await? {
-        page.buttons.push(ButtonForm {
-            name: visit.language.text("desk-send-invitation"),
-            about: String::new(),
-            to: Url::Invitation(account.id).into(),
-            hidden: Vec::new(),
-        });
+        page.buttons.push(ButtonForm::new(
+            Url::Invitation(account.id),
+            visit.language.text("desk-send-invitation"),
+        ));
     }
     if account.id != visit.visitor.account.id {
         page.buttons
@@ -176,14 +174,10 @@ fn switches(
         let row = reading.schema().by_usual_name(name);
         row.is_some_and(|row| allowed.attributes.contains(&row.number))
     };
-    let button = |name, field, value: &str| ButtonForm {
-        name,
-        about: String::new(),
-        to: Url::Account(account.id).into(),
-        hidden: vec![
-            ("version", account.version.etag()),
-            (field, value.to_owned()),
-        ],
+    let button = |name, field, value: &str| {
+        ButtonForm::new(Url::Account(account.id), name)
+            .hidden("version", account.version.etag())
+            .hidden(field, value)
     };
     let mut buttons = Vec::new();
     if may_change("locked_until") && account.is_locked(reading.now()) {
@@ -226,15 +220,16 @@ pub(crate) async fn password_page(
         return Ok(page.lead(visit.language.text("desk-no-password-right")));
     }
     let form = PageForm {
-        to: Url::SetPassword(object.id).into(),
         username: Some(object.login_name().to_owned()),
         fields: vec![new_password::field(
             visit.service(),
             visit.language,
             Some(&object),
         )],
-        submit: visit.language.text("desk-set-password"),
-        ..PageForm::default()
+        ..PageForm::new(
+            Url::SetPassword(object.id),
+            visit.language.text("desk-set-password"),
+        )
     };
     let lead = visit.language.text("desk-set-yourself-lead");
     Ok(page.section(links::section(visit, &object)).section(
@@ -260,16 +255,10 @@ pub(crate) async fn disable_page(
     let client = visit.client(visit.caller.clone());
     let draft = Draft::default();
     let drafted = reports::draft_disabling(&client.drafting(&draft), &object, true).await;
-    let form = PageForm {
-        to: Url::Account(object.id).into(),
-        hidden: vec![
-            ("version", object.version.etag()),
-            ("a-disabled", "true".to_owned()),
-        ],
-        submit: language.text("desk-disable"),
-        is_danger: true,
-        ..PageForm::default()
-    };
+    let form = PageForm::new(Url::Account(object.id), language.text("desk-disable"))
+        .hidden("version", object.version.etag())
+        .hidden("a-disabled", "true")
+        .danger();
     let mut effects = reports::effects(&client, &draft, drafted).await;
     effects.items.extend(review::lost_owners(visit, &[object])?);
     Ok(page

@@ -56,18 +56,13 @@ pub(crate) async fn answer(visit: &Visit) -> Result<Reply, ServiceError> {
     } else {
         format!("Currently, {rule}.")
     };
-    let trial = PageForm {
-        to: Url::Dormant.into(),
-        is_query: true,
-        fields: vec![HtmlFormField {
+    let trial = PageForm::query(Url::Dormant, "Preview changes")
+        .field(HtmlFormField {
             help: Some("0 turns it off.".to_owned()),
             is_required: true,
             ..HtmlFormField::new("days", "Days without a login", days)
-        }],
-        submit: "Preview changes",
-        is_quiet: true,
-        ..PageForm::default()
-    };
+        })
+        .quiet();
     let mut list = list(visit, &report);
     if visit.has(Role::Operator) && (tried_ms.is_some() || report.is_held()) {
         list = list.form(approval(&report));
@@ -120,7 +115,6 @@ fn list(visit: &Visit, report: &DormancyReport) -> PageSection {
 fn approval(report: &DormancyReport) -> PageForm {
     let limit = report.limit.max(report.total).to_string();
     PageForm {
-        to: Url::Dormant.into(),
         hidden: vec![(
             DirectorySetting::DormantAfter.as_str(),
             report.after_ms.to_string(),
@@ -132,9 +126,8 @@ fn approval(report: &DormancyReport) -> PageForm {
             is_required: true,
             ..HtmlFormField::new(DirectorySetting::DormantLimit.as_str(), "Limit", &limit)
         }],
-        submit: "Save",
         is_danger: report.is_held(),
-        ..PageForm::default()
+        ..PageForm::new(Url::Dormant, "Save")
     }
 }
 

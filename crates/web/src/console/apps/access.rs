@@ -69,12 +69,9 @@ pub(super) async fn groups(
         _ => "Only members of these groups have access.",
     };
     let rows = open_to.groups().iter().map(|group| {
-        let remove = ButtonForm {
-            name: "Remove",
-            about: group.name().to_owned(),
-            to: to.clone(),
-            hidden: vec![("remove", group.id.to_string())],
-        };
+        let remove = ButtonForm::new(to.clone(), "Remove")
+            .about(group.name())
+            .hidden("remove", group.id);
         vec![
             HtmlTableCell::link(
                 group.name(),
@@ -84,24 +81,15 @@ pub(super) async fn groups(
         ]
     });
     let table = HtmlTable::new(&["Group", "Action"], "", rows);
-    let add = PageForm {
-        to: to.clone(),
-        fields: vec![picker.field("add", "Add a group", "")],
-        submit: "Add",
-        ..PageForm::default()
-    };
+    let add = PageForm::new(to.clone(), "Add").field(picker.field("add", "Add a group", ""));
     let groups = PageSection::new("Who has access")
         .lead(lead)
         .table(table)
         .form(add);
     let opening = (stays_closed && open_to != OpenTo::Everybody).then(|| {
-        let open = PageForm {
-            to,
-            hidden: vec![("open", EVERYBODY.to_owned())],
-            submit: "Allow all users",
-            is_quiet: true,
-            ..PageForm::default()
-        };
+        let open = PageForm::new(to, "Allow all users")
+            .hidden("open", EVERYBODY)
+            .quiet();
         PageSection::new("Without groups")
             .lead("This removes the assigned groups and gives all users access.")
             .form(open)

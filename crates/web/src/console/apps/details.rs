@@ -54,11 +54,9 @@ pub(super) fn section(
         ordered.push(input);
     }
     Ok(PageSection::new("Details").form(PageForm {
-        to: path(&app.id).into(),
         hidden: vec![("version", app.version.etag())],
         fields: ordered,
-        submit: "Save",
         dry_run: Some("Show changes"),
-        ..PageForm::default()
+        ..PageForm::new(path(&app.id), "Save")
     }))
 }

@@ -75,12 +75,10 @@ pub(super) async fn sections(
 
 fn row(app: &DirectoryObject, name: &str, grant: &Grant<'_>) -> Vec<HtmlTableCell> {
     let Grant { value, group } = grant;
-    let remove = ButtonForm {
-        name: "Remove",
-        about: format!("{name} from {}", group.name()),
-        to: Url::Grants(app.id).into(),
-        hidden: vec![("remove", group.id.to_string()), ("grant", value.clone())],
-    };
+    let remove = ButtonForm::new(Url::Grants(app.id), "Remove")
+        .about(format!("{name} from {}", group.name()))
+        .hidden("remove", group.id)
+        .hidden("grant", &value);
     vec![
         HtmlTableCell::text(name),
         HtmlTableCell::link(group.name(), subject::path(group.kind, group.id).into()),
@@ -141,12 +139,9 @@ fn form(
     // The names differ, because they are also ids and one page can have both forms.
     let name = format!("{}-group", granted.name);
     let group = picker.field(&name, "For the group", visit.form.get(&name));
-    PageForm {
-        to: Url::Grants(app.id).into(),
-        fields: vec![granted, group],
-        submit,
-        ..PageForm::default()
-    }
+    PageForm::new(Url::Grants(app.id), submit)
+        .field(granted)
+        .field(group)
 }
 
 /// Lets a group grant a scope or a role, or removes such a grant.

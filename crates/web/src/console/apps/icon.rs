@@ -50,12 +50,7 @@ pub(crate) fn show(visit: &Visit) -> Result<Page, ServiceError> {
         input: FormInputType::Checkbox { is_checked: false },
         ..HtmlFormField::new("remove", "Remove the icon", "yes")
     }));
-    let form = PageForm {
-        to: Url::SetIcon(id).into(),
-        fields,
-        submit: "Save",
-        ..PageForm::default()
-    };
+    let form = PageForm::new(Url::SetIcon(id), "Save").fields(fields);
     let done = if visit.query.get("done") == "saved" {
         "Saved."
     } else {

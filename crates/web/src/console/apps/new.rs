@@ -247,7 +247,6 @@ async fn form_page(
     let chosen = preset_names(visit, kind);
     let inputs = PageForm {
         id: Some("new-app"),
-        to: form.url.into(),
         hidden: Vec::from_iter(
             chosen
                 .map(|(name, _)| ("preset", name.to_owned()))
@@ -256,9 +255,8 @@ async fn form_page(
                 .chain(has_flows),
         ),
         fields: all,
-        submit: form.submit,
         dry_run: Some("Show changes"),
-        ..PageForm::default()
+        ..PageForm::new(form.url, form.submit)
     };
     let mut page = Page::new(chosen.map_or(form.title.to_owned(), |(_, app)| format!("Add {app}")));
     page.avatar = chosen.map(|(_, app)| Avatar::of_app(app, None));

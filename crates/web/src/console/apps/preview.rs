@@ -70,12 +70,7 @@ pub(super) async fn section(
         ),
         ..field("requested", "Requested scopes")
     });
-    let form = PageForm {
-        to: Url::Preview(app.id).into(),
-        fields,
-        submit: "Preview",
-        ..PageForm::default()
-    };
+    let form = PageForm::new(Url::Preview(app.id), "Preview").fields(fields);
     let lead = "Shows the claims that the tokens would contain, or why the request would be denied. No token is issued.";
     Ok(section.lead(lead).form(form))
 }

@@ -165,23 +165,18 @@ fn form(visit: &Visit) -> PageSection {
         input: FormInputType::DateTime,
         ..field(name, label)
     };
-    PageSection::default().form(PageForm {
-        to: Url::Report.into(),
-        is_search: true,
-        fields: vec![
-            name("account", "Account", SuggestionKind::Accounts),
-            name("app", "App or API", SuggestionKind::Accounts),
-            name("group", "Group", SuggestionKind::Groups),
-            HtmlFormField {
+    PageSection::default().form(
+        PageForm::search(Url::Report, "Show")
+            .field(name("account", "Account", SuggestionKind::Accounts))
+            .field(name("app", "App or API", SuggestionKind::Accounts))
+            .field(name("group", "Group", SuggestionKind::Groups))
+            .field(HtmlFormField {
                 input: FormInputType::choice(FILTERS),
                 ..field("show", "Include")
-            },
-            time("since", "Changes since"),
-            time("at", "As of"),
-        ],
-        submit: "Show",
-        ..PageForm::default()
-    })
+            })
+            .field(time("since", "Changes since"))
+            .field(time("at", "As of")),
+    )
 }
 
 /// The URL of the current report with additional parameters.

@@ -32,12 +32,12 @@ pub(super) fn section(app: &DirectoryObject) -> Option<PageSection> {
         is_full |= kind.waiting(app).count() == TriedAddress::LISTED_MAX;
         for address in kind.waiting(app) {
             let button = |label, field| {
-                HtmlTableCell::button(Some(ButtonForm {
-                    name: label,
-                    about: address.to_owned(),
-                    to: Url::RedirectUris(app.id).to_string(),
-                    hidden: vec![("kind", name.to_owned()), (field, address.to_owned())],
-                }))
+                HtmlTableCell::button(Some(
+                    ButtonForm::new(Url::RedirectUris(app.id), label)
+                        .about(address)
+                        .hidden("kind", name)
+                        .hidden(field, address),
+                ))
             };
             rows.push(vec![
                 HtmlTableCell::text(address),

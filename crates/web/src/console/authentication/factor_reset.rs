@@ -22,12 +22,13 @@ pub(crate) fn section(language: Language, account: &DirectoryObject) -> PageSect
     let lead = format!("{effect} {}", language.text("desk-reset-warning"));
     PageSection::new(language.text("desk-factors"))
         .lead(lead)
-        .form(PageForm {
-            to: Url::ResetFactors(account.id).into(),
-            submit: language.text("desk-reset-factors"),
-            is_danger: true,
-            ..PageForm::default()
-        })
+        .form(
+            PageForm::new(
+                Url::ResetFactors(account.id),
+                language.text("desk-reset-factors"),
+            )
+            .danger(),
+        )
 }
 
 pub(crate) async fn reset(visit: &Visit, named: &ObjectSelector) -> Result<Reply, ServiceError> {

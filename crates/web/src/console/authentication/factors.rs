@@ -135,11 +135,8 @@ async fn overview(visit: &Visit) -> Result<Page, ServiceError> {
         });
     if has_factor && !next.is_empty() {
         let ready = PageSection::default().lead(language.text("factors-ready"));
-        page = page.section(ready.action(PageAction {
-            name: language.text("login-continue"),
-            to: next.to_owned(),
-            is_quiet: false,
-        }));
+        page =
+            page.section(ready.action(PageAction::primary(language.text("login-continue"), next)));
     }
     if let Some(mut warning) = recovery::warning(visit)? {
         warning
@@ -206,10 +203,8 @@ async fn overview(visit: &Visit) -> Result<Page, ServiceError> {
         .lead(language.text("factors-codes-lead"))
         .fact(language.text("factors-unused"), left)
         .form(PageForm {
-            to: Url::RecoveryCodes.into(),
-            submit: language.text("factors-renew-codes"),
             is_quiet: left > 0,
-            ..PageForm::default()
+            ..PageForm::new(Url::RecoveryCodes, language.text("factors-renew-codes"))
         });
     let head = [
         "sessions-browser",
@@ -305,28 +300,23 @@ async fn add_totp(visit: &Visit) -> Result<Reply, SecondFactorError> {
         )
         .setting(language.text("factors-key"), enrolment.text.as_str())
         // A phone cannot scan its own screen.
-        .action(PageAction {
-            name: language.text("factors-open-app"),
-            to: enrolment.uri.to_string(),
-            is_quiet: true,
-        });
+        .action(PageAction::quiet(language.text("factors-open-app"), enrolment.uri.to_string()));
     scan.class = Some("app-key");
     scan.qr_code = QrCodeImage::of(&enrolment.uri);
-    let confirm = PageSection::new(language.text("factors-enter-code")).form(PageForm {
-        to: Url::AddTotp.into(),
-        hidden: vec![("seed", enrolment.sealed), ("next", next(visit).to_owned())],
-        fields: vec![HtmlFormField {
-            help: Some(language.text("factors-six-digits").to_owned()),
-            autocomplete: Some("one-time-code"),
-            is_required: true,
-            has_focus: is_refused,
-            // A phone scrolls to the focused field, so an error at the top of the page would be out of sight.
-            error: is_refused.then(|| language.text("login-wrong-code").to_owned()),
-            ..HtmlFormField::new("code", language.text("login-code"), "")
-        }],
-        submit: language.text("factors-submit-app"),
-        ..PageForm::default()
-    });
+    let confirm = PageSection::new(language.text("factors-enter-code")).form(
+        PageForm::new(Url::AddTotp, language.text("factors-submit-app"))
+            .hidden("seed", enrolment.sealed)
+            .hidden("next", next(visit))
+            .field(HtmlFormField {
+                help: Some(language.text("factors-six-digits").to_owned()),
+                autocomplete: Some("one-time-code"),
+                is_required: true,
+                has_focus: is_refused,
+                // A phone scrolls to the focused field, so an error at the top of the page would be out of sight.
+                error: is_refused.then(|| language.text("login-wrong-code").to_owned()),
+                ..HtmlFormField::new("code", language.text("login-code"), "")
+            }),
+    );
     let page = Page::translated(language, "factors-add-app");
     let page = page.link(language.text("factors-back"), path(next(visit)));
     let mut page = page.section(scan).section(confirm);
@@ -358,7 +348,6 @@ async fn add_passkey(visit: &Visit) -> Result<Reply, SecondFactorError> {
     }
     let (prompt, issuer) = service.factors().begin_passkey_enrolment(user)?;
     let section = PageSection::default().form(PageForm {
-        to: Url::AddPasskey.into(),
         hidden: vec![("next", next(visit).to_owned())],
         fields: vec![HtmlFormField {
             help: Some(language.text("factors-name-help").to_owned()),
@@ -366,9 +355,8 @@ async fn add_passkey(visit: &Visit) -> Result<Reply, SecondFactorError> {
             has_focus: true,
             ..HtmlFormField::new("label", language.text("factors-name"), form.get("label"))
         }],
-        submit: language.text("factors-submit-passkey"),
         passkey: Some((PasskeyFormAction::Register, prompt)),
-        ..PageForm::default()
+        ..PageForm::new(Url::AddPasskey, language.text("factors-submit-passkey"))
     });
     let page = Page::translated(language, "factors-add-passkey")
         .lead(language.text("factors-add-passkey-lead"))
@@ -410,9 +398,8 @@ fn added_response(visit: &Visit, codes: &RecoveryCodeTexts, done: &str) -> Reply
             ..warning
         });
     }
-    Reply::Page(page.section(section.action(PageAction {
-        name: language.text("factors-codes-saved"),
-        to: next,
-        is_quiet: false,
-    })))
+    Reply::Page(page.section(section.action(PageAction::primary(
+        language.text("factors-codes-saved"),
+        next,
+    ))))
 }

@@ -71,12 +71,11 @@ pub(crate) fn form(visit: &Visit, account: &DirectoryObject) -> PageForm {
         ]),
         ..HtmlFormField::new("way", visit.language.text("desk-link-delivery"), "")
     });
-    PageForm {
-        to: Url::PasswordLink(account.id).into(),
-        fields: ways.into_iter().collect(),
-        submit: visit.language.text("desk-link-create"),
-        ..PageForm::default()
-    }
+    PageForm::new(
+        Url::PasswordLink(account.id),
+        visit.language.text("desk-link-create"),
+    )
+    .field(ways)
 }
 
 fn title(link: &NewTokenWithSecret) -> &'static str {
@@ -228,12 +227,10 @@ impl OpenLink<'_> {
                 language.text("link-login-name"),
                 self.holder.account.login_name(),
             )
-            .form(PageForm {
-                to: Url::NewPassword.into(),
-                hidden: vec![("code", self.code.to_owned())],
-                submit: language.text("login-continue"),
-                ..PageForm::default()
-            });
+            .form(
+                PageForm::new(Url::NewPassword, language.text("login-continue"))
+                    .hidden("code", self.code),
+            );
         Page::translated(language, "factors-confirm")
             .lead(language.text("link-confirm-lead"))
             .section(section)
@@ -440,13 +437,11 @@ impl OpenLink<'_> {
             page = self.with_providers(page);
         }
         Ok(page.section(section.form(PageForm {
-            to: url.into(),
             hidden,
             username,
             fields,
-            submit: language.text("link-set-password"),
             passkey: passkey.map(|prompt| (PasskeyFormAction::Welcome, prompt)),
-            ..PageForm::default()
+            ..PageForm::new(url, language.text("link-set-password"))
         })))
     }
 

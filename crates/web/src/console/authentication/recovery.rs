@@ -23,9 +23,7 @@ pub(crate) fn warning(visit: &Visit) -> Result<Option<PageSection>, ServiceError
         Some(RecoveryGap::NoReset) | None => return Ok(None),
     };
     let section = PageSection::new(language.text("factors-second-way")).lead(language.text(lead));
-    Ok(Some(section.action(PageAction {
-        name: language.text(fix),
-        to: to.into(),
-        is_quiet: false,
-    })))
+    Ok(Some(
+        section.action(PageAction::primary(language.text(fix), to)),
+    ))
 }

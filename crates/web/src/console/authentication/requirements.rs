@@ -214,11 +214,10 @@ async fn list(visit: &Visit, reading: &Reader) -> Result<Page, ServiceError> {
     Ok(page.section(if has_sso(visit)? {
         new.form(form(&visit.query))
     } else {
-        new.lead(WITHOUT_SSO).action(PageAction {
-            name: "Set up single sign-on",
-            to: Url::Appearance.into(),
-            is_quiet: false,
-        })
+        new.lead(WITHOUT_SSO).action(PageAction::primary(
+            "Set up single sign-on",
+            Url::Appearance,
+        ))
     }))
 }
 
@@ -264,27 +263,20 @@ fn form(values: &FormValues) -> PageForm {
         ("group", "the members of a group"),
         ("app", "logins to an app"),
     ];
-    PageForm {
-        to: Url::Requirements.into(),
-        is_query: true,
-        fields: vec![
-            HtmlFormField {
-                input: FormInputType::choice(LoginRequirement::ALL.map(names)),
-                ..field("needs", "Require")
-            },
-            HtmlFormField {
-                input: FormInputType::choice(scopes),
-                ..field("scope", "For")
-            },
-            HtmlFormField {
-                help: Some("The name of the group, or the client ID of the app.".to_owned()),
-                suggestions: Some(SuggestionKind::Groups),
-                ..field("name", "Group or app")
-            },
-        ],
-        submit: "Show affected users",
-        ..PageForm::default()
-    }
+    PageForm::query(Url::Requirements, "Show affected users")
+        .field(HtmlFormField {
+            input: FormInputType::choice(LoginRequirement::ALL.map(names)),
+            ..field("needs", "Require")
+        })
+        .field(HtmlFormField {
+            input: FormInputType::choice(scopes),
+            ..field("scope", "For")
+        })
+        .field(HtmlFormField {
+            help: Some("The name of the group, or the client ID of the app.".to_owned()),
+            suggestions: Some(SuggestionKind::Groups),
+            ..field("name", "Group or app")
+        })
 }
 
 async fn preview(
@@ -321,10 +313,8 @@ async fn preview(
         .fact("Affected users", count(persons.len()))
         .fact("Without MFA", count(without))
         .form(PageForm {
-            to: Url::Requirements.into(),
             hidden: scope.fields(requirement),
-            submit: "Require it",
-            ..PageForm::default()
+            ..PageForm::new(Url::Requirements, "Require it")
         });
     if !is_partial {
         let impact = Impact::among(affected.collect(), requirement, is_of_app);

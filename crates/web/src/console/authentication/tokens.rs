@@ -80,12 +80,9 @@ pub(crate) async fn table(
         } else {
             "token"
         };
-        let revoke = ButtonForm {
-            name: "Revoke",
-            about: format!("{kind} {}", token.id),
-            to: to.to_owned(),
-            hidden: vec![("revoke", token.id.to_string())],
-        };
+        let revoke = ButtonForm::new(to, "Revoke")
+            .about(format!("{kind} {}", token.id))
+            .hidden("revoke", token.id);
         let mut name = vec![token.label.as_str().to_owned(), token.id.to_string()];
         name.retain(|line| !line.is_empty());
         // The server stores only the day of an access token's last use.
@@ -132,28 +129,20 @@ fn form(visit: &Visit, to: &str) -> PageForm {
     let scopes = vec![("read", "read"), ("write", "read and write")];
     let lifetimes = LIFETIMES.iter().map(|(value, name, _)| (*value, *name));
     let given = |name| visit.form.get(name).to_owned();
-    PageForm {
-        to: to.to_owned(),
-        fields: [
-            HtmlFormField {
-                help: Some("Optional. For example, the host that uses the token.".to_owned()),
-                ..HtmlFormField::new("label", "Purpose", given("label"))
-            },
-            HtmlFormField {
-                input: FormInputType::choice(scopes),
-                ..HtmlFormField::new("scope", "Access", given("scope"))
-            },
-            HtmlFormField {
-                input: FormInputType::choice(lifetimes),
-                ..HtmlFormField::new("lifetime", "Valid for", given("lifetime"))
-            },
-        ]
-        .into_iter()
-        .chain(confirmation::field(visit))
-        .collect(),
-        submit: "Create token",
-        ..PageForm::default()
-    }
+    PageForm::new(to, "Create token")
+        .field(HtmlFormField {
+            help: Some("Optional. For example, the host that uses the token.".to_owned()),
+            ..HtmlFormField::new("label", "Purpose", given("label"))
+        })
+        .field(HtmlFormField {
+            input: FormInputType::choice(scopes),
+            ..HtmlFormField::new("scope", "Access", given("scope"))
+        })
+        .field(HtmlFormField {
+            input: FormInputType::choice(lifetimes),
+            ..HtmlFormField::new("lifetime", "Valid for", given("lifetime"))
+        })
+        .field(confirmation::field(visit))
 }
 
 /// Revokes the token whose id is in the form field `revoke`. Returns false if the field has no

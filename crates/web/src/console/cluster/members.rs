@@ -128,11 +128,9 @@ fn question(
         };
     }
     let form = PageForm {
-        to: url.into(),
         fields: confirmation::field(visit).into_iter().collect(),
-        submit,
         is_danger: change == WebConsoleClusterAction::Remove,
-        ..PageForm::default()
+        ..PageForm::new(url, submit)
     };
     page.section(PageSection::default().lead(lead).form(form))
 }
@@ -182,25 +180,19 @@ pub(crate) fn invite(visit: &Visit) -> Result<Reply, ServiceError> {
             return Ok(Reply::Page(page.section(how_to_invite(name, command))));
         }
     }
-    let form = PageForm {
-        to: Url::Invite.into(),
-        fields: vec![
-            name_field,
-            lost_field,
-            HtmlFormField {
-                input: FormInputType::choice(vec![
-                    ("yes", "yes"),
-                    (
-                        "no",
-                        "no: it only answers reads, for example at a distant site",
-                    ),
-                ]),
-                ..HtmlFormField::new("votes", "Voter", votes)
-            },
-        ],
-        submit: "Show command",
-        ..PageForm::default()
-    };
+    let form = PageForm::new(Url::Invite, "Show command")
+        .field(name_field)
+        .field(lost_field)
+        .field(HtmlFormField {
+            input: FormInputType::choice(vec![
+                ("yes", "yes"),
+                (
+                    "no",
+                    "no: it only answers reads, for example at a distant site",
+                ),
+            ]),
+            ..HtmlFormField::new("votes", "Voter", votes)
+        });
     let page = page.section(PageSection::default().form(form));
     Ok(Reply::Page(page))
 }

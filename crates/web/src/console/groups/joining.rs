@@ -88,22 +88,20 @@ fn page(visit: &Visit) -> Result<Page, ServiceError> {
             Some(JoinObstacle::StaleLogin) => {
                 section
                     .lead(language.text("access-stale"))
-                    .action(PageAction {
-                        name: language.text("access-log-in"),
-                        to: login::path(&Url::Access.to_string(), true),
-                        is_quiet: false,
-                    })
+                    .action(PageAction::primary(
+                        language.text("access-log-in"),
+                        login::path(&Url::Access.to_string(), true),
+                    ))
             }
         }),
     )
 }
 
 fn row(visit: &Visit, group: &JoinableGroup) -> Vec<HtmlTableCell> {
-    let leave = group.end.map(|_| ButtonForm {
-        name: visit.language.text("access-leave"),
-        about: group.name.clone(),
-        to: Url::Access.into(),
-        hidden: vec![("choice", format!("{} 0", group.id))],
+    let leave = group.end.map(|_| {
+        ButtonForm::new(Url::Access, visit.language.text("access-leave"))
+            .about(&group.name)
+            .hidden("choice", format!("{} 0", group.id))
     });
     let until = group
         .end
@@ -135,20 +133,14 @@ fn form(visit: &Visit, groups: &[JoinableGroup]) -> PageForm {
         }
     }
     let field = |name, label| HtmlFormField::new(name, language.text(label), visit.form.get(name));
-    PageForm {
-        to: Url::Access.into(),
-        fields: vec![
-            HtmlFormField {
-                input: FormInputType::Choice(choices),
-                ..field("choice", "access-choice")
-            },
-            HtmlFormField {
-                help: Some(language.text("access-reason-help").to_owned()),
-                is_required: true,
-                ..field("reason", "access-reason")
-            },
-        ],
-        submit: language.text("access-join"),
-        ..PageForm::default()
-    }
+    PageForm::new(Url::Access, language.text("access-join"))
+        .field(HtmlFormField {
+            input: FormInputType::Choice(choices),
+            ..field("choice", "access-choice")
+        })
+        .field(HtmlFormField {
+            help: Some(language.text("access-reason-help").to_owned()),
+            is_required: true,
+            ..field("reason", "access-reason")
+        })
 }

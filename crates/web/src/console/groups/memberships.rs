@@ -56,13 +56,14 @@ pub(crate) fn groups(
                 .language
                 .format("desk-role-from", &[("role", role), ("group", &group.name)])
         }));
-        let remove = (manages && group.is_direct).then(|| ButtonForm {
-            name: visit.language.text("desk-remove"),
-            about: visit
-                .language
-                .format("desk-remove-from", &[("group", &group.name)]),
-            to: to.clone(),
-            hidden: vec![("remove", path(ObjectKind::Group, group.id).into())],
+        let remove = (manages && group.is_direct).then(|| {
+            ButtonForm::new(to.clone(), visit.language.text("desk-remove"))
+                .about(
+                    visit
+                        .language
+                        .format("desk-remove-from", &[("group", &group.name)]),
+                )
+                .hidden("remove", path(ObjectKind::Group, group.id))
         });
         let mut row = vec![
             HtmlTableCell::link(&group.name, path(ObjectKind::Group, group.id).into())
@@ -168,24 +169,22 @@ fn add_form(
             .map(|(value, label)| (value.as_str(), label.as_str())),
     );
     terms.push(("permanent", language.text("desk-permanent")));
-    PageForm {
-        to,
-        fields: vec![
-            HtmlFormField {
-                help: non_empty(help),
-                is_required: true,
-                suggestions: Some(kind),
-                ..HtmlFormField::new("add", label, "")
-            },
-            HtmlFormField {
-                input: FormInputType::choice(terms),
-                ..HtmlFormField::new("term", language.text("desk-term"), "")
-            },
-            HtmlFormField::new("reason", language.text("desk-reason"), ""),
-        ],
-        submit: language.text("desk-add"),
-        ..PageForm::default()
-    }
+    PageForm::new(to, language.text("desk-add"))
+        .field(HtmlFormField {
+            help: non_empty(help),
+            is_required: true,
+            suggestions: Some(kind),
+            ..HtmlFormField::new("add", label, "")
+        })
+        .field(HtmlFormField {
+            input: FormInputType::choice(terms),
+            ..HtmlFormField::new("term", language.text("desk-term"), "")
+        })
+        .field(HtmlFormField::new(
+            "reason",
+            language.text("desk-reason"),
+            "",
+        ))
 }
 
 /// Creates the page sections with the members of a group. With a search text, they list the accounts and groups that
@@ -201,18 +200,13 @@ pub(crate) async fn members(
         "" => all_members(visit, reading, group, allowed).await?,
         text => matches(visit, reading, group, allowed, text).await?,
     };
-    let search = PageForm {
-        to: here.into(),
-        is_search: true,
-        fields: vec![HtmlFormField::new(
+    let search = PageForm::search(here, visit.language.text("desk-search"))
+        .field(HtmlFormField::new(
             "q",
             visit.language.text("desk-find-members"),
             text,
-        )],
-        submit: visit.language.text("desk-search"),
-        is_quiet: true,
-        ..PageForm::default()
-    };
+        ))
+        .quiet();
     let mut sections = vec![
         PageSection::new(visit.language.text("desk-members"))
             .form(search)
@@ -364,12 +358,9 @@ fn row(
     } else {
         (language.text("desk-add"), "add-object")
     };
-    let mut button = ButtonForm {
-        name,
-        about: object.name().to_owned(),
-        to: Url::Members(group.id).into(),
-        hidden: vec![(field, path(object.kind, object.id).into())],
-    };
+    let mut button = ButtonForm::new(Url::Members(group.id), name)
+        .about(object.name())
+        .hidden(field, path(object.kind, object.id));
     if !text.is_empty() {
         button.hidden.push(("q", text.to_owned()));
     }

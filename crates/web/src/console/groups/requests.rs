@@ -275,14 +275,9 @@ fn own_row(visit: &Visit, shown: &ShownRequest) -> Result<Vec<HtmlTableCell>, Se
 
 fn button(visit: &Visit, shown: &ShownRequest, label: &'static str, action: &str) -> ButtonForm {
     let key = shown.request.key;
-    ButtonForm {
-        name: visit.language.text(label),
-        about: format!("{}, {}", shown.login_name, shown.group_name),
-        to: Url::Requests.into(),
-        hidden: vec![
-            (ACTION, action.to_owned()),
-            ("group", key.group.to_string()),
-            ("account", key.account.to_string()),
-        ],
-    }
+    ButtonForm::new(Url::Requests, visit.language.text(label))
+        .about(format!("{}, {}", shown.login_name, shown.group_name))
+        .hidden(ACTION, action)
+        .hidden("group", key.group)
+        .hidden("account", key.account)
 }

@@ -162,14 +162,12 @@ fn page(visit: &Visit, roster: &Roster) -> Page {
     }
     let selection = PageForm {
         id: Some("selection"),
-        to: url.into(),
         hidden: vec![("version", roster.version.0.to_string())],
         fields: vec![HtmlFormField {
             input: FormInputType::Choice(actions),
             ..HtmlFormField::new(ACTION, language.text("owners-selected"), "")
         }],
-        submit: language.text("owners-apply"),
-        ..PageForm::default()
+        ..PageForm::new(url, language.text("owners-apply"))
     };
     let head = ["owners-selection", "owners-member", "access-until"].map(|id| language.text(id));
     let first_column = if roster.may_change { 0 } else { 1 };
@@ -201,22 +199,20 @@ fn page(visit: &Visit, roster: &Roster) -> Page {
         return page;
     }
     page.section(
-        PageSection::new(language.text("owners-add-title")).form(PageForm {
-            to: url.into(),
-            hidden: vec![(ACTION, "add".to_owned())],
-            fields: vec![HtmlFormField {
-                help: Some(language.text("owners-add-help").to_owned()),
-                suggestions: Some(SuggestionKind::Accounts),
-                is_required: true,
-                ..HtmlFormField::new(
-                    "member",
-                    language.text("owners-person"),
-                    visit.form.get("member"),
-                )
-            }],
-            submit: language.text("owners-add"),
-            ..PageForm::default()
-        }),
+        PageSection::new(language.text("owners-add-title")).form(
+            PageForm::new(url, language.text("owners-add"))
+                .hidden(ACTION, "add")
+                .field(HtmlFormField {
+                    help: Some(language.text("owners-add-help").to_owned()),
+                    suggestions: Some(SuggestionKind::Accounts),
+                    is_required: true,
+                    ..HtmlFormField::new(
+                        "member",
+                        language.text("owners-person"),
+                        visit.form.get("member"),
+                    )
+                }),
+        ),
     )
 }
 

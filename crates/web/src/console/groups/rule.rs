@@ -24,14 +24,12 @@ pub(crate) async fn answer(visit: &Visit, id: ObjectId) -> Result<Reply, Service
         .object;
     let entered = visit.form.find("rule").map(str::trim);
     let form = PageForm {
-        to: Url::GroupRule(id).into(),
         fields: vec![HtmlFormField {
             help: Some(HELP.to_owned()),
             ..HtmlFormField::new("rule", "Rule", entered.unwrap_or(group.text(MEMBER_RULE)))
         }],
-        submit: "Preview changes",
         is_quiet: entered.is_some(),
-        ..PageForm::default()
+        ..PageForm::new(Url::GroupRule(id), "Preview changes")
     };
     let page = Page::new(format!("Rule of {}", group.name()))
         .lead(
@@ -85,14 +83,12 @@ fn preview(plan: &Plan, id: ObjectId, rule: &str) -> PageSection {
         .fact("Leave", listed(&plan.leaving))
         .fact("Stay", plan.staying)
         .form(PageForm {
-            to: Url::GroupRule(id).into(),
             hidden: vec![
                 ("rule", rule.to_owned()),
                 ("approve", plan.leaving.len().to_string()),
             ],
-            submit: "Save",
             is_danger: plan.check_brake(0).is_err(),
-            ..PageForm::default()
+            ..PageForm::new(Url::GroupRule(id), "Save")
         })
 }
 

@@ -176,12 +176,9 @@ async fn table(visit: &Visit, changes: Vec<VisibleChange>) -> Result<HtmlTable, 
                 of_directory(&record.change),
             ),
         };
-        let undo = ButtonForm {
-            name: "Undo",
-            about: format!("the change of revision {}", change.revision),
-            to: Url::Revert.into(),
-            hidden: vec![("revision", change.revision.to_string())],
-        };
+        let undo = ButtonForm::new(Url::Revert, "Undo")
+            .about(format!("the change of revision {}", change.revision))
+            .hidden("revision", change.revision);
         let undo = revertible.contains(&change.revision).then_some(undo);
         let (when, who) = (HtmlTableCell::lines(when), HtmlTableCell::text(who));
         Ok(vec![

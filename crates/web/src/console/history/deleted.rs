@@ -28,12 +28,9 @@ pub(crate) async fn list(visit: &Visit) -> Result<Reply, ServiceError> {
     let listed = listed.await?.value;
     let rows = listed.items.into_iter().map(|gone| {
         let object = gone.shown.object;
-        let restore = ButtonForm {
-            name: "Restore",
-            about: object.name().to_owned(),
-            to: Url::Restore.into(),
-            hidden: vec![("object", path(object.kind, object.id).into())],
-        };
+        let restore = ButtonForm::new(Url::Restore, "Restore")
+            .about(object.name())
+            .hidden("object", path(object.kind, object.id));
         vec![
             if object.kind == ObjectKind::Person {
                 HtmlTableCell::link(object.name(), Url::Receipt(object.id).into())

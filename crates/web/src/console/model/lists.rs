@@ -161,12 +161,9 @@ fn form(language: Language, query: &ListQuery, columns: &[ListColumn]) -> PageFo
         ));
     }
     PageForm {
-        to: query.kind.url().into(),
-        is_search: true,
         hidden: query.order_parameters(),
         fields,
-        submit: language.text("desk-search"),
-        ..PageForm::default()
+        ..PageForm::search(query.kind.url(), language.text("desk-search"))
     }
 }
 

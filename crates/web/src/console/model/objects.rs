@@ -177,16 +177,14 @@ pub(crate) async fn form_page(
         &mut fields,
         given.as_ref(),
     );
-    page = page.section(PageSection::default().form(PageForm {
-        to: back.into(),
-        hidden: vec![
-            ("version", object.version.etag()),
-            (fields::ZONE_FIELD, visit.zone.name().to_owned()),
-        ],
-        fields,
-        submit: visit.language.text("profile-save"),
-        ..PageForm::default()
-    }));
+    page = page.section(
+        PageSection::default().form(
+            PageForm::new(back, visit.language.text("profile-save"))
+                .hidden("version", object.version.etag())
+                .hidden(fields::ZONE_FIELD, visit.zone.name())
+                .fields(fields),
+        ),
+    );
     if allowed.delete {
         let to = if object.kind == ObjectKind::Group {
             Url::DeleteGroup(object.id)
@@ -456,11 +454,9 @@ async fn new_page(
         });
     }
     let form = PageForm {
-        to: to.into(),
         hidden: Vec::from_iter(is_service.then(|| ("kind", "service".to_owned()))),
         fields,
-        submit: "Create",
-        ..PageForm::default()
+        ..PageForm::new(to, "Create")
     };
     Ok(Page::new(title).section(PageSection::default().form(form)))
 }

@@ -106,23 +106,19 @@ pub(crate) fn delete_section(
     object: &DirectoryObject,
 ) -> PageSection {
     let lead = language.text("desk-delete-lead");
-    let effects = visit.has(Role::UserManager).then(|| PageAction {
-        name: language.text("desk-delete-effects"),
-        to: to.into(),
-        is_quiet: true,
-    });
+    let effects = visit
+        .has(Role::UserManager)
+        .then(|| PageAction::quiet(language.text("desk-delete-effects"), to));
     PageSection {
         action: effects,
         ..PageSection::new(language.text("desk-delete"))
     }
     .lead(lead)
-    .form(PageForm {
-        to: to.into(),
-        hidden: vec![("version", object.version.etag())],
-        submit: language.text("desk-delete"),
-        is_danger: true,
-        ..PageForm::default()
-    })
+    .form(
+        PageForm::new(to, language.text("desk-delete"))
+            .hidden("version", object.version.etag())
+            .danger(),
+    )
 }
 
 fn hold_label(language: Language, hold: &Hold) -> String {

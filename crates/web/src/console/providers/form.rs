@@ -164,16 +164,10 @@ impl Draft {
         } else {
             (Url::Provider(&settings.name), "Save")
         };
-        PageForm {
-            to: to.into(),
-            hidden: vec![
-                (ACTION, Action::Save.to_string()),
-                ("preset", preset.as_str().to_owned()),
-            ],
-            fields: form.fields,
-            submit,
-            ..PageForm::default()
-        }
+        PageForm::new(to, submit)
+            .hidden(ACTION, Action::Save)
+            .hidden("preset", preset.as_str())
+            .fields(form.fields)
     }
 }
 

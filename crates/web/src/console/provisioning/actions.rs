@@ -95,17 +95,10 @@ pub(crate) async fn replace_secret(visit: &Visit, app: ObjectId) -> Result<Reply
     let Some(protocol) = protocol(visit) else {
         return Ok(not_found_page(visit).into());
     };
-    let form = PageForm {
-        to: Url::ReceiverSecret(app).into(),
-        hidden: vec![("protocol", protocol.to_string())],
-        fields: (protocol == Protocol::Scim)
-            .then(token_field)
-            .into_iter()
-            .chain(confirmation::field(visit))
-            .collect(),
-        submit: "Replace the secret",
-        ..PageForm::default()
-    };
+    let form = PageForm::new(Url::ReceiverSecret(app), "Replace the secret")
+        .hidden("protocol", protocol)
+        .field((protocol == Protocol::Scim).then(token_field))
+        .field(confirmation::field(visit));
     let page = Page::new("Replace the secret")
         .link("Cancel", Url::Receivers(app))
         .section(PageSection::default().form(form));
@@ -129,15 +122,9 @@ pub(crate) async fn replace_secret(visit: &Visit, app: ObjectId) -> Result<Reply
 }
 
 pub(crate) async fn replace_header(visit: &Visit, app: ObjectId) -> Result<Reply, ServiceError> {
-    let form = PageForm {
-        to: Url::ReceiverHeader(app).into(),
-        fields: [header_field()]
-            .into_iter()
-            .chain(confirmation::field(visit))
-            .collect(),
-        submit: "Replace the header",
-        ..PageForm::default()
-    };
+    let form = PageForm::new(Url::ReceiverHeader(app), "Replace the header")
+        .field(header_field())
+        .field(confirmation::field(visit));
     let page = Page::new("Replace the header")
         .link("Cancel", Url::Receivers(app))
         .section(

@@ -145,13 +145,11 @@ async fn section(
     if !has_actions || receipt.confirmations.is_empty() {
         return Ok(section);
     }
-    Ok(section.form(PageForm {
-        to: Url::Receipt(account).into(),
-        hidden: vec![(ACTION, Action::Ask.to_string())],
-        submit: "Check the apps again",
-        is_quiet: true,
-        ..PageForm::default()
-    }))
+    Ok(section.form(
+        PageForm::new(Url::Receipt(account), "Check the apps again")
+            .hidden(ACTION, Action::Ask)
+            .quiet(),
+    ))
 }
 
 fn row(visit: &Visit, app: &str, line: &Confirmation) -> Vec<HtmlTableCell> {
@@ -195,13 +193,10 @@ fn button(account: ObjectId, app: &str, line: &Confirmation) -> Option<ButtonFor
     } else {
         ("Mark as done", Action::Tick)
     };
-    line.answer.obstacle().map(|_| ButtonForm {
-        name,
-        about: app.to_owned(),
-        to: Url::Receipt(account).into(),
-        hidden: vec![
-            (ACTION, action.to_string()),
-            ("app", line.app_id.to_string()),
-        ],
+    line.answer.obstacle().map(|_| {
+        ButtonForm::new(Url::Receipt(account), name)
+            .about(app)
+            .hidden(ACTION, action)
+            .hidden("app", line.app_id)
     })
 }

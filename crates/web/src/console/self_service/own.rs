@@ -91,11 +91,9 @@ pub(crate) fn password_page(visit: &Visit) -> Result<Page, ServiceError> {
     };
     let new = new_password::field(visit.service(), language, Some(&visit.visitor.account));
     let form = PageForm {
-        to: Url::OwnPassword.into(),
         username: Some(visit.visitor.account.login_name().to_owned()),
         fields: current.into_iter().chain([new]).collect(),
-        submit: language.text(title),
-        ..PageForm::default()
+        ..PageForm::new(Url::OwnPassword, language.text(title))
     };
     let section = PageSection::default().lead(language.text(lead)).form(form);
     Ok(Page::translated(language, title).section(section))
@@ -177,15 +175,12 @@ pub(crate) async fn sessions(visit: &Visit, headers: &HeaderMap) -> Result<Reply
             (Some(session.id) == own).then(|| language.text("sessions-this-one").to_owned()),
         );
         let began = session.created.time;
-        let end = ButtonForm {
-            name: language.text("sessions-end"),
-            about: language.format(
+        let end = ButtonForm::new(Url::Sessions, language.text("sessions-end"))
+            .about(language.format(
                 "sessions-row",
                 &[("name", &label), ("time", &visit.translated_time(began))],
-            ),
-            to: Url::Sessions.into(),
-            hidden: vec![("session", session.id.to_string())],
-        };
+            ))
+            .hidden("session", session.id);
         vec![
             HtmlTableCell::lines(lines),
             HtmlTableCell::text(session.created.client.without_port()),
@@ -206,12 +201,7 @@ pub(crate) async fn sessions(visit: &Visit, headers: &HeaderMap) -> Result<Reply
     let limits = visit.service().sessions().time_limits()?;
     let [idle, lifetime] = [limits.idle_ms, limits.lifetime_ms].map(|ms| language.duration(ms));
     let lead = language.format("sessions-lead", &[("idle", &idle), ("lifetime", &lifetime)]);
-    let all = PageForm {
-        to: Url::Sessions.into(),
-        submit: language.text("sessions-end-all-submit"),
-        is_danger: true,
-        ..PageForm::default()
-    };
+    let all = PageForm::new(Url::Sessions, language.text("sessions-end-all-submit")).danger();
     let page = Page::translated(language, "sessions-title")
         .section(PageSection::default().lead(lead).table(table));
     Ok(Reply::Page(page.section(

@@ -96,11 +96,10 @@ fn tiles(visit: &Visit, apps: Vec<SsoApp>) -> PageSection {
     if apps.is_empty() {
         return section
             .lead(language.text("home-no-apps"))
-            .action(PageAction {
-                name: language.text("home-check-account"),
-                to: Url::Profile.into(),
-                is_quiet: true,
-            });
+            .action(PageAction::quiet(
+                language.text("home-check-account"),
+                Url::Profile,
+            ));
     }
     let tiles = apps.into_iter().map(|app| AppLinkTile {
         name: app.registration.name,
@@ -126,11 +125,10 @@ fn passkey_offer(visit: &Visit) -> Result<Option<PageSection>, ServiceError> {
     }
     let section = PageSection::new(language.text("home-passkey"))
         .lead(language.text("factors-passkeys-lead"))
-        .action(PageAction {
-            name: language.text("factors-add-passkey"),
-            to: Url::AddPasskey.into(),
-            is_quiet: false,
-        });
+        .action(PageAction::primary(
+            language.text("factors-add-passkey"),
+            Url::AddPasskey,
+        ));
     Ok(Some(section))
 }
 
@@ -144,12 +142,9 @@ fn row(
     let may_read = OauthScopeSet::parse(&scopes.join(" ")).iter();
     let may_read = may_read.map(|scope| scopes::describe(language, scope).to_owned());
     let since = grants.iter().map(|it| it.grant.logged_in).min();
-    let end = ButtonForm {
-        name: language.text("home-end-access"),
-        about: language.format("home-end-access-of", &[("app", name)]),
-        to: Url::OwnApps.into(),
-        hidden: vec![("app", app.id.to_string())],
-    };
+    let end = ButtonForm::new(Url::OwnApps, language.text("home-end-access"))
+        .about(language.format("home-end-access-of", &[("app", name)]))
+        .hidden("app", app.id);
     let mut lines = vec![name.clone(), app.address.clone()];
     lines.retain(|line| !line.is_empty());
     Ok(vec![

@@ -116,16 +116,10 @@ pub(crate) async fn form_page(
         given.as_ref(),
     )?;
     labels::translate_own(language, schema, &mut inputs, given.as_ref());
-    let form = PageForm {
-        to: Url::Profile.into(),
-        hidden: vec![
-            ("version", object.version.etag()),
-            (fields::ZONE_FIELD, visit.zone.name().to_owned()),
-        ],
-        fields: inputs,
-        submit: language.text("profile-save"),
-        ..PageForm::default()
-    };
+    let form = PageForm::new(Url::Profile, language.text("profile-save"))
+        .hidden("version", object.version.etag())
+        .hidden(fields::ZONE_FIELD, visit.zone.name())
+        .fields(inputs);
     Ok(Page::new(language.text("profile-title"))
         .language(language)
         .lead(language.text("profile-other-details"))

@@ -79,12 +79,7 @@ pub(crate) fn show(visit: &Visit) -> Result<Page, ServiceError> {
             )
         });
     }
-    let form = PageForm {
-        to: Url::Appearance.into(),
-        fields,
-        submit: "Save",
-        ..PageForm::default()
-    };
+    let form = PageForm::new(Url::Appearance, "Save").fields(fields);
     let lead = "These settings apply to the login page and all pages of the console.";
     let (page, done) = match visit.query.get("done") {
         "saved" => (page, "Saved."),
@@ -113,14 +108,10 @@ fn dark_logo_section(stored: &LoginPageAppearance) -> Option<PageSection> {
         input: FormInputType::Checkbox { is_checked: false },
         ..HtmlFormField::new("remove-dark-logo", "Remove this logo", "yes")
     }));
-    let form = PageForm {
-        to: Url::Appearance.into(),
-        hidden: vec![("scheme", "dark".to_owned())],
-        fields,
-        submit: "Set the dark logo",
-        is_quiet: true,
-        ..PageForm::default()
-    };
+    let form = PageForm::new(Url::Appearance, "Set the dark logo")
+        .hidden("scheme", "dark")
+        .fields(fields)
+        .quiet();
     let lead = "Browsers in dark mode show it instead of the other logo.";
     (!stored.logo.is_empty()).then(|| PageSection::new("Dark mode").lead(lead).form(form))
 }

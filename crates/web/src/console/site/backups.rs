@@ -46,12 +46,7 @@ pub(crate) async fn answer(visit: &Visit) -> Result<Reply, ServiceError> {
     }
     let places = visit.web.all_servers().await?.site().places;
     page.buttons
-        .extend((!places.is_empty()).then(|| ButtonForm {
-            name: "Back up now",
-            about: String::new(),
-            to: Url::Backups.into(),
-            hidden: Vec::new(),
-        }));
+        .extend((!places.is_empty()).then(|| ButtonForm::new(Url::Backups, "Back up now")));
     Ok(page
         .section(PageSection {
             title: None,
@@ -122,12 +117,7 @@ pub(crate) async fn settings(visit: &Visit) -> Result<Reply, ServiceError> {
     let mut makes_key = backups.recipients.is_empty();
     let mut invalid = None;
     let fields = fields(visit, &mut backups, &mut makes_key, &mut invalid);
-    let form = PageForm {
-        to: Url::BackupSettings.into(),
-        fields,
-        submit: "Test and save",
-        ..PageForm::default()
-    };
+    let form = PageForm::new(Url::BackupSettings, "Test and save").fields(fields);
     let page = Page::new(TITLE)
         .lead("These settings apply to all servers, unless a server's configuration file overrides them. A backup \
             directory can be set only in that file.")

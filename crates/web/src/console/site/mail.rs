@@ -70,12 +70,7 @@ pub(crate) async fn settings(visit: &Visit) -> Result<Reply, ServiceError> {
         !stored.mail_secret_fingerprint.is_empty(),
         &mut invalid,
     );
-    let form = PageForm {
-        to: Url::MailServer.into(),
-        fields,
-        submit: "Test and save",
-        ..PageForm::default()
-    };
+    let form = PageForm::new(Url::MailServer, "Test and save").fields(fields);
     let own = stored
         .report
         .unwrap_or_default()
@@ -176,14 +171,11 @@ fn facts(visit: &Visit, settings: &MailSettings) -> PageSection {
 fn test_form(visit: &Visit) -> PageSection {
     let own = visit.visitor.account.texts(MAIL).next();
     let to = visit.form.find("to").or(own).unwrap_or_default();
-    PageSection::new("Test").form(PageForm {
-        to: Url::Mail.into(),
-        fields: vec![HtmlFormField {
+    PageSection::new("Test").form(PageForm::new(Url::Mail, "Send a test email").field(
+        HtmlFormField {
             is_required: true,
             autocomplete: Some("email"),
             ..HtmlFormField::new("to", "Email address", to)
-        }],
-        submit: "Send a test email",
-        ..PageForm::default()
-    })
+        },
+    ))
 }

@@ -80,23 +80,14 @@ async fn overview(visit: &Visit, present: &str, client: &Client) -> quorid_plans
             items,
             ..PageSection::new("Affected users").lead("Do this once the new domain is final.")
         };
-        page = page.section(section.form(PageForm {
-            to: Url::PublicName.into(),
-            fields: confirmation::field(visit).into_iter().collect(),
-            submit: "Invite them again",
-            ..PageForm::default()
-        }));
+        page = page.section(section.form(
+            PageForm::new(Url::PublicName, "Invite them again").field(confirmation::field(visit)),
+        ));
     }
-    let form = PageForm {
-        to: Url::PublicName.into(),
-        is_query: true,
-        fields: vec![HtmlFormField {
-            is_required: true,
-            ..HtmlFormField::new("url", "New URL", present)
-        }],
-        submit: "Preview changes",
-        ..PageForm::default()
-    };
+    let form = PageForm::query(Url::PublicName, "Preview changes").field(HtmlFormField {
+        is_required: true,
+        ..HtmlFormField::new("url", "New URL", present)
+    });
     Ok(page.section(
         PageSection::new("Change the URL")
             .fact("Current URL", present)
@@ -109,14 +100,10 @@ async fn preview(visit: &Visit, url: &str, client: &Client) -> quorid_plans::Res
     if visit.web.shared.url.is_some() && !visit.web.shared.fallback.has_url {
         warnings.push("links keep the old domain until you remove the setting `url` from each server's configuration".to_owned());
     }
-    let form = PageForm {
-        to: Url::PublicName.into(),
-        hidden: vec![("url", url.to_owned())],
-        fields: confirmation::field(visit).into_iter().collect(),
-        submit: "Change the domain",
-        is_danger: true,
-        ..PageForm::default()
-    };
+    let form = PageForm::new(Url::PublicName, "Change the domain")
+        .hidden("url", url)
+        .field(confirmation::field(visit))
+        .danger();
     let lead = format!(
         "DNS must point the domain to the servers, and the servers need a certificate for that \
          domain. Nothing has been changed yet: {url}"

@@ -77,12 +77,8 @@ pub(crate) async fn show(visit: &Visit, name: &str) -> Result<Reply, ServiceErro
 
 fn page(visit: &Visit, source: &Source, settings: &SourceSettings) -> Page {
     let name = settings.name.as_str();
-    let button = |label, action: &str| ButtonForm {
-        name: label,
-        about: String::new(),
-        to: Url::Source(name).into(),
-        hidden: vec![(ACTION, action.to_owned())],
-    };
+    let button =
+        |label, action: &str| ButtonForm::new(Url::Source(name), label).hidden(ACTION, action);
     let mut page = Page::new(name).with_success(success_message(visit));
     page.badges.push(status(source, settings));
     if source.pending_request != 0 {
@@ -178,11 +174,9 @@ pub(crate) async fn sync(visit: &Visit, name: &str) -> Result<Reply, ServiceErro
             preview this first.",
         );
     let form = PageForm {
-        to: Url::SyncSource(name).into(),
         fields: bound.fields,
-        submit: "Sync now",
         dry_run: Some("Preview"),
-        ..PageForm::default()
+        ..PageForm::new(Url::SyncSource(name), "Sync now")
     };
     let mut page = Page::new(format!("Sync {name}"))
         .lead("These options apply to this sync only. A preview changes nothing.")
@@ -236,13 +230,9 @@ pub(crate) async fn remove(visit: &Visit, name: &str) -> Result<Reply, ServiceEr
             "You are no longer alerted when a sync is overdue. Syncing the file again adds the source back.",
         )
     };
-    let form = PageForm {
-        to: Url::RemoveSource(name).into(),
-        fields: confirmation::field(visit).into_iter().collect(),
-        submit: "Remove source",
-        is_danger: true,
-        ..PageForm::default()
-    };
+    let form = PageForm::new(Url::RemoveSource(name), "Remove source")
+        .field(confirmation::field(visit))
+        .danger();
     let page = Page::new(format!("Remove {name}"))
         .link("Cancel", Url::Source(name))
         .section(section.form(form));

@@ -4,13 +4,35 @@ use quorid_service::PasskeyPrompt;
 use strum::IntoStaticStr;
 
 /// HTML form that consists only of a button.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct ButtonForm {
     pub(crate) name: &'static str,
     /// Name of the object that the button acts on, for screen readers.
     pub(crate) about: String,
     pub(crate) to: String,
     pub(crate) hidden: Vec<(&'static str, String)>,
+}
+
+impl ButtonForm {
+    /// Creates a button with the label `name`, which posts to the URL `to`.
+    pub(crate) fn new(to: impl Into<String>, name: &'static str) -> Self {
+        Self {
+            name,
+            to: to.into(),
+            ..Self::default()
+        }
+    }
+
+    /// Names the object that the button acts on, for screen readers.
+    pub(crate) fn about(mut self, object: impl ToString) -> Self {
+        self.about = object.to_string();
+        self
+    }
+
+    pub(crate) fn hidden(mut self, name: &'static str, value: impl ToString) -> Self {
+        self.hidden.push((name, value.to_string()));
+        self
+    }
 }
 
 /// HTML form on a page of the web console.
@@ -151,6 +173,60 @@ impl FormInputType {
 impl PageForm {
     /// Name of the button of [`dry_run`](Self::dry_run).
     pub(crate) const DRY_RUN: &str = "dry-run";
+
+    /// Creates a form that posts to the URL `to`. `submit` is the label of its button.
+    pub(crate) fn new(to: impl Into<String>, submit: &'static str) -> Self {
+        Self {
+            to: to.into(),
+            submit,
+            ..Self::default()
+        }
+    }
+
+    /// Creates a form that is sent by GET, and filters the page that it is on.
+    pub(crate) fn search(to: impl Into<String>, submit: &'static str) -> Self {
+        Self {
+            is_search: true,
+            ..Self::new(to, submit)
+        }
+    }
+
+    /// Creates a form that is sent by GET, and leads to another page.
+    pub(crate) fn query(to: impl Into<String>, submit: &'static str) -> Self {
+        Self {
+            is_query: true,
+            ..Self::new(to, submit)
+        }
+    }
+
+    pub(crate) fn hidden(mut self, name: &'static str, value: impl ToString) -> Self {
+        self.hidden.push((name, value.to_string()));
+        self
+    }
+
+    /// Appends a field, or nothing for `None`.
+    pub(crate) fn field(mut self, field: impl Into<Option<HtmlFormField>>) -> Self {
+        let field: Option<HtmlFormField> = field.into();
+        self.fields.extend(field);
+        self
+    }
+
+    pub(crate) fn fields(mut self, fields: Vec<HtmlFormField>) -> Self {
+        self.fields.extend(fields);
+        self
+    }
+
+    /// Marks the action as destructive, which makes the button red.
+    pub(crate) fn danger(mut self) -> Self {
+        self.is_danger = true;
+        self
+    }
+
+    /// Makes the button less prominent.
+    pub(crate) fn quiet(mut self) -> Self {
+        self.is_quiet = true;
+        self
+    }
 
     /// The fields in groups, each with its heading. The first group may have none.
     pub(super) fn groups(&self) -> Vec<(Option<&'static str>, &[HtmlFormField])> {

@@ -63,12 +63,10 @@ pub(super) async fn read(
     let sessions = service.sessions().list(caller, &account.id).await?;
     let apps = service.sso().connected_apps_of(caller, &account.id).await?;
     if allowed.sessions {
-        page.buttons.push(ButtonForm {
-            name: visit.language.text("sessions-end-all"),
-            about: String::new(),
-            to: Url::SessionsOf(account.id).into(),
-            hidden: Vec::new(),
-        });
+        page.buttons.push(ButtonForm::new(
+            Url::SessionsOf(account.id),
+            visit.language.text("sessions-end-all"),
+        ));
     }
     let rows = sessions.iter().map(|it| session_row(visit, it));
     let head = &[

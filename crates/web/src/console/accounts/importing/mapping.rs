@@ -156,13 +156,9 @@ pub(super) fn form(schema: &Schema, columns: &[ImportColumn]) -> PageForm {
             )
         }
     });
-    PageForm {
-        to: Url::Import.into(),
-        hidden: vec![(ACTION, Action::Map.to_string())],
-        fields: fields.collect(),
-        submit: "Show preview",
-        ..PageForm::default()
-    }
+    PageForm::new(Url::Import, "Show preview")
+        .hidden(ACTION, Action::Map)
+        .fields(fields.collect())
 }
 
 /// Label of the field with a name. Active Directory's own names stay as admins know them.

@@ -46,16 +46,15 @@ fn form() -> PageSection {
         help: non_empty(help),
         ..HtmlFormField::new(name, label, "")
     };
-    PageSection::default().lead(lead).form(PageForm {
-        to: Url::Import.into(),
-        fields: vec![
-            HtmlFormField {
+    PageSection::default().lead(lead).form(
+        PageForm::new(Url::Import, "Show preview")
+            .field(HtmlFormField {
                 input: FormInputType::File,
                 is_required: true,
                 ..HtmlFormField::new("file", "File", "")
-            },
-            encoding_field(None),
-            HtmlFormField {
+            })
+            .field(encoding_field(None))
+            .field(HtmlFormField {
                 legend: Some(
                     "Optional: for a CSV file, you can also map unrecognized columns on the next \
                      page",
@@ -65,27 +64,19 @@ fn form() -> PageSection {
                     "Columns with other names",
                     "One COLUMN=FIELD per line, such as Account=login_name.",
                 )
-            },
-            lines("ignore", "Columns to ignore", "One per line."),
-            HtmlFormField {
+            })
+            .field(lines("ignore", "Columns to ignore", "One per line."))
+            .field(HtmlFormField {
                 input: FormInputType::Checkbox { is_checked: false },
                 ..HtmlFormField::new("ignore-others", "Ignore all unknown columns", "yes")
-            },
-        ],
-        submit: "Show preview",
-        ..PageForm::default()
-    })
+            }),
+    )
 }
 
 fn of_import(mut page: Page, visit: &Visit, import: &WebConsoleImportJob) -> Page {
     let state = import.state.lock();
     let done = state.created + state.unchanged + state.rejected.count();
-    let ask = |action: Action, submit| PageForm {
-        to: Url::Import.into(),
-        hidden: vec![(ACTION, action.to_string())],
-        submit,
-        ..PageForm::default()
-    };
+    let ask = |action: Action, submit| PageForm::new(Url::Import, submit).hidden(ACTION, action);
     let mut section = PageSection::new(&import.file);
     if !state.ignored.is_empty() {
         section = section.fact("Ignored columns", state.ignored.join(", "));

@@ -164,14 +164,11 @@ fn row(
         );
     }
     details.extend(Some(shown.reason()).filter(|it| !it.is_empty()));
-    let button = |name, action: Action| ButtonForm {
-        name,
-        about: shown.login_name.clone(),
-        to: Url::Invitation(id).into(),
-        hidden: vec![
-            (ACTION, action.to_string()),
-            ("state", listed.map_or("", |it| it.as_str()).to_owned()),
-        ],
+    let button = |name, action: Action| {
+        ButtonForm::new(Url::Invitation(id), name)
+            .about(&shown.login_name)
+            .hidden(ACTION, action)
+            .hidden("state", listed.map_or("", |it| it.as_str()))
     };
     let state = if shown.is_expired {
         visit.language.text("desk-stage-expired")

@@ -106,10 +106,9 @@ fn group_field(visit: &Visit, choices: &[(GroupSummary, Offer)]) -> HtmlFormFiel
 /// Creates the form without its group.
 fn form(visit: &Visit) -> PageForm {
     let language = visit.language;
-    PageForm {
-        to: Url::Requests.into(),
-        hidden: vec![(ACTION, "ask".to_owned())],
-        fields: vec![HtmlFormField {
+    PageForm::new(Url::Requests, language.text("owners-send"))
+        .hidden(ACTION, "ask")
+        .field(HtmlFormField {
             help: Some(language.text("owners-reason-help").to_owned()),
             is_required: true,
             ..HtmlFormField::new(
@@ -117,10 +116,7 @@ fn form(visit: &Visit) -> PageForm {
                 language.text("access-reason"),
                 visit.form.get("reason"),
             )
-        }],
-        submit: language.text("owners-send"),
-        ..PageForm::default()
-    }
+        })
 }
 
 fn parameter<'a>(visit: &'a Visit, name: &str) -> &'a str {

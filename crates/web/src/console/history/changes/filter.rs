@@ -106,31 +106,24 @@ fn chosen<T>(choices: &[Choice<T>], value: &str) -> Option<fn(&T) -> bool> {
 
 pub(super) fn form(visit: &Visit) -> PageForm {
     let field = |name, label| HtmlFormField::new(name, label, visit.query.get(name));
-    PageForm {
-        to: Url::Changes.into(),
-        is_search: true,
-        fields: vec![
-            field("object", "User or group"),
-            HtmlFormField {
-                suggestions: Some(SuggestionKind::Accounts),
-                ..field("by", "Changed by")
-            },
-            HtmlFormField {
-                input: selection(&KINDS),
-                ..field("kind", "Type")
-            },
-            HtmlFormField {
-                input: selection(&CHANGES),
-                ..field("change", "Change")
-            },
-            HtmlFormField {
-                input: FormInputType::DateTime,
-                ..field("before", "Before")
-            },
-        ],
-        submit: "Search",
-        ..PageForm::default()
-    }
+    PageForm::search(Url::Changes, "Search")
+        .field(field("object", "User or group"))
+        .field(HtmlFormField {
+            suggestions: Some(SuggestionKind::Accounts),
+            ..field("by", "Changed by")
+        })
+        .field(HtmlFormField {
+            input: selection(&KINDS),
+            ..field("kind", "Type")
+        })
+        .field(HtmlFormField {
+            input: selection(&CHANGES),
+            ..field("change", "Change")
+        })
+        .field(HtmlFormField {
+            input: FormInputType::DateTime,
+            ..field("before", "Before")
+        })
 }
 
 fn selection<T>(choices: &[Choice<T>]) -> FormInputType {

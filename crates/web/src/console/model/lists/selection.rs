@@ -293,7 +293,6 @@ fn confirmation(
         section = section.fact("Group", form.get("to-group"));
     }
     section.form(PageForm {
-        to: query.kind.selection_url().into(),
         hidden: vec![
             ("list", form.get("list").to_owned()),
             (ACTION, form.get(ACTION).to_owned()),
@@ -301,9 +300,8 @@ fn confirmation(
             ("id", ids.join(" ")),
             ("confirmed", "yes".to_owned()),
         ],
-        submit: Language::ENGLISH.text(label),
         is_danger: matches!(action, SelectionAction::Disable | SelectionAction::Delete),
-        ..PageForm::default()
+        ..PageForm::new(query.kind.selection_url(), Language::ENGLISH.text(label))
     })
 }
 

@@ -69,11 +69,9 @@ async fn answer(
     }
     bound.fields.extend(confirmation::field(visit));
     let page = page.section(PageSection::default().form(PageForm {
-        to: to.into(),
         fields: bound.fields,
-        submit: "Save",
         dry_run: settings.ldap.is_some().then_some("Test connection"),
-        ..PageForm::default()
+        ..PageForm::new(to, "Save")
     }));
     if !visit.is_form() {
         return Ok(page.into());
