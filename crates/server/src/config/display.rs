@@ -29,8 +29,7 @@ macro_rules! optional_lines {
 impl fmt::Display for ValidatedServerConfig {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         lines!(f, self.own => name as quoted);
-        lines!(f, self => data_dir as path);
-        lines!(f, self => client_listen as quoted);
+        lines!(f, self => data_dir as path, client_listen as quoted);
         lines!(f, self.own => client_address as quoted);
         lines!(f, self => peer_listen as quoted);
         lines!(f, self.own => peer_address as quoted);
@@ -80,8 +79,7 @@ impl fmt::Display for ValidatedServerConfig {
             writeln!(f, "trace_collector = {}", quoted(&traces.collector))?;
             writeln!(f, "trace_one_in = {}", traces.one_in)?;
         }
-        optional_lines!(f, self => audit_log as quoted);
-        optional_lines!(f, self => audit_log_bytes);
+        optional_lines!(f, self => audit_log as quoted, audit_log_bytes);
         let log_format = match self.log_format {
             LogMessageFormat::Human => "human",
             LogMessageFormat::Json => "json",
@@ -104,9 +102,7 @@ impl fmt::Display for ValidatedServerConfig {
             lines!(f, mail => invitations_per_minute);
             optional_lines!(f, mail => user as quoted);
             if let Some(oauth) = &mail.oauth {
-                lines!(f, oauth => token_address as quoted);
-                lines!(f, oauth => client_id as quoted);
-                lines!(f, oauth => scope as quoted);
+                lines!(f, oauth => token_address as quoted, client_id as quoted, scope as quoted);
             }
             let secret_key = if mail.oauth.is_some() {
                 "client_secret_file"
@@ -126,9 +122,7 @@ impl fmt::Display for ValidatedServerConfig {
             write!(f, "\n{}", self.fallback)?;
         }
         writeln!(f, "\n[tls]")?;
-        lines!(f, self.tls => ca as path);
-        lines!(f, self.tls => cert as path);
-        lines!(f, self.tls => key as path);
+        lines!(f, self.tls => ca as path, cert as path, key as path);
         if let Some(public) = &self.tls.public {
             writeln!(f, "public_cert = {}", path(&public.cert))?;
             writeln!(f, "public_key = {}", path(&public.key))?;
