@@ -396,12 +396,7 @@ impl Cluster<'_> {
         caller: &Caller,
     ) -> Result<AtRevision<RevocationTimesByHolder>, ServiceError> {
         let what = "listing revoked certificates";
-        self.service
-            .permissions()
-            .authorize_operator(caller, what)
-            .await?;
-        self.service.read_barrier(caller).await?;
-        revoked_in(&self.service.node.read()?)
+        revoked_in(&self.service.read_as_admin(caller, what).await?)
     }
 
     /// Revokes certificates on all servers and closes connections that use them. Returns all

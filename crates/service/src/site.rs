@@ -54,12 +54,8 @@ impl<'a> ClusterCertificates<'a> {
 
     /// Returns the current certificates to an admin.
     pub async fn current(self, caller: &Caller) -> Result<AtRevision<Certificates>, ServiceError> {
-        let permissions = self.service.permissions();
-        permissions
-            .authorize_operator(caller, "reading the cluster's certificates")
-            .await?;
-        self.service.read_barrier(caller).await?;
-        let view = self.service.node.read()?;
+        let what = "reading the cluster's certificates";
+        let view = self.service.read_as_admin(caller, what).await?;
         AtRevision::read_from(&view, view.certificates()?)
     }
 

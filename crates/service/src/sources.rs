@@ -121,12 +121,8 @@ impl<'a> Sources<'a> {
         self,
         caller: &Caller,
     ) -> Result<AtRevision<Vec<SyncSource>>, ServiceError> {
-        let permissions = self.service.permissions();
-        permissions
-            .authorize_operator(caller, "reading the sources")
-            .await?;
-        self.service.read_barrier(caller).await?;
-        let view = self.service.node.read()?;
+        let what = "reading the sources";
+        let view = self.service.read_as_admin(caller, what).await?;
         AtRevision::read_from(&view, view.sources()?)
     }
 

@@ -51,6 +51,18 @@ impl DirectoryService {
         Ok((view, visibility))
     }
 
+    /// Checks that the client is an admin. Returns a read transaction that shows every acknowledged
+    /// change. `what` describes the read in errors.
+    pub(crate) async fn read_as_admin(
+        &self,
+        caller: &Caller,
+        what: &'static str,
+    ) -> Result<ReadView, ServiceError> {
+        self.permissions().authorize_operator(caller, what).await?;
+        self.read_barrier(caller).await?;
+        Ok(self.node.read()?)
+    }
+
     /// Waits until no read lease lacks a change that this server has shown. A request that succeeds if it finds nothing to do calls
     /// this before its answer, which acknowledges the change of another request.
     pub async fn await_settled(&self) {

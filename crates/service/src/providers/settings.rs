@@ -82,12 +82,7 @@ impl Providers<'_> {
         caller: &Caller,
         name: Option<&str>,
     ) -> Result<AtRevision<Vec<Status>>, Error> {
-        self.service
-            .permissions()
-            .authorize_operator(caller, MANAGING)
-            .await?;
-        self.service.read_barrier(caller).await?;
-        let view = self.service.node.read()?;
+        let view = self.service.read_as_admin(caller, MANAGING).await?;
         let providers = match name {
             Some(name) => Vec::from_iter(Provider::find(&view, name)?),
             None => Provider::all(&view)?,

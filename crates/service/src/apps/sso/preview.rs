@@ -60,12 +60,8 @@ impl Sso<'_> {
         caller: &Caller,
         request: PreviewRequest,
     ) -> Result<AtRevision<Preview>, ServiceError> {
-        self.service
-            .permissions()
-            .authorize_operator(caller, "previewing claims")
-            .await?;
-        self.service.read_barrier(caller).await?;
-        let view = self.service.node.read()?;
+        let what = "previewing claims";
+        let view = self.service.read_as_admin(caller, what).await?;
         let revision = view.revision()?;
         let find = |named| {
             view.find(named)?
