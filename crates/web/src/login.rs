@@ -146,10 +146,11 @@ impl<'a> LoginForms<'a> {
             .persistent_cookie_lifetime_ms()
             .is_some()
         {
-            form.fields.push(HtmlFormField {
-                input: FormInputType::Checkbox { is_checked: stays },
-                ..HtmlFormField::new(STAY, language.text("login-stay"), "yes")
-            });
+            form.fields.push(HtmlFormField::checkbox(
+                STAY,
+                language.text("login-stay"),
+                stays,
+            ));
         }
         let mut page = self.page("login-title");
         page.sections.extend(providers::for_login(self));
@@ -216,12 +217,11 @@ impl<'a> LoginForms<'a> {
         if prompt.remembered_ms > 0 && !self.ignores_devices {
             let duration = language.duration(prompt.remembered_ms);
             let label = language.format("login-remember", &[("duration", &duration)]);
-            form.fields.push(HtmlFormField {
-                input: FormInputType::Checkbox {
-                    is_checked: browser.remembers_device,
-                },
-                ..HtmlFormField::new("remember", &label, "yes")
-            });
+            form.fields.push(HtmlFormField::checkbox(
+                "remember",
+                &label,
+                browser.remembers_device,
+            ));
         }
         let page = self.page("login-confirm");
         let mut query = form_urlencoded::Serializer::new(String::new());

@@ -19,8 +19,8 @@ use super::{
 use crate::{
     html::{
         page::{
-            ButtonForm, FormInputType, HtmlFormField, HtmlTable, HtmlTableCell, Page, PageForm,
-            PageSection, SuggestionKind,
+            ButtonForm, HtmlFormField, HtmlTable, HtmlTableCell, Page, PageForm, PageSection,
+            SuggestionKind,
         },
         problem,
     },
@@ -125,18 +125,17 @@ pub(super) async fn page(visit: &Visit) -> Result<Page, ServiceError> {
 
 fn form(visit: &Visit) -> PageForm {
     PageForm::new(Url::Roles, "Assign role")
-        .field(HtmlFormField {
-            input: FormInputType::choice(
+        .field(
+            HtmlFormField::new("role", "Role", visit.form.get("role")).with_choices(
                 Role::ALL.map(|role| (role.as_str(), role_label(Language::ENGLISH, role))),
             ),
-            ..HtmlFormField::new("role", "Role", visit.form.get("role"))
-        })
-        .field(HtmlFormField {
-            help: Some("The group is created if it does not exist.".to_owned()),
-            is_required: true,
-            suggestions: Some(SuggestionKind::Groups),
-            ..HtmlFormField::new("group", "Group", visit.form.get("group"))
-        })
+        )
+        .field(
+            HtmlFormField::new("group", "Group", visit.form.get("group"))
+                .with_help("The group is created if it does not exist.")
+                .required()
+                .with_suggestions(SuggestionKind::Groups),
+        )
 }
 
 /// Gives a role to a group and shows the group's members, or takes a role away.

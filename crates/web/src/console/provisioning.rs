@@ -139,11 +139,11 @@ fn new_page(visit: &Visit, protocol: Protocol) -> (ReceiverSpec, Page) {
     let mut form = BoundFields::new(visit.is_form().then_some(&visit.form));
     form.text("app", "App", &mut spec.app)
         .help(app_help)
-        .required()
+        .require()
         .suggestions = Some(SuggestionKind::Accounts);
     form.text("address", "URL", &mut spec.address)
         .help(address_help)
-        .required();
+        .require();
     if protocol == Protocol::Scim {
         form.add(token_field());
         bind_options(&mut form, &mut spec.scim);
@@ -297,11 +297,11 @@ fn with_receiver(page: Page, visit: &Visit, status: &Status) -> Page {
             PageForm::new(Url::Receivers(app), "Rewind")
                 .hidden("protocol", protocol)
                 .hidden(ACTION, Action::Rewind)
-                .field(HtmlFormField {
-                    help: Some(help.to_owned()),
-                    is_required: true,
-                    ..HtmlFormField::new("number", "Revision", "")
-                })
+                .field(
+                    HtmlFormField::new("number", "Revision", "")
+                        .with_help(help)
+                        .required(),
+                )
                 .quiet(),
         );
     }

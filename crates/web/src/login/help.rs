@@ -52,12 +52,12 @@ fn password(web: &Web, language: Language, next: &str) -> PageSection {
     section.lead(lead("reset-lead")).form(
         PageForm::new(Url::Forgotten, language.text("reset-submit"))
             .hidden("next", next)
-            .field(HtmlFormField {
-                help: Some(language.text("reset-exceptions").to_owned()),
-                autocomplete: Some("username"),
-                is_required: true,
-                ..HtmlFormField::new("name", language.text("login-name"), "")
-            }),
+            .field(
+                HtmlFormField::new("name", language.text("login-name"), "")
+                    .with_help(language.text("reset-exceptions"))
+                    .with_autocomplete("username")
+                    .required(),
+            ),
     )
 }
 

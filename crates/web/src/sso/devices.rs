@@ -178,11 +178,11 @@ pub(super) async fn page(request: &SsoHttpRequest) -> Result<BrowserReply, Servi
 }
 
 fn question(language: Language, typed: &str) -> Page {
-    let form = PageForm::new(Url::Device, language.text("login-continue")).field(HtmlFormField {
-        is_required: true,
-        autocomplete: Some("off"),
-        ..HtmlFormField::new("user_code", language.text("login-code"), typed)
-    });
+    let form = PageForm::new(Url::Device, language.text("login-continue")).field(
+        HtmlFormField::new("user_code", language.text("login-code"), typed)
+            .required()
+            .with_autocomplete("off"),
+    );
     let lead = language.text("device-lead");
     Page::translated(language, "device-title").section(PageSection::default().lead(lead).form(form))
 }

@@ -57,11 +57,11 @@ pub(crate) async fn answer(visit: &Visit) -> Result<Reply, ServiceError> {
         format!("Currently, {rule}.")
     };
     let trial = PageForm::query(Url::Dormant, "Preview changes")
-        .field(HtmlFormField {
-            help: Some("0 turns it off.".to_owned()),
-            is_required: true,
-            ..HtmlFormField::new("days", "Days without a login", days)
-        })
+        .field(
+            HtmlFormField::new("days", "Days without a login", days)
+                .with_help("0 turns it off.")
+                .required(),
+        )
         .quiet();
     let mut list = list(visit, &report);
     if visit.has(Role::Operator) && (tried_ms.is_some() || report.is_held()) {

@@ -22,7 +22,7 @@ use crate::{
     },
     html::{
         forms::ACTION,
-        page::{FormInputType, HtmlFormField, Page, PageForm, PageSection},
+        page::{HtmlFormField, Page, PageForm, PageSection},
         problem,
     },
     url::Url,
@@ -112,11 +112,10 @@ pub(crate) async fn may_invite(
 pub(crate) fn field(visit: &Visit) -> Option<HtmlFormField> {
     let is_checked = !visit.is_form() || visit.form.find(FIELD).is_some();
     let help = "A user with an email address and no password gets a link to choose a passkey or a password.";
-    visit.web.mail().map(|_| HtmlFormField {
-        help: Some(help.to_owned()),
-        input: FormInputType::Checkbox { is_checked },
-        ..HtmlFormField::new(FIELD, "Send an invitation", "yes")
-    })
+    visit
+        .web
+        .mail()
+        .map(|_| HtmlFormField::checkbox(FIELD, "Send an invitation", is_checked).with_help(help))
 }
 
 /// Invites a new account if its [`field`] is ticked. The error is for the account's page.

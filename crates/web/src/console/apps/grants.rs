@@ -15,9 +15,7 @@ use crate::{
         model::{fields, subject},
         visit::Visit,
     },
-    html::page::{
-        ButtonForm, FormInputType, HtmlFormField, HtmlTable, HtmlTableCell, PageForm, PageSection,
-    },
+    html::page::{ButtonForm, HtmlFormField, HtmlTable, HtmlTableCell, PageForm, PageSection},
     url::Url,
 };
 
@@ -100,10 +98,8 @@ fn scopes(
             "This API has no scopes, so no grant is needed to get its tokens. Add scopes under Details.",
         );
     }
-    let scope = HtmlFormField {
-        input: FormInputType::choice(scopes.iter().map(|it| (it.as_str(), it.as_str()))),
-        ..HtmlFormField::new("scope", "Scope", visit.form.get("scope"))
-    };
+    let scope = HtmlFormField::new("scope", "Scope", visit.form.get("scope"))
+        .with_choices(scopes.iter().map(|it| (it.as_str(), it.as_str())));
     section
         .lead(
             "Users and M2M applications get the scopes granted to their groups. They need at \
@@ -118,11 +114,9 @@ fn roles(
     picker: &GroupPicker,
     rows: impl Iterator<Item = Vec<HtmlTableCell>>,
 ) -> PageSection {
-    let role = HtmlFormField {
-        help: Some("The role name that the app expects, such as admin.".to_owned()),
-        is_required: true,
-        ..HtmlFormField::new("role", "Role", visit.form.get("role"))
-    };
+    let role = HtmlFormField::new("role", "Role", visit.form.get("role"))
+        .with_help("The role name that the app expects, such as admin.")
+        .required();
     PageSection::new("Roles")
         .lead("The roles claim lists the roles granted to a user's groups.")
         .table(HtmlTable::new(&["Role", "Group", "Action"], "", rows))

@@ -46,10 +46,10 @@ pub(crate) fn show(visit: &Visit) -> Result<Page, ServiceError> {
         help: Some("PNG, JPEG, WebP or SVG, up to 32 KiB. A square image fits best.".to_owned()),
         ..HtmlFormField::new("icon", "New icon", "")
     }];
-    fields.extend(icon.is_some().then(|| HtmlFormField {
-        input: FormInputType::Checkbox { is_checked: false },
-        ..HtmlFormField::new("remove", "Remove the icon", "yes")
-    }));
+    fields.extend(
+        icon.is_some()
+            .then(|| HtmlFormField::checkbox("remove", "Remove the icon", false)),
+    );
     let form = PageForm::new(Url::SetIcon(id), "Save").fields(fields);
     let done = if visit.query.get("done") == "saved" {
         "Saved."

@@ -212,10 +212,10 @@ async fn form_page(
         Some(input)
     };
     let attributes = preset.map_or(form.attributes, |_| PRESET_ATTRIBUTES);
-    let mut all = Vec::from_iter(saml_preset.map(|preset| HtmlFormField {
-        help: Some(format!("Enter {}.", preset.tenant)),
-        is_required: true,
-        ..HtmlFormField::new(TENANT, "Account or organization", visit.form.get(TENANT))
+    let mut all = Vec::from_iter(saml_preset.map(|preset| {
+        HtmlFormField::new(TENANT, "Account or organization", visit.form.get(TENANT))
+            .with_help(format!("Enter {}.", preset.tenant))
+            .required()
     }));
     all.extend(attributes.iter().filter_map(given));
     let has_metadata = needs_metadata(visit, kind);
@@ -225,9 +225,9 @@ async fn form_page(
     } else {
         "Selected groups"
     };
-    all.extend((kind != Kind::Machine).then(|| HtmlFormField {
-        input: FormInputType::choice([(SOME_USERS, some_users), (ALL_USERS, "All users")]),
-        ..HtmlFormField::new(ACCESS, "Who has access", visit.form.get(ACCESS))
+    all.extend((kind != Kind::Machine).then(|| {
+        HtmlFormField::new(ACCESS, "Who has access", visit.form.get(ACCESS))
+            .with_choices([(SOME_USERS, some_users), (ALL_USERS, "All users")])
     }));
     let [field, label, help] = form.groups;
     all.push(HtmlFormField {

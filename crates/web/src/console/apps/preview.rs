@@ -33,10 +33,7 @@ pub(super) async fn section(
         if callers.is_empty() {
             return Ok(section.lead("No application calls this API yet."));
         }
-        fields.push(HtmlFormField {
-            input: FormInputType::Choice(callers),
-            ..field("client", "Application")
-        });
+        fields.push(field("client", "Application").with_input(FormInputType::Choice(callers)));
     }
     if App::parse(app).kinds() != [Kind::Machine] {
         let help = if is_app(app) {
@@ -55,21 +52,18 @@ pub(super) async fn section(
     if !apis.is_empty() && (is_app(app) || !is_api(app)) {
         let apis = apis.iter();
         let apis = apis.map(|api| (api.text(API_ADDRESS), display_name(api)));
-        fields.push(HtmlFormField {
-            input: FormInputType::choice(
+        fields.push(
+            field("resource", "API").with_choices(
                 [("", "not specified in the request")]
                     .into_iter()
                     .chain(apis),
             ),
-            ..field("resource", "API")
-        });
+        );
     }
-    fields.push(HtmlFormField {
-        help: Some(
-            "Optional. The scopes that the app would request, separated by spaces.".to_owned(),
-        ),
-        ..field("requested", "Requested scopes")
-    });
+    fields.push(
+        field("requested", "Requested scopes")
+            .with_help("Optional. The scopes that the app would request, separated by spaces."),
+    );
     let form = PageForm::new(Url::Preview(app.id), "Preview").fields(fields);
     let lead = "Shows the claims that the tokens would contain, or why the request would be denied. No token is issued.";
     Ok(section.lead(lead).form(form))

@@ -157,23 +157,14 @@ fn question(visit: &Visit, page_size: u32) -> Result<Question, &'static str> {
 
 fn form(visit: &Visit) -> PageSection {
     let field = |name, label| HtmlFormField::new(name, label, visit.query.get(name));
-    let name = |name, label, kind| HtmlFormField {
-        suggestions: Some(kind),
-        ..field(name, label)
-    };
-    let time = |name, label| HtmlFormField {
-        input: FormInputType::DateTime,
-        ..field(name, label)
-    };
+    let name = |name, label, kind| field(name, label).with_suggestions(kind);
+    let time = |name, label| field(name, label).with_input(FormInputType::DateTime);
     PageSection::default().form(
         PageForm::search(Url::Report, "Show")
             .field(name("account", "Account", SuggestionKind::Accounts))
             .field(name("app", "App or API", SuggestionKind::Accounts))
             .field(name("group", "Group", SuggestionKind::Groups))
-            .field(HtmlFormField {
-                input: FormInputType::choice(FILTERS),
-                ..field("show", "Include")
-            })
+            .field(field("show", "Include").with_choices(FILTERS))
             .field(time("since", "Changes since"))
             .field(time("at", "As of")),
     )

@@ -19,12 +19,10 @@ pub(super) fn is_chosen(visit: &Visit) -> bool {
 }
 
 pub(super) fn metadata_field(visit: &Visit) -> HtmlFormField {
-    HtmlFormField {
-        help: Some("The app's service provider metadata, in XML.".to_owned()),
-        input: FormInputType::Lines,
-        is_required: true,
-        ..HtmlFormField::new("metadata", "Metadata", visit.form.get("metadata"))
-    }
+    HtmlFormField::new("metadata", "Metadata", visit.form.get("metadata"))
+        .with_help("The app's service provider metadata, in XML.")
+        .with_input(FormInputType::Lines)
+        .required()
 }
 
 pub(super) fn settings(section: PageSection, sso: &Issuer, app: &DirectoryObject) -> PageSection {

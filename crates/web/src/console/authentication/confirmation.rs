@@ -14,12 +14,12 @@ use crate::{
 
 /// Creates the form field for the visitor's own password, if they have one.
 pub(crate) fn field(visit: &Visit) -> Option<HtmlFormField> {
-    visit.has_password().then(|| HtmlFormField {
-        help: Some("Protects your account if somebody else uses your browser.".to_owned()),
-        input: FormInputType::Password,
-        autocomplete: Some("current-password"),
-        is_required: true,
-        ..HtmlFormField::new("password", "Your own password", "")
+    visit.has_password().then(|| {
+        HtmlFormField::new("password", "Your own password", "")
+            .with_help("Protects your account if somebody else uses your browser.")
+            .with_input(FormInputType::Password)
+            .with_autocomplete("current-password")
+            .required()
     })
 }
 

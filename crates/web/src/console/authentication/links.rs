@@ -59,17 +59,17 @@ pub(crate) fn section(visit: &Visit, account: &DirectoryObject) -> PageSection {
 pub(crate) fn form(visit: &Visit, account: &DirectoryObject) -> PageForm {
     let address = account.text(MAIL);
     let may_mail = visit.web.mail().is_some() && !address.is_empty();
-    let ways = may_mail.then(|| HtmlFormField {
-        help: Some(
-            visit
-                .language
-                .format("desk-link-address", &[("address", address)]),
-        ),
-        input: FormInputType::choice(vec![
-            ("page", visit.language.text("desk-link-here")),
-            (BY_MAIL, visit.language.text("desk-link-by-mail")),
-        ]),
-        ..HtmlFormField::new("way", visit.language.text("desk-link-delivery"), "")
+    let ways = may_mail.then(|| {
+        HtmlFormField::new("way", visit.language.text("desk-link-delivery"), "")
+            .with_help(
+                visit
+                    .language
+                    .format("desk-link-address", &[("address", address)]),
+            )
+            .with_choices(vec![
+                ("page", visit.language.text("desk-link-here")),
+                (BY_MAIL, visit.language.text("desk-link-by-mail")),
+            ])
     });
     PageForm::new(
         Url::PasswordLink(account.id),
@@ -391,17 +391,17 @@ impl OpenLink<'_> {
             language.text("link-login-name"),
             language.text("link-real-name"),
         );
-        let named = |name: &str, label: &str, autocomplete| HtmlFormField {
-            autocomplete: Some(autocomplete),
-            is_required: true,
-            ..HtmlFormField::new(name, label, form.get(name))
+        let named = |name: &str, label: &str, autocomplete| {
+            HtmlFormField::new(name, label, form.get(name))
+                .with_autocomplete(autocomplete)
+                .required()
         };
         let (mut section, mut fields, mut username) = (PageSection::default(), Vec::new(), None);
         if self.with_names && self.holder.may_rename_itself {
-            fields.push(HtmlFormField {
-                help: Some(language.text("link-login-name-help").to_owned()),
-                ..named("login_name", login_name, "username")
-            });
+            fields.push(
+                named("login_name", login_name, "username")
+                    .with_help(language.text("link-login-name-help")),
+            );
         } else {
             username = Some(account.login_name().to_owned());
             section = section.fact(login_name, account.login_name());

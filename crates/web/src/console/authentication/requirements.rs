@@ -24,8 +24,8 @@ use crate::{
     html::{
         forms::FormValues,
         page::{
-            ButtonForm, FormInputType, HtmlFormField, HtmlTable, HtmlTableCell, Page, PageAction,
-            PageForm, PageSection, SuggestionKind, Tone,
+            ButtonForm, HtmlFormField, HtmlTable, HtmlTableCell, Page, PageAction, PageForm,
+            PageSection, SuggestionKind, Tone,
         },
         problem,
     },
@@ -264,19 +264,13 @@ fn form(values: &FormValues) -> PageForm {
         ("app", "logins to an app"),
     ];
     PageForm::query(Url::Requirements, "Show affected users")
-        .field(HtmlFormField {
-            input: FormInputType::choice(LoginRequirement::ALL.map(names)),
-            ..field("needs", "Require")
-        })
-        .field(HtmlFormField {
-            input: FormInputType::choice(scopes),
-            ..field("scope", "For")
-        })
-        .field(HtmlFormField {
-            help: Some("The name of the group, or the client ID of the app.".to_owned()),
-            suggestions: Some(SuggestionKind::Groups),
-            ..field("name", "Group or app")
-        })
+        .field(field("needs", "Require").with_choices(LoginRequirement::ALL.map(names)))
+        .field(field("scope", "For").with_choices(scopes))
+        .field(
+            field("name", "Group or app")
+                .with_help("The name of the group, or the client ID of the app.")
+                .with_suggestions(SuggestionKind::Groups),
+        )
 }
 
 async fn preview(

@@ -11,8 +11,8 @@ use crate::{
     console::{Reply, visit::Visit},
     html::{
         page::{
-            ButtonForm, FormInputType, HtmlFormField, HtmlTable, HtmlTableCell, Page, PageForm,
-            PageSection, day, time,
+            ButtonForm, HtmlFormField, HtmlTable, HtmlTableCell, Page, PageForm, PageSection, day,
+            time,
         },
         problem,
     },
@@ -130,18 +130,14 @@ fn form(visit: &Visit, to: &str) -> PageForm {
     let lifetimes = LIFETIMES.iter().map(|(value, name, _)| (*value, *name));
     let given = |name| visit.form.get(name).to_owned();
     PageForm::new(to, "Create token")
-        .field(HtmlFormField {
-            help: Some("Optional. For example, the host that uses the token.".to_owned()),
-            ..HtmlFormField::new("label", "Purpose", given("label"))
-        })
-        .field(HtmlFormField {
-            input: FormInputType::choice(scopes),
-            ..HtmlFormField::new("scope", "Access", given("scope"))
-        })
-        .field(HtmlFormField {
-            input: FormInputType::choice(lifetimes),
-            ..HtmlFormField::new("lifetime", "Valid for", given("lifetime"))
-        })
+        .field(
+            HtmlFormField::new("label", "Purpose", given("label"))
+                .with_help("Optional. For example, the host that uses the token."),
+        )
+        .field(HtmlFormField::new("scope", "Access", given("scope")).with_choices(scopes))
+        .field(
+            HtmlFormField::new("lifetime", "Valid for", given("lifetime")).with_choices(lifetimes),
+        )
         .field(confirmation::field(visit))
 }
 

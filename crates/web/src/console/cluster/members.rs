@@ -12,7 +12,7 @@ use quorid_service::{Caller, ClusterMember, DirectoryService, ObservedCluster, S
 use crate::{
     console::{Reply, authentication::confirmation, not_found_page, visit::Visit},
     html::{
-        page::{FormInputType, HtmlFormField, Page, PageForm, PageSection},
+        page::{HtmlFormField, Page, PageForm, PageSection},
         problem,
     },
     url::Url,
@@ -147,11 +147,9 @@ pub(crate) fn invite(visit: &Visit) -> Result<Reply, ServiceError> {
         }
     };
     let (name, lost, votes) = (text("name"), text("replace"), text("votes"));
-    let mut name_field = HtmlFormField {
-        help: Some("Lower-case letters, digits and hyphens, for example s4.".to_owned()),
-        is_required: true,
-        ..HtmlFormField::new("name", "Name of the new server", name)
-    };
+    let mut name_field = HtmlFormField::new("name", "Name of the new server", name)
+        .with_help("Lower-case letters, digits and hyphens, for example s4.")
+        .required();
     let mut lost_field = HtmlFormField {
         help:
             Some("The name of a server that was lost or will be removed. Leave it empty to add a server without \
@@ -183,16 +181,15 @@ pub(crate) fn invite(visit: &Visit) -> Result<Reply, ServiceError> {
     let form = PageForm::new(Url::Invite, "Show command")
         .field(name_field)
         .field(lost_field)
-        .field(HtmlFormField {
-            input: FormInputType::choice(vec![
+        .field(
+            HtmlFormField::new("votes", "Voter", votes).with_choices(vec![
                 ("yes", "yes"),
                 (
                     "no",
                     "no: it only answers reads, for example at a distant site",
                 ),
             ]),
-            ..HtmlFormField::new("votes", "Voter", votes)
-        });
+        );
     let page = page.section(PageSection::default().form(form));
     Ok(Reply::Page(page))
 }

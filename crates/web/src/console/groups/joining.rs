@@ -134,13 +134,10 @@ fn form(visit: &Visit, groups: &[JoinableGroup]) -> PageForm {
     }
     let field = |name, label| HtmlFormField::new(name, language.text(label), visit.form.get(name));
     PageForm::new(Url::Access, language.text("access-join"))
-        .field(HtmlFormField {
-            input: FormInputType::Choice(choices),
-            ..field("choice", "access-choice")
-        })
-        .field(HtmlFormField {
-            help: Some(language.text("access-reason-help").to_owned()),
-            is_required: true,
-            ..field("reason", "access-reason")
-        })
+        .field(field("choice", "access-choice").with_input(FormInputType::Choice(choices)))
+        .field(
+            field("reason", "access-reason")
+                .with_help(language.text("access-reason-help"))
+                .required(),
+        )
 }

@@ -22,8 +22,8 @@ use crate::{
     html::{
         icons::Icon,
         page::{
-            Avatar, ButtonForm, FormInputType, HtmlFormField, HtmlTable, HtmlTableCell, PageForm,
-            PageLink, PageSection, SuggestionKind, UnfinishedSearchNotice, non_empty,
+            Avatar, ButtonForm, HtmlFormField, HtmlTable, HtmlTableCell, PageForm, PageLink,
+            PageSection, SuggestionKind, UnfinishedSearchNotice, non_empty,
         },
     },
     url::{Url, below_console},
@@ -176,10 +176,7 @@ fn add_form(
             suggestions: Some(kind),
             ..HtmlFormField::new("add", label, "")
         })
-        .field(HtmlFormField {
-            input: FormInputType::choice(terms),
-            ..HtmlFormField::new("term", language.text("desk-term"), "")
-        })
+        .field(HtmlFormField::new("term", language.text("desk-term"), "").with_choices(terms))
         .field(HtmlFormField::new(
             "reason",
             language.text("desk-reason"),

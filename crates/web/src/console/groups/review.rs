@@ -202,16 +202,16 @@ fn page(visit: &Visit, roster: &Roster) -> Page {
         PageSection::new(language.text("owners-add-title")).form(
             PageForm::new(url, language.text("owners-add"))
                 .hidden(ACTION, "add")
-                .field(HtmlFormField {
-                    help: Some(language.text("owners-add-help").to_owned()),
-                    suggestions: Some(SuggestionKind::Accounts),
-                    is_required: true,
-                    ..HtmlFormField::new(
+                .field(
+                    HtmlFormField::new(
                         "member",
                         language.text("owners-person"),
                         visit.form.get("member"),
                     )
-                }),
+                    .with_help(language.text("owners-add-help"))
+                    .with_suggestions(SuggestionKind::Accounts)
+                    .required(),
+                ),
         ),
     )
 }

@@ -20,8 +20,8 @@ use super::subject::{avatar, path};
 use crate::{
     console::{Reply, visit::Visit},
     html::page::{
-        FormInputType, HtmlFormField, HtmlTable, HtmlTableCell, Page, PageForm, PageLink,
-        PageSection, SuggestionKind, Tone, UnfinishedSearchNotice,
+        HtmlFormField, HtmlTable, HtmlTableCell, Page, PageForm, PageLink, PageSection,
+        SuggestionKind, Tone, UnfinishedSearchNotice,
     },
     url::Url,
 };
@@ -113,18 +113,16 @@ fn form(language: Language, query: &ListQuery, columns: &[ListColumn]) -> PageFo
         language.text("desk-name")
     };
     let mut fields = vec![HtmlFormField::new("q", label, &query.text)];
-    let suggested = |name, label, value: &str, kind| HtmlFormField {
-        suggestions: Some(kind),
-        ..HtmlFormField::new(name, label, value)
+    let suggested = |name, label, value: &str, kind| {
+        HtmlFormField::new(name, label, value).with_suggestions(kind)
     };
-    let choice = |name, label, value: &str, choices: &[(&str, &str)]| HtmlFormField {
-        input: FormInputType::choice(
+    let choice = |name, label, value: &str, choices: &[(&str, &str)]| {
+        HtmlFormField::new(name, label, value).with_choices(
             [("", language.text("desk-any"))]
                 .iter()
                 .chain(choices)
                 .copied(),
-        ),
-        ..HtmlFormField::new(name, label, value)
+        )
     };
     if !query.is_of_groups() {
         fields.push(suggested(

@@ -424,12 +424,12 @@ async fn new_page(
         })
         .collect();
     if is_group {
-        fields.push(HtmlFormField {
-            help: Some("Optional. Usernames and group names, one per line.".to_owned()),
-            input: FormInputType::Lines,
-            suggestions: Some(SuggestionKind::Members),
-            ..HtmlFormField::new("members", "Members", visit.form.get("members"))
-        });
+        fields.push(
+            HtmlFormField::new("members", "Members", visit.form.get("members"))
+                .with_help("Optional. Usernames and group names, one per line.")
+                .with_input(FormInputType::Lines)
+                .with_suggestions(SuggestionKind::Members),
+        );
     } else {
         let help = if is_service {
             "Optional. Only for apps that cannot use a token."

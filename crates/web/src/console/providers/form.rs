@@ -102,13 +102,13 @@ impl Draft {
         if *is_new {
             form.text("name", "Name", &mut settings.name)
                 .help("Used in commands and URLs, such as google.")
-                .required();
+                .require();
         }
         form.text("label", "Name on the login page", &mut settings.label)
             .help("The button says “Continue with” followed by this name.");
         form.text("issuer", issuer, &mut settings.issuer)
             .help(issuer_help)
-            .required();
+            .require();
         form.text("client_id", "Client ID", &mut settings.client_id)
             .help("Without a client ID, only workloads can use the provider.");
         form.add(HtmlFormField::new("secret", "Client secret", ""))

@@ -78,11 +78,11 @@ pub(crate) fn password_page(visit: &Visit) -> Result<Page, ServiceError> {
             .error(StatusCode::FORBIDDEN, language.text("providers-bound"))
             .link(language.text("providers-back"), Url::Profile));
     }
-    let current = visit.has_password().then(|| HtmlFormField {
-        input: FormInputType::Password,
-        autocomplete: Some("current-password"),
-        is_required: true,
-        ..HtmlFormField::new("password", language.text("password-current"), "")
+    let current = visit.has_password().then(|| {
+        HtmlFormField::new("password", language.text("password-current"), "")
+            .with_input(FormInputType::Password)
+            .with_autocomplete("current-password")
+            .required()
     });
     let (title, lead) = if visit.has_password() {
         ("password-change", "password-lead")

@@ -69,15 +69,15 @@ pub(crate) fn show(visit: &Visit) -> Result<Page, ServiceError> {
         let help = "Saving sets up single sign-on at this URL. Apps and passkeys are bound to the URL, so avoid \
             changing it later.";
         let usual = usual_issuer(&visit.web);
-        fields.push(HtmlFormField {
-            help: Some(help.to_owned()),
-            is_required: true,
-            ..HtmlFormField::new(
+        fields.push(
+            HtmlFormField::new(
                 "issuer",
                 "Login page URL",
                 visit.form.find("issuer").unwrap_or(&usual),
             )
-        });
+            .with_help(help)
+            .required(),
+        );
     }
     let form = PageForm::new(Url::Appearance, "Save").fields(fields);
     let lead = "These settings apply to the login page and all pages of the console.";
@@ -104,10 +104,10 @@ fn dark_logo_section(stored: &LoginPageAppearance) -> Option<PageSection> {
         input: FormInputType::File,
         ..HtmlFormField::new(DARK_LOGO, "Logo for dark mode", "")
     }];
-    fields.extend((!stored.dark_logo.is_empty()).then(|| HtmlFormField {
-        input: FormInputType::Checkbox { is_checked: false },
-        ..HtmlFormField::new("remove-dark-logo", "Remove this logo", "yes")
-    }));
+    fields.extend(
+        (!stored.dark_logo.is_empty())
+            .then(|| HtmlFormField::checkbox("remove-dark-logo", "Remove this logo", false)),
+    );
     let form = PageForm::new(Url::Appearance, "Set the dark logo")
         .hidden("scheme", "dark")
         .fields(fields)
@@ -146,10 +146,10 @@ fn fields(visit: &Visit, stored: &LoginPageAppearance) -> Vec<HtmlFormField> {
             ..HtmlFormField::new("logo", "New logo", "")
         },
     ];
-    fields.extend((!stored.logo.is_empty()).then(|| HtmlFormField {
-        input: FormInputType::Checkbox { is_checked: false },
-        ..HtmlFormField::new("remove-logo", "Remove the logo", "yes")
-    }));
+    fields.extend(
+        (!stored.logo.is_empty())
+            .then(|| HtmlFormField::checkbox("remove-logo", "Remove the logo", false)),
+    );
     for text in SiteText::ALL {
         let (label, help) = match text {
             SiteText::HelpContact => (

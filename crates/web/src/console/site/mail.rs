@@ -171,11 +171,11 @@ fn facts(visit: &Visit, settings: &MailSettings) -> PageSection {
 fn test_form(visit: &Visit) -> PageSection {
     let own = visit.visitor.account.texts(MAIL).next();
     let to = visit.form.find("to").or(own).unwrap_or_default();
-    PageSection::new("Test").form(PageForm::new(Url::Mail, "Send a test email").field(
-        HtmlFormField {
-            is_required: true,
-            autocomplete: Some("email"),
-            ..HtmlFormField::new("to", "Email address", to)
-        },
-    ))
+    PageSection::new("Test").form(
+        PageForm::new(Url::Mail, "Send a test email").field(
+            HtmlFormField::new("to", "Email address", to)
+                .required()
+                .with_autocomplete("email"),
+        ),
+    )
 }

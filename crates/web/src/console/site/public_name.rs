@@ -84,10 +84,8 @@ async fn overview(visit: &Visit, present: &str, client: &Client) -> quorid_plans
             PageForm::new(Url::PublicName, "Invite them again").field(confirmation::field(visit)),
         ));
     }
-    let form = PageForm::query(Url::PublicName, "Preview changes").field(HtmlFormField {
-        is_required: true,
-        ..HtmlFormField::new("url", "New URL", present)
-    });
+    let form = PageForm::query(Url::PublicName, "Preview changes")
+        .field(HtmlFormField::new("url", "New URL", present).required());
     Ok(page.section(
         PageSection::new("Change the URL")
             .fact("Current URL", present)

@@ -27,10 +27,7 @@ impl<'a> BoundFields<'a> {
         if let Some(sent) = self.sent {
             sent.get(name).trim().clone_into(value);
         }
-        self.add(HtmlFormField {
-            autocomplete: Some("off"),
-            ..HtmlFormField::new(name, label, value.as_str())
-        })
+        self.add(HtmlFormField::new(name, label, value.as_str()).with_autocomplete("off"))
     }
 
     /// A text that may be left empty.
@@ -77,8 +74,7 @@ impl<'a> BoundFields<'a> {
         if let Some(sent) = self.sent {
             *value = sent.find(name).is_some();
         }
-        self.add(HtmlFormField::new(name, label, "yes"))
-            .input(FormInputType::Checkbox { is_checked: *value })
+        self.add(HtmlFormField::checkbox(name, label, *value))
     }
 
     /// Adds a field that is read elsewhere, such as a secret, which is never shown.
@@ -93,7 +89,7 @@ impl HtmlFormField {
         self
     }
 
-    pub(crate) fn required(&mut self) -> &mut Self {
+    pub(crate) fn require(&mut self) -> &mut Self {
         self.is_required = true;
         self
     }

@@ -250,6 +250,43 @@ impl HtmlFormField {
         }
     }
 
+    /// Creates a checkbox, which sends `yes` if it is checked.
+    pub(crate) fn checkbox(name: &str, label: &str, is_checked: bool) -> Self {
+        Self::new(name, label, "yes").with_input(FormInputType::Checkbox { is_checked })
+    }
+
+    pub(crate) fn required(mut self) -> Self {
+        self.is_required = true;
+        self
+    }
+
+    pub(crate) fn with_help(mut self, text: impl Into<String>) -> Self {
+        self.help = Some(text.into());
+        self
+    }
+
+    pub(crate) fn with_input(self, input: FormInputType) -> Self {
+        Self { input, ..self }
+    }
+
+    /// Makes the field a choice among pairs of a value and its label.
+    pub(crate) fn with_choices<'a>(
+        self,
+        choices: impl IntoIterator<Item = (&'a str, &'a str)>,
+    ) -> Self {
+        self.with_input(FormInputType::choice(choices))
+    }
+
+    pub(crate) fn with_autocomplete(mut self, token: &'static str) -> Self {
+        self.autocomplete = Some(token);
+        self
+    }
+
+    pub(crate) fn with_suggestions(mut self, kind: SuggestionKind) -> Self {
+        self.suggestions = Some(kind);
+        self
+    }
+
     /// Value of the HTML attribute `type` for the form field's `input` element. `None` if the field is another element.
     pub(super) fn kind(&self) -> Option<&'static str> {
         match self.input {

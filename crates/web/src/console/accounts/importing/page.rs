@@ -48,11 +48,11 @@ fn form() -> PageSection {
     };
     PageSection::default().lead(lead).form(
         PageForm::new(Url::Import, "Show preview")
-            .field(HtmlFormField {
-                input: FormInputType::File,
-                is_required: true,
-                ..HtmlFormField::new("file", "File", "")
-            })
+            .field(
+                HtmlFormField::new("file", "File", "")
+                    .with_input(FormInputType::File)
+                    .required(),
+            )
             .field(encoding_field(None))
             .field(HtmlFormField {
                 legend: Some(
@@ -66,10 +66,11 @@ fn form() -> PageSection {
                 )
             })
             .field(lines("ignore", "Columns to ignore", "One per line."))
-            .field(HtmlFormField {
-                input: FormInputType::Checkbox { is_checked: false },
-                ..HtmlFormField::new("ignore-others", "Ignore all unknown columns", "yes")
-            }),
+            .field(HtmlFormField::checkbox(
+                "ignore-others",
+                "Ignore all unknown columns",
+                false,
+            )),
     )
 }
 
@@ -201,10 +202,9 @@ fn encoding_field(chosen: Option<Encoding>) -> HtmlFormField {
     let others =
         Encoding::USUAL.map(|(name, languages)| (name.to_owned(), format!("{name}: {languages}")));
     let chosen = chosen.map(|encoding| encoding.to_string());
-    HtmlFormField {
-        input: FormInputType::Choice([default].into_iter().chain(others).collect()),
-        ..HtmlFormField::new(ENCODING, "Encoding", chosen.unwrap_or_default())
-    }
+    HtmlFormField::new(ENCODING, "Encoding", chosen.unwrap_or_default()).with_input(
+        FormInputType::Choice([default].into_iter().chain(others).collect()),
+    )
 }
 
 /// Creates the box by which the visitor has the new groups created. `None` if there are none.
@@ -215,14 +215,13 @@ fn groups_field(groups: &[(String, usize)]) -> Option<HtmlFormField> {
         .map(|(name, members)| format!("{name} ({members})"))
         .collect();
     names.extend((count > SHOWN_MAX).then(|| format!("and {} more", count - SHOWN_MAX)));
-    (count > 0).then(|| HtmlFormField {
-        input: FormInputType::Checkbox { is_checked: true },
-        help: Some(format!("Member counts: {}", names.join(", "))),
-        ..HtmlFormField::new(
+    (count > 0).then(|| {
+        HtmlFormField::checkbox(
             CREATE_GROUPS,
             "Also create the groups that do not exist yet",
-            "yes",
+            true,
         )
+        .with_help(format!("Member counts: {}", names.join(", ")))
     })
 }
 

@@ -93,14 +93,12 @@ fn group_field(visit: &Visit, choices: &[(GroupSummary, Offer)]) -> HtmlFormFiel
         parts.retain(|part| !part.is_empty());
         (group.id.to_string(), parts.join(" \u{b7} "))
     });
-    HtmlFormField {
-        input: FormInputType::Choice(options.collect()),
-        ..HtmlFormField::new(
-            "group",
-            language.text("home-access"),
-            parameter(visit, "group"),
-        )
-    }
+    HtmlFormField::new(
+        "group",
+        language.text("home-access"),
+        parameter(visit, "group"),
+    )
+    .with_input(FormInputType::Choice(options.collect()))
 }
 
 /// Creates the form without its group.
@@ -108,15 +106,15 @@ fn form(visit: &Visit) -> PageForm {
     let language = visit.language;
     PageForm::new(Url::Requests, language.text("owners-send"))
         .hidden(ACTION, "ask")
-        .field(HtmlFormField {
-            help: Some(language.text("owners-reason-help").to_owned()),
-            is_required: true,
-            ..HtmlFormField::new(
+        .field(
+            HtmlFormField::new(
                 "reason",
                 language.text("access-reason"),
                 visit.form.get("reason"),
             )
-        })
+            .with_help(language.text("owners-reason-help"))
+            .required(),
+        )
 }
 
 fn parameter<'a>(visit: &'a Visit, name: &str) -> &'a str {

@@ -108,22 +108,10 @@ pub(super) fn form(visit: &Visit) -> PageForm {
     let field = |name, label| HtmlFormField::new(name, label, visit.query.get(name));
     PageForm::search(Url::Changes, "Search")
         .field(field("object", "User or group"))
-        .field(HtmlFormField {
-            suggestions: Some(SuggestionKind::Accounts),
-            ..field("by", "Changed by")
-        })
-        .field(HtmlFormField {
-            input: selection(&KINDS),
-            ..field("kind", "Type")
-        })
-        .field(HtmlFormField {
-            input: selection(&CHANGES),
-            ..field("change", "Change")
-        })
-        .field(HtmlFormField {
-            input: FormInputType::DateTime,
-            ..field("before", "Before")
-        })
+        .field(field("by", "Changed by").with_suggestions(SuggestionKind::Accounts))
+        .field(field("kind", "Type").with_input(selection(&KINDS)))
+        .field(field("change", "Change").with_input(selection(&CHANGES)))
+        .field(field("before", "Before").with_input(FormInputType::DateTime))
 }
 
 fn selection<T>(choices: &[Choice<T>]) -> FormInputType {

@@ -45,7 +45,7 @@ async fn answer(
     if is_new {
         bound
             .text("name", "Name", &mut settings.name)
-            .required()
+            .require()
             .help("Letters, digits, hyphens and underscores, such as ad. It cannot be changed.");
     }
     let label = if settings.ldap.is_some() {
@@ -116,7 +116,7 @@ fn ldap_fields(bound: &mut BoundFields<'_>, ldap: &mut LdapSourceSettings, has_s
     bound
         .lines("urls", "Server URLs", &mut ldap.urls)
         .first_of("Connection")
-        .required()
+        .require()
         .help("Replicas of one directory, one per line, such as ldaps://dc1.example.org. An ldap:// URL uses StartTLS.");
     let mut ca = ldap.ca.clone();
     bound
