@@ -81,11 +81,7 @@ impl Accounts<'_> {
             .permissions()
             .authorize(caller, Action::ReadHistory(None), "listing inactive users")
             .await?;
-        let setting = self
-            .service
-            .node
-            .read()?
-            .setting(DirectorySetting::DormantAfter)?;
+        let setting = self.service.setting(DirectorySetting::DormantAfter)?;
         let revision = self.service.revision();
         let value = self
             .find_dormant(Some(caller), after_ms.unwrap_or(setting))
@@ -96,16 +92,8 @@ impl Accounts<'_> {
     /// Takes the next steps. The rules judge each account again.
     pub(crate) async fn follow_dormancy(self, sweep: &mut Sweep) -> Result<(), ServiceError> {
         let hour = self.service.clock.now().0 / HOUR_MS;
-        let after_ms = self
-            .service
-            .node
-            .read()?
-            .setting(DirectorySetting::DormantAfter)?;
-        let limit = self
-            .service
-            .node
-            .read()?
-            .setting(DirectorySetting::DormantLimit)?;
+        let after_ms = self.service.setting(DirectorySetting::DormantAfter)?;
+        let limit = self.service.setting(DirectorySetting::DormantLimit)?;
         if sweep.hour != hour || sweep.after_ms != after_ms || sweep.limit != limit {
             let report = self.find_dormant(None, after_ms).await?;
             if report.is_held() {
@@ -152,11 +140,7 @@ impl Accounts<'_> {
         caller: Option<&Caller>,
         after_ms: u64,
     ) -> Result<DormancyReport, ServiceError> {
-        let limit = self
-            .service
-            .node
-            .read()?
-            .setting(DirectorySetting::DormantLimit)?;
+        let limit = self.service.setting(DirectorySetting::DormantLimit)?;
         let mut report = DormancyReport {
             after_ms,
             limit,

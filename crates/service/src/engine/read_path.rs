@@ -3,10 +3,11 @@
 //! **Invariant:** a read uses one view of the state, opened after the barrier. The revision in the answer comes from
 //! the same transaction as the data.
 
-use quorid_directory::{ObjectView as _, PlantedBug, Revision, is_planted};
+use quorid_directory::{DirectorySetting, ObjectView as _, PlantedBug, Revision, is_planted};
 use quorid_node::{Freshness, IfNotLeader, ServerUnavailable};
 use quorid_runtime::{access::AccessDenied, traces::part};
 use quorid_state::ReadView;
+use quorid_storage::Fault;
 
 use crate::{
     Caller, DirectoryService, ReadConsistency, ServiceError, permissions::visibility::Visibility,
@@ -19,6 +20,11 @@ impl DirectoryService {
     pub fn revision(&self) -> Revision {
         let revision = self.node.read().and_then(|view| view.revision());
         revision.unwrap_or_default()
+    }
+
+    /// Returns the value of a replicated setting in this server's own state.
+    pub(crate) fn setting(&self, setting: DirectorySetting) -> Result<u64, Fault> {
+        self.node.read()?.setting(setting)
     }
 
     /// Authorizes a client to read the directory. Returns a read transaction that is fresh enough,

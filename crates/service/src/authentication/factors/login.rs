@@ -491,11 +491,7 @@ impl Factors<'_> {
         browser: &BrowserStateAtLogin,
     ) -> Result<NewBrowserSession, ServiceError> {
         let (session, token) = self.new_session_token(&account, browser)?;
-        let remembered_ms = self
-            .service
-            .node
-            .read()?
-            .setting(DirectorySetting::RememberedDevices)?;
+        let remembered_ms = self.service.setting(DirectorySetting::RememberedDevices)?;
         let device = (browser.remembers_device && remembered_ms > 0).then(|| {
             self.new_browser_token(None, TokenPurpose::RememberedDevice, browser, remembered_ms)
         });
