@@ -73,10 +73,7 @@ impl Accounts<'_> {
         caller: &Caller,
         after_ms: Option<u64>,
     ) -> Result<AtRevision<DormancyReport>, ServiceError> {
-        self.service
-            .permissions()
-            .refresh_permissions(caller)
-            .await?;
+        self.service.refresh_permissions(caller).await?;
         self.service
             .permissions()
             .authorize(caller, Action::ReadHistory(None), "listing inactive users")

@@ -229,10 +229,7 @@ impl Factors<'_> {
         request: Option<RequestId>,
     ) -> Result<AtRevision<SecondFactorReset>, ServiceError> {
         const WHAT: &str = "resetting MFA";
-        self.service
-            .permissions()
-            .refresh_permissions(caller)
-            .await?;
+        self.service.refresh_permissions(caller).await?;
         let found = self.service.node.read()?.find(&named)?;
         let principal = match &found {
             // A client that has logged in may read the directory, so it may learn that the account does not exist.

@@ -159,7 +159,7 @@ impl Logins<'_> {
         hours: u64,
     ) -> Result<AtRevision<HourlyLogins>, ServiceError> {
         let service = self.service;
-        service.permissions().refresh_permissions(caller).await?;
+        service.refresh_permissions(caller).await?;
         service
             .permissions()
             .authorize(caller, Action::ReadHistory(None), "counting logins")

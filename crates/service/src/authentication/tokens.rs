@@ -108,10 +108,7 @@ impl Tokens<'_> {
         new: TokenCreationRequest,
     ) -> Result<AtRevision<NewTokenWithSecret>, ServiceError> {
         let what = "creating a token";
-        self.service
-            .permissions()
-            .refresh_permissions(caller)
-            .await?;
+        self.service.refresh_permissions(caller).await?;
         let found = self.service.node.read()?.find(&new.account)?;
         let action = match &found {
             Ok(account) => Action::CreateToken(account, new.purpose),
@@ -224,10 +221,7 @@ impl Tokens<'_> {
         tokens: TokenSelector,
         request: Option<RequestId>,
     ) -> Result<AtRevision<()>, ServiceError> {
-        self.service
-            .permissions()
-            .refresh_permissions(caller)
-            .await?;
+        self.service.refresh_permissions(caller).await?;
         let principal = match self.has_revoked_itself(caller, request)? {
             Some(principal) => principal,
             None => self.authorize_revocation(caller, &tokens).await?,

@@ -104,6 +104,16 @@ impl DirectoryService {
             .await
     }
 
+    /// Passes a read barrier if the client has an account, so that this server knows its current
+    /// permissions.
+    pub(crate) async fn refresh_permissions(&self, caller: &Caller) -> Result<(), ServiceError> {
+        if caller.has_login() {
+            self.read_barrier(caller).await
+        } else {
+            Ok(())
+        }
+    }
+
     pub(crate) async fn barrier(
         &self,
         caller: &Caller,

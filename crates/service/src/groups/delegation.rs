@@ -171,10 +171,7 @@ impl Delegation<'_> {
         step: Step,
         request: Option<RequestId>,
     ) -> Result<AtRevision<()>, ServiceError> {
-        self.service
-            .permissions()
-            .refresh_permissions(caller)
-            .await?;
+        self.service.refresh_permissions(caller).await?;
         let principal = self.operator_or_account(caller).await?;
         let operation = Operation::Delegation(step);
         self.service

@@ -254,10 +254,7 @@ impl History<'_> {
         revision: Revision,
         request: Option<RequestId>,
     ) -> Result<AtRevision<VisibleChange>, ServiceError> {
-        self.service
-            .permissions()
-            .refresh_permissions(caller)
-            .await?;
+        self.service.refresh_permissions(caller).await?;
         let (record, principal) = self.readable(caller, revision).await?;
         if let Some(record) = record.as_ref().and_then(HistoryRecord::object)
             && self.is_forbidden_renaming(&self.service.node.read()?, &principal, record)?

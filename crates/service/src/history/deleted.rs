@@ -80,10 +80,7 @@ impl History<'_> {
         request: Option<RequestId>,
     ) -> Result<AtRevision<VisibleObject>, ServiceError> {
         self.service.check_before_proposal(caller, request).await?;
-        self.service
-            .permissions()
-            .refresh_permissions(caller)
-            .await?;
+        self.service.refresh_permissions(caller).await?;
         let found = self.service.node.read()?.find_deleted(&target)?;
         let action = match &found {
             Ok(tombstone) => Action::Restore(&tombstone.object),

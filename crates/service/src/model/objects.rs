@@ -31,10 +31,7 @@ impl<'a> Objects<'a> {
                 "creating an account"
             };
             let is_open = self.service.access.anonymous_can_write() && !is_group;
-            self.service
-                .permissions()
-                .refresh_permissions(caller)
-                .await?;
+            self.service.refresh_permissions(caller).await?;
             let authorized = self
                 .service
                 .permissions()

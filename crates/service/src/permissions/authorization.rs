@@ -15,23 +15,13 @@ use crate::{
 };
 
 impl Permissions<'_> {
-    /// Makes sure that this server knows the current rights of the client's account, if the client
-    /// has one.
-    pub(crate) async fn refresh_permissions(self, caller: &Caller) -> Result<(), ServiceError> {
-        if caller.has_login() {
-            self.service.read_barrier(caller).await
-        } else {
-            Ok(())
-        }
-    }
-
     /// Checks that the client is an operator, using the newest state of the directory.
     pub(crate) async fn authorize_operator(
         self,
         caller: &Caller,
         what: &'static str,
     ) -> Result<Principal, ServiceError> {
-        self.refresh_permissions(caller).await?;
+        self.service.refresh_permissions(caller).await?;
         self.authorize(caller, Action::Operate, what).await
     }
 

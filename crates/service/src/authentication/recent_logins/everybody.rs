@@ -31,7 +31,7 @@ impl Logins<'_> {
         limit: usize,
     ) -> Result<AtRevision<AllLogins>, ServiceError> {
         let service = self.service;
-        service.permissions().refresh_permissions(caller).await?;
+        service.refresh_permissions(caller).await?;
         let principal = service
             .permissions()
             .authorize(caller, Action::ReadHistory(None), "reading logins")
