@@ -369,15 +369,10 @@ impl Cluster<'_> {
         request: Option<RequestId>,
     ) -> Result<AtRevision<Vec<SettingValue>>, ServiceError> {
         let what = "changing the directory settings";
-        let principal = self
-            .service
-            .permissions()
-            .authorize_operator(caller, what)
-            .await?;
-        let by = principal.actor();
         let operation = Operation::Configure(changes.clone());
-        self.service
-            .propose_any(caller, principal, request, operation)
+        let (_, by) = self
+            .service
+            .propose_as_admin(caller, what, request, operation)
             .await?;
         for change in &changes {
             let (setting, value) = (change.setting(), change.value());

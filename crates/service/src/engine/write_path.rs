@@ -1,8 +1,8 @@
 //! The write path: builds a command, proposes it to the Raft cluster, and writes it to the audit log.
 
 use quorid_directory::{
-    ClientAddress, Command, CommandReply, DirectoryObject, Effect, HashChange, Operation,
-    Principal, Rejection, RequestEpoch, RequestId, Retention, Revision,
+    ChangeAuthor, ClientAddress, Command, CommandReply, DirectoryObject, Effect, HashChange,
+    Operation, Principal, Rejection, RequestEpoch, RequestId, Retention, Revision,
 };
 use quorid_node::{Freshness, IfNotLeader};
 use quorid_runtime::{
@@ -87,6 +87,21 @@ impl DirectoryService {
     ) -> Result<AcceptedCommand, ServiceError> {
         self.check_before_proposal(caller, request).await?;
         self.execute(caller, principal, request, operation).await
+    }
+
+    /// Checks that the client is an admin, and proposes its command. Also returns the admin, for the
+    /// server's log. `what` describes the operation in errors.
+    pub(crate) async fn propose_as_admin(
+        &self,
+        caller: &Caller,
+        what: &'static str,
+        request: Option<RequestId>,
+        operation: Operation,
+    ) -> Result<(AcceptedCommand, ChangeAuthor), ServiceError> {
+        let principal = self.permissions().authorize_operator(caller, what).await?;
+        let admin = principal.actor();
+        let proposed = self.propose_any(caller, principal, request, operation);
+        Ok((proposed.await?, admin))
     }
 
     /// Executes a command in the Raft cluster, and writes it to the audit log. In a dry run,

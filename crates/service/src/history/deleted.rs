@@ -114,17 +114,11 @@ impl History<'_> {
         request: Option<RequestId>,
     ) -> Result<AtRevision<Option<ObjectKind>>, ServiceError> {
         let what = "purging a deleted object";
-        let principal = self
-            .service
-            .permissions()
-            .authorize_operator(caller, what)
-            .await?;
-        let by = principal.actor();
         let operation = Operation::Purge { target };
-        let proposed = self
+        let (purged, by) = self
             .service
-            .propose_any(caller, principal, request, operation);
-        let purged = proposed.await?;
+            .propose_as_admin(caller, what, request, operation)
+            .await?;
         let Effect::Object(change) = purged.effect else {
             return Ok(purged.answer(None));
         };
@@ -165,17 +159,12 @@ impl History<'_> {
         name: LoginName,
         request: Option<RequestId>,
     ) -> Result<AtRevision<()>, ServiceError> {
-        let principal = self
-            .service
-            .permissions()
-            .authorize_operator(caller, "freeing a reserved name")
-            .await?;
-        let by = principal.actor();
+        let what = "freeing a reserved name";
         let operation = Operation::FreeName { name: name.clone() };
-        let proposed = self
+        let (freed, by) = self
             .service
-            .propose_any(caller, principal, request, operation);
-        let freed = proposed.await?;
+            .propose_as_admin(caller, what, request, operation)
+            .await?;
         let revision = freed.revision;
         info!(event = "name_freed", login_name = %name, %by, revision = revision.0, "{by} released \
             the reserved username {name}");

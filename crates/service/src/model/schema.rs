@@ -44,18 +44,12 @@ impl Objects<'_> {
         request: Option<RequestId>,
     ) -> Result<AtRevision<SchemaAttribute>, ServiceError> {
         let what = "adding an attribute";
-        let principal = self
-            .service
-            .permissions()
-            .authorize_operator(caller, what)
-            .await?;
         let name = definition.name().to_owned();
-        let actor = principal.actor();
         let operation = Operation::DefineAttribute { definition };
-        let proposed = self
+        let (added, actor) = self
             .service
-            .propose_any(caller, principal, request, operation);
-        let added = proposed.await?;
+            .propose_as_admin(caller, what, request, operation)
+            .await?;
         let unknown = || Fault::new(what, "it is missing from the schema after the change");
         match added.effect {
             Effect::Directory => {}
