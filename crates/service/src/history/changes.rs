@@ -169,6 +169,17 @@ impl Drop for SubscriptionCountGuard {
 }
 
 impl History<'_> {
+    /// Checks that the client may read the changes of an object, or all changes if none is given.
+    async fn authorize_changes(
+        self,
+        caller: &Caller,
+        object: Option<ObjectId>,
+    ) -> Result<Principal, ServiceError> {
+        let action = Action::ReadHistory(object);
+        let permissions = self.service.permissions();
+        permissions.authorize(caller, action, WHAT).await
+    }
+
     /// Returns up to `limit` changes of the directory after a revision, sorted by revision.
     pub async fn changes(
         self,
@@ -179,12 +190,7 @@ impl History<'_> {
     ) -> Result<AtRevision<DirectoryChangesPage>, ServiceError> {
         self.service.wait_until_fresh(caller, consistency).await?;
         self.service.node.wait_applied(since).await?;
-        let action = Action::ReadHistory(None);
-        let principal = self
-            .service
-            .permissions()
-            .authorize(caller, action, WHAT)
-            .await?;
+        let principal = self.authorize_changes(caller, None).await?;
         let view = self.service.node.read()?;
         let since = match since {
             Revision(0) => view.changes_floor()?,
@@ -237,12 +243,7 @@ impl History<'_> {
             Some(_) | None => None,
         };
         drop(view);
-        let action = Action::ReadHistory(own);
-        let principal = self
-            .service
-            .permissions()
-            .authorize(caller, action, WHAT)
-            .await?;
+        let principal = self.authorize_changes(caller, own).await?;
         Ok((record, principal))
     }
 
@@ -347,11 +348,8 @@ impl History<'_> {
     ) -> Result<AtRevision<ObjectChangesPage>, ServiceError> {
         self.service.wait_until_fresh(caller, consistency).await?;
         let id = self.resolve_id(named)?;
-        let action = Action::ReadHistory(id.as_ref().ok().copied());
         let principal = self
-            .service
-            .permissions()
-            .authorize(caller, action, WHAT)
+            .authorize_changes(caller, id.as_ref().ok().copied())
             .await?;
         let view = self.service.node.read()?;
         let revision = view.revision()?;
@@ -386,12 +384,7 @@ impl History<'_> {
         if let ChangeSubscriptionStart::Revision(since) = since {
             self.service.node.wait_applied(since).await?;
         }
-        let action = Action::ReadHistory(None);
-        let principal = self
-            .service
-            .permissions()
-            .authorize(caller, action, WHAT)
-            .await?;
+        let principal = self.authorize_changes(caller, None).await?;
         // A subscription is counted after the client was authorized, so that refused clients use up
         // no slots.
         let counted = self.count_watcher()?;

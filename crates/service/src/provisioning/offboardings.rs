@@ -7,9 +7,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use quorid_directory::{
-    Action, DirectoryObject, ObjectId, ObjectSelector, Revision, StateView as _, Time,
-};
+use quorid_directory::{DirectoryObject, ObjectId, ObjectSelector, Revision, StateView as _, Time};
 use quorid_runtime::turns::{SEARCHES, turn};
 use tokio::sync::Mutex;
 
@@ -90,14 +88,7 @@ impl Deliveries<'_> {
         mut cursor: Option<OffboardingCursor>,
         limit: usize,
     ) -> Result<Offboardings, ServiceError> {
-        let permissions = self.service.permissions();
-        permissions
-            .authorize(
-                caller,
-                Action::ReadHistory(None),
-                "reading the deprovisioning status",
-            )
-            .await?;
+        self.authorize_status(caller).await?;
         let mut known = self.service.departures.0.lock().await;
         self.catch_up(caller, &mut known).await?;
         // The setup is read first, so that the next request notices a change in between.

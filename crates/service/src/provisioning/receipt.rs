@@ -136,6 +136,14 @@ impl Confirmation {
 }
 
 impl Deliveries<'_> {
+    /// Checks that the client may read the deprovisioning status of all users.
+    pub(super) async fn authorize_status(self, caller: &Caller) -> Result<(), ServiceError> {
+        let what = "reading the deprovisioning status";
+        let action = Action::ReadHistory(None);
+        let permissions = self.service.permissions();
+        permissions.authorize(caller, action, what).await.map(drop)
+    }
+
     /// Returns the receipt of an account, which may be deleted. Waits up to `wait` while an answer is pending. With `asks_anew`,
     /// no earlier answer counts as evidence that a person is out.
     pub async fn receipt(
@@ -146,14 +154,7 @@ impl Deliveries<'_> {
         mut asks_anew: bool,
     ) -> Result<AtRevision<Receipt>, ServiceError> {
         self.service.read_barrier_if_leader_answers(caller).await?;
-        self.service
-            .permissions()
-            .authorize(
-                caller,
-                Action::ReadHistory(None),
-                "reading the deprovisioning status",
-            )
-            .await?;
+        self.authorize_status(caller).await?;
         let until = Instant::now() + wait.min(WAIT_MAX);
         let (mut receipt, checklist) = loop {
             let (account, receipt, checklist) = self.read_receipt(account)?;

@@ -2,14 +2,14 @@
 
 use std::time::Duration;
 
-use quorid_directory::{Action, DirectoryHistoryReader as _, HistoryRecord, Revision, Time};
+use quorid_directory::{DirectoryHistoryReader as _, HistoryRecord, Revision, Time};
 use quorid_runtime::turns::{SEARCHES, turn};
 use quorid_state::ReadView;
 use quorid_storage::Fault;
 use tokio::time::Instant;
 
 use super::{
-    ChangeHistoryVisibility, ChangePageLimits, VisibleChange, WHAT, client_view, yield_if_large,
+    ChangeHistoryVisibility, ChangePageLimits, VisibleChange, client_view, yield_if_large,
 };
 use crate::{AtRevision, Caller, History, LOOKED_AT_MAX, ReadConsistency, ServiceError};
 
@@ -62,11 +62,7 @@ impl History<'_> {
         self.service
             .wait_until_fresh(caller, ReadConsistency::Stale)
             .await?;
-        let principal = self
-            .service
-            .permissions()
-            .authorize(caller, Action::ReadHistory(None), WHAT)
-            .await?;
+        let principal = self.authorize_changes(caller, None).await?;
         let view = self.service.node.read()?;
         let visibility = ChangeHistoryVisibility {
             member_names: limits.member_names,
