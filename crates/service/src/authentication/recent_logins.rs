@@ -11,6 +11,7 @@ mod table;
 
 use std::{cmp::Reverse, net::IpAddr};
 
+use parking_lot::MutexGuard;
 use quorid_directory::{Action, ObjectId, ObjectSelector, ObjectView as _, Principal, Role, Time};
 use quorid_state::ReadView;
 
@@ -98,11 +99,16 @@ impl DirectoryService {
     }
 }
 
-impl Logins<'_> {
+impl<'a> Logins<'a> {
+    /// Locks the table of this server's logins.
+    fn table(self) -> MutexGuard<'a, LoginTable> {
+        self.service.authentication.login_table.lock()
+    }
+
     /// Drops the entries that are too old to be listed.
     pub(crate) fn expire(self) {
         let now = self.service.clock.now();
-        self.service.authentication.login_table.lock().advance(now);
+        self.table().advance(now);
     }
 
     /// Returns the recent logins of an account, for its owner and for those who may read its history or set its password.
@@ -117,11 +123,7 @@ impl Logins<'_> {
         let reader = self.authorize(caller, named).await?;
         let (others, missing_servers) = self.ask_others(Some(reader.account)).await;
         let now = service.clock.now();
-        let mut all = service
-            .authentication
-            .login_table
-            .lock()
-            .of_account(&reader.account, now);
+        let mut all = self.table().of_account(&reader.account, now);
         all.extend(others.iter().flat_map(peers::repeats));
         all.sort_by_key(|entry| Reverse(entry.last));
         let mut merged = Vec::new();
@@ -165,7 +167,7 @@ impl Logins<'_> {
             .authorize(caller, Action::ReadHistory(None), "counting logins")
             .await?;
         let (others, missing_servers) = self.ask_others(None).await;
-        let mut all = service.authentication.login_table.lock().hours();
+        let mut all = self.table().hours();
         all.extend(others.iter().flat_map(peers::hours));
         let running = service.clock.now().0 / HOUR_MS;
         let hours = (0..hours.min(HOURS)).rev().map(|ago| {

@@ -47,11 +47,7 @@ impl Logins<'_> {
                 range: Some(range),
             })
             .await;
-        let own = service
-            .authentication
-            .login_table
-            .lock()
-            .all(service.clock.now());
+        let own = self.table().all(service.clock.now());
         let found = newest(
             own.into_iter()
                 .chain(others.iter().flat_map(peers::of_accounts))
@@ -85,7 +81,7 @@ impl Logins<'_> {
 
     /// Returns this server's logins, without those of purged accounts. It reads each account, so it belongs in the pool.
     pub fn save(self) -> Result<RecentLoginsResponse, ServiceError> {
-        let table = self.service.authentication.login_table.lock();
+        let table = self.table();
         let all = table.all(self.service.clock.now());
         let hours = table.hours();
         drop(table);
@@ -101,10 +97,7 @@ impl Logins<'_> {
 
     /// Adds the logins that this server has saved before its restart.
     pub fn load(self, saved: &RecentLoginsResponse) {
-        self.service
-            .authentication
-            .login_table
-            .lock()
+        self.table()
             .load(peers::of_accounts(saved), peers::hours(saved));
     }
 }

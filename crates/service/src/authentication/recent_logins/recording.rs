@@ -128,11 +128,7 @@ impl Logins<'_> {
 
     fn record(self, account: Option<ObjectId>, attempt: Attempt) {
         let now = self.service.clock.now();
-        self.service
-            .authentication
-            .login_table
-            .lock()
-            .record(account, attempt, now);
+        self.table().record(account, attempt, now);
     }
 }
 
