@@ -205,13 +205,7 @@ impl Frontend {
         &self,
         report: &SiteReport,
     ) -> Result<Vec<String>, ServiceError> {
-        let of_site = self
-            .service
-            .sso()
-            .site()?
-            .unwrap_or_default()
-            .backups
-            .recipients;
+        let of_site = self.site_backup_recipients()?;
         // The reports of the backup tasks follow a change of the site's keys with a delay.
         if !of_site.is_empty() {
             return Ok(of_site);
@@ -222,6 +216,11 @@ impl Frontend {
             all.extend(self.shared.fallback.backup_recipients.iter().cloned());
         }
         Ok(all.into_iter().collect())
+    }
+
+    fn site_backup_recipients(&self) -> Result<Vec<String>, ServiceError> {
+        let site = self.service.sso().site()?.unwrap_or_default();
+        Ok(site.backups.recipients)
     }
 
     pub(crate) fn acme_status(&self, mut acme: Acme) -> AcmeStatus {
@@ -269,13 +268,7 @@ impl Frontend {
                 "this key belongs to a CA that the servers do not trust",
             ));
         }
-        let recipients = self
-            .service
-            .sso()
-            .site()?
-            .unwrap_or_default()
-            .backups
-            .recipients;
+        let recipients = self.site_backup_recipients()?;
         if all.is_only_ca_key && !recipients.is_empty() && !all.is_sealed_to(&recipients) {
             return Err(invalid(
                 "ca_key",

@@ -554,12 +554,7 @@ fn email(facts: &Facts) -> Finding {
 
 fn clocks(facts: &Facts) -> Finding {
     match facts
-        .names(|server| {
-            server
-                .status
-                .as_ref()
-                .is_some_and(|status| status.clock_is_wrong)
-        })
+        .names_by_status(|status| status.clock_is_wrong)
         .as_str()
     {
         "" => Ok("the clocks are in sync".to_owned()),
@@ -572,15 +567,7 @@ fn clocks(facts: &Facts) -> Finding {
 }
 
 fn disks(facts: &Facts) -> Finding {
-    match facts
-        .names(|server| {
-            server
-                .status
-                .as_ref()
-                .is_some_and(|status| status.disk_is_low)
-        })
-        .as_str()
-    {
+    match facts.names_by_status(|status| status.disk_is_low).as_str() {
         "" => Ok("every reachable server has enough free disk space".to_owned()),
         names => problem(
             Status::Warning,
@@ -654,6 +641,11 @@ impl Facts {
     fn names(&self, matches: impl Fn(&Server) -> bool) -> String {
         let servers = self.servers.iter().filter(|server| matches(server));
         list(servers.map(|server| &server.name))
+    }
+
+    /// Names of the reachable servers whose status matches.
+    fn names_by_status(&self, matches: fn(&ServerStatus) -> bool) -> String {
+        self.names(|server| server.status.as_ref().is_some_and(matches))
     }
 
     /// Backup and email settings can be stored only after single sign-on is set up.
