@@ -15,6 +15,7 @@ use app_tokens::{signing_algorithm, token_lifetime};
 pub use oauth::{IDENTITY_SCOPES, OauthSyntax};
 pub(crate) use of_site::referenced;
 use of_site::{flag, gecos, language, mail, path, phone, reference, ssh_key, time, zone};
+use strum::{IntoStaticStr, VariantArray as _};
 use unicode_normalization::UnicodeNormalization as _;
 use uri::{redirect_uri, web_address};
 
@@ -30,7 +31,8 @@ use crate::{
 };
 
 /// The syntax of an attribute. It determines valid values, and when two values are equal.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, IntoStaticStr)]
+#[strum(serialize_all = "snake_case")]
 pub enum AttributeSyntax {
     /// A login name: see [`LoginName`].
     LoginName,
@@ -88,6 +90,7 @@ pub enum AttributeSyntax {
     /// The algorithm that signs tokens (RFC 7518): `RS256` or `ES256`.
     SigningAlgorithm,
     /// A value for APIs, claims or credentials of OAuth clients.
+    #[strum(transparent)]
     Oauth(OauthSyntax),
 }
 
@@ -173,31 +176,7 @@ impl AttributeSyntax {
 
     /// Name of the syntax, such as `line`. It does not include the maximum length.
     pub fn name(self) -> &'static str {
-        match self {
-            Self::LoginName => "login_name",
-            Self::RealName => "real_name",
-            Self::GroupName => "group_name",
-            Self::Line { .. } => "line",
-            Self::Text { .. } => "text",
-            Self::Mail => "mail",
-            Self::Phone => "phone",
-            Self::Language => "language",
-            Self::Zone => "zone",
-            Self::PosixNumber => "posix_number",
-            Self::Flag => "flag",
-            Self::Role => "role",
-            Self::Time => "time",
-            Self::Path => "path",
-            Self::Gecos => "gecos",
-            Self::SshKey => "ssh_key",
-            Self::Reference => "reference",
-            Self::GroupReference => "group_reference",
-            Self::RedirectUri => "redirect_uri",
-            Self::WebAddress => "web_address",
-            Self::TokenLifetime => "token_lifetime",
-            Self::SigningAlgorithm => "signing_algorithm",
-            Self::Oauth(syntax) => syntax.name(),
-        }
+        self.into()
     }
 
     /// Finds a syntax by its name. `bytes_max` is the maximum length of a value for `line` and `text`.
@@ -218,37 +197,17 @@ impl AttributeSyntax {
         let mut all = bounded
             .into_iter()
             .chain(others)
-            .chain(OauthSyntax::ALL.map(Self::Oauth))
+            .chain(OauthSyntax::VARIANTS.iter().copied().map(Self::Oauth))
             .chain(Self::for_site_attributes());
         all.find(|syntax| syntax.name() == name)
     }
 
     /// Parses a text into a normalised attribute value. Parsing the text of that value again returns the same value.
     pub fn parse(self, text: &str) -> Result<AttributeValue, ValueError> {
-        match self {
-            Self::PosixNumber => posix_number(text).map(AttributeValue::Number),
-            Self::LoginName
-            | Self::RealName
-            | Self::GroupName
-            | Self::Line { .. }
-            | Self::Text { .. }
-            | Self::Mail
-            | Self::Phone
-            | Self::Language
-            | Self::Zone
-            | Self::Flag
-            | Self::Role
-            | Self::Time
-            | Self::Path
-            | Self::Gecos
-            | Self::SshKey
-            | Self::Reference
-            | Self::GroupReference
-            | Self::RedirectUri
-            | Self::WebAddress
-            | Self::TokenLifetime
-            | Self::SigningAlgorithm
-            | Self::Oauth(_) => self.normal(text).map(AttributeValue::Text),
+        if self == Self::PosixNumber {
+            posix_number(text).map(AttributeValue::Number)
+        } else {
+            self.normal(text).map(AttributeValue::Text)
         }
     }
 
@@ -330,29 +289,12 @@ impl AttributeSyntax {
             }
             (_, AttributeValue::Text(text)) => text,
         };
-        match self {
-            Self::LoginName | Self::Reference => within_bounds(NameKind::Login, text).is_ok(),
-            Self::RealName => within_bounds(NameKind::Real, text).is_ok(),
-            Self::GroupName
-            | Self::GroupReference
-            | Self::Line { .. }
-            | Self::Text { .. }
-            | Self::Mail
-            | Self::Phone
-            | Self::Language
-            | Self::Zone
-            | Self::PosixNumber
-            | Self::Flag
-            | Self::Role
-            | Self::Time
-            | Self::Path
-            | Self::Gecos
-            | Self::SshKey
-            | Self::RedirectUri
-            | Self::WebAddress
-            | Self::TokenLifetime
-            | Self::SigningAlgorithm
-            | Self::Oauth(_) => self.within_bounds(text).is_ok(),
+        if matches!(self, Self::LoginName | Self::Reference) {
+            within_bounds(NameKind::Login, text).is_ok()
+        } else if self == Self::RealName {
+            within_bounds(NameKind::Real, text).is_ok()
+        } else {
+            self.within_bounds(text).is_ok()
         }
     }
 

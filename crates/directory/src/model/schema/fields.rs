@@ -3,6 +3,8 @@
 //! The options of apps declare theirs in [`OPTIONS`]. An attribute that is in neither table is
 //! internal, and no form shows it.
 
+use strum::IntoStaticStr;
+
 use super::SchemaAttribute;
 use crate::apps::options::{AppOption, OPTIONS};
 
@@ -20,19 +22,22 @@ pub struct Field {
 }
 
 /// A group of related inputs. Forms show the sections in this order.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, IntoStaticStr)]
 pub enum Section {
     /// Names and client IDs.
     Name,
     /// Email address, phone number and locale.
     Contact,
     /// A user's place in the organisation.
+    #[strum(serialize = "Organization")]
     Organisation,
     /// URLs and behaviour of an app's logins.
     Login,
     /// Options of SAML apps.
+    #[strum(serialize = "SAML")]
     Saml,
     /// Audience and scopes.
+    #[strum(serialize = "API")]
     Api,
     /// Claims and lifetimes.
     Tokens,
@@ -61,25 +66,7 @@ pub enum Section {
 impl Section {
     /// Its heading in a form.
     pub fn title(self) -> &'static str {
-        match self {
-            Self::Name => "Name",
-            Self::Contact => "Contact",
-            Self::Organisation => "Organization",
-            Self::Login => "Login",
-            Self::Saml => "SAML",
-            Self::Api => "API",
-            Self::Tokens => "Tokens",
-            Self::Flows => "Flows",
-            Self::Credentials => "Credentials",
-            Self::Access => "Access",
-            Self::Owners => "Owners",
-            Self::Membership => "Membership",
-            Self::Unix => "Unix",
-            Self::Provisioning => "Provisioning",
-            Self::Provider => "Provider",
-            Self::Migration => "Migration",
-            Self::Other => "Other",
-        }
+        self.into()
     }
 }
 

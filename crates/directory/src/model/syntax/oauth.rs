@@ -1,7 +1,7 @@
 //! Syntaxes for APIs, their scopes, and the claims and credentials of OAuth clients.
 
 use base64::{Engine as _, prelude::BASE64_STANDARD};
-use strum::IntoStaticStr;
+use strum::{IntoStaticStr, VariantArray};
 
 use super::{AttributeSyntax, ValueError, all, app_tokens, provider, shape, uri, within};
 use crate::{
@@ -75,7 +75,7 @@ const P256_PREFIX: &[u8] =
 const RSA_ALGORITHM: &[u8] = b"\x30\x0d\x06\x09\x2a\x86\x48\x86\xf7\x0d\x01\x01\x01\x05\x00";
 
 /// Syntax of an attribute for OAuth.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, IntoStaticStr)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, IntoStaticStr, VariantArray)]
 #[strum(serialize_all = "snake_case")]
 pub enum OauthSyntax {
     /// The audience of an API: an absolute URI without a fragment (RFC 8707, section 2).
@@ -136,40 +136,6 @@ pub enum OauthSyntax {
 }
 
 impl OauthSyntax {
-    pub(super) const ALL: [Self; 27] = [
-        Self::ApiAddress,
-        Self::Scope,
-        Self::Grant,
-        Self::Claim,
-        Self::Subject,
-        Self::ClientId,
-        Self::PublicKey,
-        Self::SamlAttribute,
-        Self::ProviderPreset,
-        Self::ClaimValue,
-        Self::LinkingClaim,
-        Self::ProviderClaim,
-        Self::Workload,
-        Self::Link,
-        Self::Flow,
-        Self::OpenTo,
-        Self::ScimUserName,
-        Self::ScimFeature,
-        Self::SamlConsumer,
-        Self::SamlScope,
-        Self::ProviderQuirk,
-        Self::RefreshLifetime,
-        Self::MappedClaim,
-        Self::SecureAddress,
-        Self::TokenFormat,
-        Self::Verbatim,
-        Self::AcrLevel,
-    ];
-
-    pub(super) fn name(self) -> &'static str {
-        self.into()
-    }
-
     pub(super) const fn bytes_max(self) -> usize {
         match self {
             Self::Subject
