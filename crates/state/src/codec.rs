@@ -118,7 +118,33 @@ macro_rules! stored_oneof {
     };
 }
 
-pub(super) use {stored, stored_oneof, stored_struct};
+/// Implements [`ProtobufFieldCodec`] for an enum whose variants differ from those of its protobuf
+/// enum.
+///
+/// Each row has a stored value and the variant that it stands for. `$operation` names the fault for
+/// an unknown number. With `required as "name"`, `Unspecified` is a missing field of this name.
+macro_rules! stored_variants {
+    ($Type:ty as $ProtoEnum:ident, $operation:ident $(, required as $what:literal)? {
+        $($Stored:ident => $Variant:ident $(($($fields:tt)*))?,)*
+    }) => {
+        impl ProtobufFieldCodec<i32> for $Type {
+            fn store(&self) -> i32 {
+                i32::from(match self {
+                    $(Self::$Variant $(($($fields)*))? => proto::$ProtoEnum::$Stored,)*
+                })
+            }
+
+            fn load(field: i32) -> Result<Self, Fault> {
+                match proto::$ProtoEnum::try_from(field).or_fault($operation)? {
+                    $(proto::$ProtoEnum::$Stored => Ok(Self::$Variant $(($($fields)*))?),)*
+                    $(proto::$ProtoEnum::Unspecified => Err($crate::field::missing($what)),)?
+                }
+            }
+        }
+    };
+}
+
+pub(super) use {stored, stored_oneof, stored_struct, stored_variants};
 
 impl<T: ProtobufFieldCodec<F>, F> ProtobufFieldCodec<Vec<F>> for Vec<T> {
     fn store(&self) -> Vec<F> {

@@ -8,61 +8,29 @@ use quorid_directory::{
 use quorid_storage::{Fault, IntoStorageFault as _};
 
 use crate::{
-    codec::{ProtobufFieldCodec, load, stored, stored_oneof, stored_struct},
+    codec::{ProtobufFieldCodec, load, stored, stored_oneof, stored_struct, stored_variants},
     field::missing,
     proto,
 };
 
 const READING: &str = "reading a stored MFA method";
 
-impl ProtobufFieldCodec<i32> for LoginMethod {
-    fn store(&self) -> i32 {
-        use SecondFactorKind::{Passkey, RecoveryCode, Totp};
-        i32::from(match self {
-            Self::Password => proto::LoginMethod::Password,
-            Self::RememberedDevice => proto::LoginMethod::RememberedDevice,
-            Self::PasswordAnd(Passkey) => proto::LoginMethod::PasswordAndPasskey,
-            Self::PasswordAnd(Totp) => proto::LoginMethod::PasswordAndTotp,
-            Self::PasswordAnd(RecoveryCode) => proto::LoginMethod::PasswordAndRecoveryCode,
-            Self::Passkey => proto::LoginMethod::Passkey,
-            Self::Provider(it) => match (it.is_fresh, it.is_trusted) {
-                (false, false) => proto::LoginMethod::Provider,
-                (false, true) => proto::LoginMethod::TrustedProvider,
-                (true, false) => proto::LoginMethod::FreshProvider,
-                (true, true) => proto::LoginMethod::FreshTrustedProvider,
-            },
-            Self::ProviderOnRememberedDevice => proto::LoginMethod::ProviderOnRememberedDevice,
-            Self::ProviderAnd(Passkey) => proto::LoginMethod::ProviderAndPasskey,
-            Self::ProviderAnd(Totp) => proto::LoginMethod::ProviderAndTotp,
-            Self::ProviderAnd(RecoveryCode) => proto::LoginMethod::ProviderAndRecoveryCode,
-        })
-    }
-
-    fn load(number: i32) -> Result<Self, Fault> {
-        use SecondFactorKind::{Passkey, RecoveryCode, Totp};
-        let by_provider = |is_fresh, is_trusted| {
-            Self::Provider(ProviderLogin {
-                is_fresh,
-                is_trusted,
-            })
-        };
-        let method = proto::LoginMethod::try_from(number).or_fault(READING)?;
-        Ok(match method {
-            proto::LoginMethod::Password => Self::Password,
-            proto::LoginMethod::RememberedDevice => Self::RememberedDevice,
-            proto::LoginMethod::PasswordAndPasskey => Self::PasswordAnd(Passkey),
-            proto::LoginMethod::PasswordAndTotp => Self::PasswordAnd(Totp),
-            proto::LoginMethod::PasswordAndRecoveryCode => Self::PasswordAnd(RecoveryCode),
-            proto::LoginMethod::Passkey => Self::Passkey,
-            proto::LoginMethod::Provider => by_provider(false, false),
-            proto::LoginMethod::TrustedProvider => by_provider(false, true),
-            proto::LoginMethod::FreshProvider => by_provider(true, false),
-            proto::LoginMethod::FreshTrustedProvider => by_provider(true, true),
-            proto::LoginMethod::ProviderOnRememberedDevice => Self::ProviderOnRememberedDevice,
-            proto::LoginMethod::ProviderAndPasskey => Self::ProviderAnd(Passkey),
-            proto::LoginMethod::ProviderAndTotp => Self::ProviderAnd(Totp),
-            proto::LoginMethod::ProviderAndRecoveryCode => Self::ProviderAnd(RecoveryCode),
-        })
+stored_variants! {
+    LoginMethod as LoginMethod, READING {
+        Password => Password,
+        RememberedDevice => RememberedDevice,
+        PasswordAndPasskey => PasswordAnd(SecondFactorKind::Passkey),
+        PasswordAndTotp => PasswordAnd(SecondFactorKind::Totp),
+        PasswordAndRecoveryCode => PasswordAnd(SecondFactorKind::RecoveryCode),
+        Passkey => Passkey,
+        Provider => Provider(ProviderLogin { is_fresh: false, is_trusted: false }),
+        TrustedProvider => Provider(ProviderLogin { is_fresh: false, is_trusted: true }),
+        FreshProvider => Provider(ProviderLogin { is_fresh: true, is_trusted: false }),
+        FreshTrustedProvider => Provider(ProviderLogin { is_fresh: true, is_trusted: true }),
+        ProviderOnRememberedDevice => ProviderOnRememberedDevice,
+        ProviderAndPasskey => ProviderAnd(SecondFactorKind::Passkey),
+        ProviderAndTotp => ProviderAnd(SecondFactorKind::Totp),
+        ProviderAndRecoveryCode => ProviderAnd(SecondFactorKind::RecoveryCode),
     }
 }
 

@@ -11,7 +11,7 @@ use quorid_storage::{
 
 use super::tokens_by_app;
 use crate::{
-    codec::{ProtobufFieldCodec, encode_as, load, stored, stored_struct},
+    codec::{ProtobufFieldCodec, encode_as, load, stored, stored_struct, stored_variants},
     field::{inconsistent, invalid_row, missing, object_id},
     model::object,
     proto,
@@ -186,82 +186,38 @@ stored! {
     TokenScope as i32: |it| Some(*it).store(), |field| Option::load(field)?.ok_or_else(|| missing("token.scope"));
 }
 
-impl ProtobufFieldCodec<i32> for Option<TokenScope> {
-    fn store(&self) -> i32 {
-        i32::from(match self {
-            Some(TokenScope::Read) => proto::Scope::Read,
-            Some(TokenScope::Write) => proto::Scope::Write,
-            None => proto::Scope::Unspecified,
-        })
-    }
-
-    fn load(number: i32) -> Result<Self, Fault> {
-        Ok(match proto::Scope::try_from(number).or_fault(READING)? {
-            proto::Scope::Read => Some(TokenScope::Read),
-            proto::Scope::Write => Some(TokenScope::Write),
-            proto::Scope::Unspecified => None,
-        })
+stored_variants! {
+    Option<TokenScope> as Scope, READING {
+        Read => Some(TokenScope::Read),
+        Write => Some(TokenScope::Write),
+        Unspecified => None,
     }
 }
 
-impl ProtobufFieldCodec<i32> for GrantState {
-    fn store(&self) -> i32 {
-        i32::from(match self {
-            Self::Approved => proto::GrantState::Approved,
-            Self::Redeemed => proto::GrantState::Redeemed,
-            Self::Rotated => proto::GrantState::Rotated,
-            Self::Revoked => proto::GrantState::Revoked,
-            Self::Expired => proto::GrantState::Expired,
-            Self::Evicted => proto::GrantState::Evicted,
-        })
-    }
-
-    fn load(number: i32) -> Result<Self, Fault> {
-        Ok(
-            match proto::GrantState::try_from(number).or_fault(READING)? {
-                proto::GrantState::Approved => Self::Approved,
-                proto::GrantState::Redeemed => Self::Redeemed,
-                proto::GrantState::Rotated => Self::Rotated,
-                proto::GrantState::Revoked => Self::Revoked,
-                proto::GrantState::Expired => Self::Expired,
-                proto::GrantState::Evicted => Self::Evicted,
-            },
-        )
+stored_variants! {
+    GrantState as GrantState, READING {
+        Approved => Approved,
+        Redeemed => Redeemed,
+        Rotated => Rotated,
+        Revoked => Revoked,
+        Expired => Expired,
+        Evicted => Evicted,
     }
 }
 
-impl ProtobufFieldCodec<i32> for TokenPurpose {
-    fn store(&self) -> i32 {
-        i32::from(match self {
-            Self::Program => proto::Purpose::Program,
-            Self::Session => proto::Purpose::Session,
-            Self::PasswordLink => proto::Purpose::PasswordLink,
-            Self::ClientSecret => proto::Purpose::ClientSecret,
-            Self::Grant => proto::Purpose::Grant,
-            Self::DeviceLogin => proto::Purpose::DeviceLogin,
-            Self::SecondFactor(SecondFactorKind::Passkey) => proto::Purpose::Passkey,
-            Self::SecondFactor(SecondFactorKind::Totp) => proto::Purpose::Totp,
-            Self::SecondFactor(SecondFactorKind::RecoveryCode) => proto::Purpose::RecoveryCode,
-            Self::RememberedDevice => proto::Purpose::RememberedDevice,
-            Self::ProviderSecret => proto::Purpose::ProviderSecret,
-        })
-    }
-
-    fn load(number: i32) -> Result<Self, Fault> {
-        Ok(match proto::Purpose::try_from(number).or_fault(READING)? {
-            proto::Purpose::Program => Self::Program,
-            proto::Purpose::Session => Self::Session,
-            proto::Purpose::PasswordLink => Self::PasswordLink,
-            proto::Purpose::ClientSecret => Self::ClientSecret,
-            proto::Purpose::Grant => Self::Grant,
-            proto::Purpose::DeviceLogin => Self::DeviceLogin,
-            proto::Purpose::Passkey => Self::SecondFactor(SecondFactorKind::Passkey),
-            proto::Purpose::Totp => Self::SecondFactor(SecondFactorKind::Totp),
-            proto::Purpose::RecoveryCode => Self::SecondFactor(SecondFactorKind::RecoveryCode),
-            proto::Purpose::RememberedDevice => Self::RememberedDevice,
-            proto::Purpose::ProviderSecret => Self::ProviderSecret,
-            proto::Purpose::Unspecified => return Err(missing("token.purpose")),
-        })
+stored_variants! {
+    TokenPurpose as Purpose, READING, required as "token.purpose" {
+        Program => Program,
+        Session => Session,
+        PasswordLink => PasswordLink,
+        ClientSecret => ClientSecret,
+        Grant => Grant,
+        DeviceLogin => DeviceLogin,
+        Passkey => SecondFactor(SecondFactorKind::Passkey),
+        Totp => SecondFactor(SecondFactorKind::Totp),
+        RecoveryCode => SecondFactor(SecondFactorKind::RecoveryCode),
+        RememberedDevice => RememberedDevice,
+        ProviderSecret => ProviderSecret,
     }
 }
 
