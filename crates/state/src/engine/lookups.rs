@@ -17,6 +17,17 @@ use crate::{
     model::{index, object, unique},
 };
 
+/// Implements each listed method by the function after `=`, which gets the rows of the state and
+/// the method's arguments.
+macro_rules! table_lookups {
+    ($($method:ident($($name:ident: $type:ty),*) -> $result:ty = $function:path;)*) => {$(
+        fn $method(&self, $($name: $type),*) -> Result<$result, Fault> {
+            $function(self.rows(), $($name),*)
+        }
+    )*};
+}
+pub(crate) use table_lookups;
+
 /// Implements the readers for a type that has a field `schema` and the methods `rows`, `level` and `direct_groups`.
 macro_rules! implement_readers {
     ($Type:ty) => {
@@ -27,32 +38,12 @@ macro_rules! implement_readers {
                 &self.schema
             }
 
-            fn object(&self, id: &ObjectId) -> Result<Option<DirectoryObject>, Fault> {
-                object::find(self.rows(), id)
-            }
-
-            fn unique_value_owner(&self, key: &UniqueValueKey) -> Result<Option<ObjectId>, Fault> {
-                unique::find(self.rows(), key)
-            }
-
             fn groups_of(&self, member: &ObjectId) -> Result<Vec<ObjectId>, Fault> {
                 self.direct_groups(member)
             }
 
-            fn tombstone(&self, id: &ObjectId) -> Result<Option<Tombstone>, Fault> {
-                tombstone::find(self.rows(), id)
-            }
-
-            fn former_memberships(&self, gone: &ObjectId) -> Result<Vec<GroupMembership>, Fault> {
-                tombstone::former(self.rows(), gone)
-            }
-
             fn nested_groups(&self, group: &ObjectId) -> Result<Vec<ObjectId>, Fault> {
                 member::of_kind(self.rows(), group, ObjectKind::Group, usize::MAX)
-            }
-
-            fn indexed(&self, key: &SearchKey) -> Result<Vec<ObjectId>, Fault> {
-                index::all(self.rows(), key)
             }
 
             fn checklist_line(
@@ -62,10 +53,6 @@ macro_rules! implement_readers {
             ) -> Result<Option<quorid_directory::provisioning::Line>, Fault> {
                 let checklist = $crate::provisioning::checklist::find(self.rows(), account)?;
                 Ok(checklist.and_then(|checklist| checklist.line(app).cloned()))
-            }
-
-            fn stored_setting(&self, setting: DirectorySetting) -> Result<Option<u64>, Fault> {
-                single_values::setting(self.rows(), setting)
             }
 
             fn level(&self) -> Result<FeatureLevel, Fault> {
@@ -80,12 +67,15 @@ macro_rules! implement_readers {
                 Ok(Revision(self.rows().number(single_values::LOGIN_EPOCH)?))
             }
 
-            fn last_login(&self, account: &ObjectId) -> Result<Option<Time>, Fault> {
-                last_login::find(self.rows(), account)
-            }
-
-            fn token(&self, id: &TokenId) -> Result<Option<AccountToken>, Fault> {
-                token::find(self.rows(), id)
+            table_lookups! {
+                object(id: &ObjectId) -> Option<DirectoryObject> = object::find;
+                unique_value_owner(key: &UniqueValueKey) -> Option<ObjectId> = unique::find;
+                tombstone(id: &ObjectId) -> Option<Tombstone> = tombstone::find;
+                former_memberships(gone: &ObjectId) -> Vec<GroupMembership> = tombstone::former;
+                indexed(key: &SearchKey) -> Vec<ObjectId> = index::all;
+                stored_setting(setting: DirectorySetting) -> Option<u64> = single_values::setting;
+                last_login(account: &ObjectId) -> Option<Time> = last_login::find;
+                token(id: &TokenId) -> Option<AccountToken> = token::find;
             }
         }
 
@@ -96,13 +86,9 @@ macro_rules! implement_readers {
                 shown.transpose()
             }
 
-            fn mentions(
-                &self,
-                id: &ObjectId,
-                before: Option<Revision>,
-                limit: usize,
-            ) -> Result<Vec<Revision>, Fault> {
-                change::mentions(self.rows(), id, before, limit)
+            table_lookups! {
+                mentions(id: &ObjectId, before: Option<Revision>, limit: usize) -> Vec<Revision>
+                    = change::mentions;
             }
         }
     };
@@ -127,32 +113,11 @@ impl StateWriteBatch<'_, '_> {
 /// differ, because a write batch has caches for them. The caller imports the types and modules that are named here.
 macro_rules! uncached_lookups {
     () => {
-        fn suspended_groups(&self) -> Result<Vec<ObjectId>, Fault> {
-            member::suspended_groups(self.rows())
-        }
-
-        fn first_deferred_redaction(&self) -> Result<Option<(ObjectId, Revision)>, Fault> {
-            $crate::history::redaction::first(self.rows())
-        }
-
         fn stored_change(
             &self,
             revision: Revision,
         ) -> Result<Option<quorid_directory::ChangeRecord>, Fault> {
             Ok(change::find(self.rows(), revision)?.and_then(|it| it.into_object()))
-        }
-
-        fn staged_changes(&self) -> Result<Vec<StagedChange>, Fault> {
-            staged::all(self.rows())
-        }
-
-        fn staged_member(
-            &self,
-            change: StagedChangeId,
-            kind: ObjectKind,
-            member: &ObjectId,
-        ) -> Result<Option<GroupMemberChange>, Fault> {
-            staged::member(self.rows(), change, kind, member)
         }
 
         fn staged_members(
@@ -163,35 +128,6 @@ macro_rules! uncached_lookups {
             staged::members(self.rows(), change, None, limit)
         }
 
-        fn is_member(&self, membership: &GroupMembership) -> Result<bool, Fault> {
-            member::is_member(self.rows(), membership)
-        }
-
-        fn members(
-            &self,
-            group: &ObjectId,
-            kind: ObjectKind,
-            limit: usize,
-        ) -> Result<Vec<ObjectId>, Fault> {
-            member::of_kind(self.rows(), group, kind, limit)
-        }
-
-        fn membership_end(
-            &self,
-            group: &ObjectId,
-            member: &ObjectId,
-        ) -> Result<Option<Time>, Fault> {
-            $crate::engine::deadline::end(self.rows(), group, member)
-        }
-
-        fn stored_origins(
-            &self,
-            group: &ObjectId,
-            member: &ObjectId,
-        ) -> Result<Vec<quorid_directory::Origin>, Fault> {
-            $crate::groups::origins::find(self.rows(), group, member)
-        }
-
         fn has_membership_ends(&self) -> Result<bool, Fault> {
             Ok(self.rows().count(&$crate::engine::deadline::ENDS)? > 0)
         }
@@ -200,125 +136,12 @@ macro_rules! uncached_lookups {
             self.group_texts(group)
         }
 
-        fn deadlines(&self, limit: usize) -> Result<Vec<quorid_directory::Deadline>, Fault> {
-            $crate::engine::deadline::first(self.rows(), limit)
-        }
-
-        fn account_ids(&self) -> Result<Vec<ObjectId>, Fault> {
-            $crate::model::object::account_ids(self.rows())
-        }
-
-        fn objects_after(
-            &self,
-            id: &ObjectId,
-            limit: usize,
-        ) -> Result<Vec<quorid_directory::DirectoryObject>, Fault> {
-            $crate::model::object::after(self.rows(), id, limit)
-        }
-
-        fn receiver(&self, id: &ReceiverId) -> Result<Option<Receiver>, Fault> {
-            $crate::provisioning::receiver(self.rows(), id)
-        }
-
-        fn membership_requests(
-            &self,
-            id: &ObjectId,
-        ) -> Result<Vec<quorid_directory::delegation::Request>, Fault> {
-            $crate::groups::delegation::requests(self.rows(), id)
-        }
-
-        fn checklist(
-            &self,
-            account: &ObjectId,
-        ) -> Result<Option<quorid_directory::provisioning::Checklist>, Fault> {
-            $crate::provisioning::checklist::find(self.rows(), account)
-        }
-
-        fn copies_of(
-            &self,
-            since: Revision,
-            object: &ObjectId,
-        ) -> Result<BTreeMap<Item, RemoteCopy>, Fault> {
-            $crate::provisioning::copies_of(self.rows(), since, object)
-        }
-
         fn first_copies(&self, since: Revision, limit: usize) -> Result<Vec<Item>, Fault> {
             $crate::provisioning::items(self.rows(), since, None, limit)
         }
 
-        fn verifier(&self, id: &ObjectId) -> Result<Option<StoredHash>, Fault> {
-            verifier::find(self.rows(), id)
-        }
-
-        fn tokens_of(&self, account: &ObjectId) -> Result<Vec<AccountToken>, Fault> {
-            token::of_account(self.rows(), account)
-        }
-
-        fn tokens_at(
-            &self,
-            account: &ObjectId,
-            app: Option<&ObjectId>,
-        ) -> Result<Vec<AccountToken>, Fault> {
-            $crate::authentication::tokens_by_app::find(self.rows(), account, app)
-        }
-
-        fn tokens_after(&self, id: &TokenId, limit: usize) -> Result<Vec<AccountToken>, Fault> {
-            token::after(self.rows(), id, limit)
-        }
-
-        fn sweep_cursor(&self) -> Result<Option<quorid_directory::SweepCursor>, Fault> {
-            $crate::engine::single_values::sweep_cursor(self.rows())
-        }
-
-        fn invitation(
-            &self,
-            account: &ObjectId,
-        ) -> Result<Option<quorid_directory::AccountInvitation>, Fault> {
-            $crate::accounts::account_invitation::find(self.rows(), account)
-        }
-
         fn has_unique_prefix(&self, prefix: &UniqueValueKey) -> Result<bool, Fault> {
             Ok(!$crate::model::unique::holders_with_prefix(self.rows(), prefix, 1)?.is_empty())
-        }
-
-        fn reserved_until(&self, reserved: &LoginNameReservation) -> Result<Option<Time>, Fault> {
-            expirations::reserved_until(self.rows(), reserved)
-        }
-
-        fn reserved_of(&self, owner: &ObjectId) -> Result<Vec<(UniqueValueKey, Time)>, Fault> {
-            expirations::reserved_of(self.rows(), owner)
-        }
-
-        fn revoked_until(&self, holder: &HolderName) -> Result<Option<Time>, Fault> {
-            revocation::until(self.rows(), holder)
-        }
-
-        fn source(&self, name: &str) -> Result<Option<quorid_directory::SyncSource>, Fault> {
-            $crate::sources::find(self.rows(), name)
-        }
-
-        fn sources(&self) -> Result<Vec<quorid_directory::SyncSource>, Fault> {
-            $crate::sources::all(self.rows())
-        }
-
-        fn certificates(&self) -> Result<quorid_directory::Certificates, Fault> {
-            $crate::site::certificates(self.rows())
-        }
-
-        fn sso_configuration(&self) -> Result<Option<SsoConfiguration>, Fault> {
-            sso::configuration(self.rows())
-        }
-
-        fn logout_notice(
-            &self,
-            session: &TokenId,
-            app: &ObjectId,
-        ) -> Result<Option<quorid_directory::LogoutNotice>, Fault> {
-            sso::find_notice(self.rows(), session, app)
-        }
-
-        fn assertion(&self, id: &TokenId) -> Result<Option<quorid_directory::Assertion>, Fault> {
-            $crate::apps::assertion::find(self.rows(), id)
         }
 
         fn assertions_after(
@@ -329,16 +152,59 @@ macro_rules! uncached_lookups {
             $crate::apps::assertion::list(self.rows(), Some(id), limit)
         }
 
-        fn outcome(&self, request: &RequestId) -> Result<Option<CommandOutcome>, Fault> {
-            outcome::find(self.rows(), request)
-        }
-
-        fn oldest_timed_outcomes(&self, limit: usize) -> Result<Vec<RequestId>, Fault> {
-            outcome::oldest_timed(self.rows(), limit)
-        }
-
         fn timed_requests_floor(&self) -> Result<Time, Fault> {
             Ok(Time(self.rows().number(TIMED_REQUESTS_FLOOR)?))
+        }
+
+        $crate::engine::lookups::table_lookups! {
+            suspended_groups() -> Vec<ObjectId> = member::suspended_groups;
+            first_deferred_redaction() -> Option<(ObjectId, Revision)>
+                = $crate::history::redaction::first;
+            staged_changes() -> Vec<StagedChange> = staged::all;
+            staged_member(change: StagedChangeId, kind: ObjectKind, member: &ObjectId)
+                -> Option<GroupMemberChange> = staged::member;
+            is_member(membership: &GroupMembership) -> bool = member::is_member;
+            members(group: &ObjectId, kind: ObjectKind, limit: usize) -> Vec<ObjectId>
+                = member::of_kind;
+            membership_end(group: &ObjectId, member: &ObjectId) -> Option<Time>
+                = $crate::engine::deadline::end;
+            stored_origins(group: &ObjectId, member: &ObjectId) -> Vec<quorid_directory::Origin>
+                = $crate::groups::origins::find;
+            deadlines(limit: usize) -> Vec<quorid_directory::Deadline>
+                = $crate::engine::deadline::first;
+            account_ids() -> Vec<ObjectId> = $crate::model::object::account_ids;
+            objects_after(id: &ObjectId, limit: usize) -> Vec<quorid_directory::DirectoryObject>
+                = $crate::model::object::after;
+            receiver(id: &ReceiverId) -> Option<Receiver> = $crate::provisioning::receiver;
+            membership_requests(id: &ObjectId) -> Vec<quorid_directory::delegation::Request>
+                = $crate::groups::delegation::requests;
+            checklist(account: &ObjectId) -> Option<quorid_directory::provisioning::Checklist>
+                = $crate::provisioning::checklist::find;
+            copies_of(since: Revision, object: &ObjectId) -> BTreeMap<Item, RemoteCopy>
+                = $crate::provisioning::copies_of;
+            verifier(id: &ObjectId) -> Option<StoredHash> = verifier::find;
+            tokens_of(account: &ObjectId) -> Vec<AccountToken> = token::of_account;
+            tokens_at(account: &ObjectId, app: Option<&ObjectId>) -> Vec<AccountToken>
+                = $crate::authentication::tokens_by_app::find;
+            tokens_after(id: &TokenId, limit: usize) -> Vec<AccountToken> = token::after;
+            sweep_cursor() -> Option<quorid_directory::SweepCursor>
+                = $crate::engine::single_values::sweep_cursor;
+            invitation(account: &ObjectId) -> Option<quorid_directory::AccountInvitation>
+                = $crate::accounts::account_invitation::find;
+            reserved_until(reserved: &LoginNameReservation) -> Option<Time>
+                = expirations::reserved_until;
+            reserved_of(owner: &ObjectId) -> Vec<(UniqueValueKey, Time)> = expirations::reserved_of;
+            revoked_until(holder: &HolderName) -> Option<Time> = revocation::until;
+            source(name: &str) -> Option<quorid_directory::SyncSource> = $crate::sources::find;
+            sources() -> Vec<quorid_directory::SyncSource> = $crate::sources::all;
+            certificates() -> quorid_directory::Certificates = $crate::site::certificates;
+            sso_configuration() -> Option<SsoConfiguration> = sso::configuration;
+            logout_notice(session: &TokenId, app: &ObjectId)
+                -> Option<quorid_directory::LogoutNotice> = sso::find_notice;
+            assertion(id: &TokenId) -> Option<quorid_directory::Assertion>
+                = $crate::apps::assertion::find;
+            outcome(request: &RequestId) -> Option<CommandOutcome> = outcome::find;
+            oldest_timed_outcomes(limit: usize) -> Vec<RequestId> = outcome::oldest_timed;
         }
     };
 }
