@@ -116,7 +116,7 @@ pub(super) async fn list(visit: &Visit) -> Result<Reply, ServiceError> {
     let table = HtmlTable::new(
         head,
         "There are no applications yet. Add one from the catalog.",
-        rows.into_iter(),
+        rows,
     );
     if operates {
         page = page.button("Add application", Url::NewApp);

@@ -256,6 +256,11 @@ impl PageSection {
         self
     }
 
+    /// Replaces the items of the section's list.
+    pub(crate) fn items(self, items: Vec<String>) -> Self {
+        Self { items, ..self }
+    }
+
     pub(crate) fn form(mut self, form: PageForm) -> Self {
         self.form = Some(form);
         self
@@ -516,7 +521,7 @@ mod tests {
             .lead(hostile)
             .fact(hostile, hostile)
             .setting(hostile, hostile)
-            .table(HtmlTable::new(&["A", "B"], "", [row].into_iter()))
+            .table(HtmlTable::new(&["A", "B"], "", [row]))
             .form(PageForm {
                 to: "/console".to_owned(),
                 fields: vec![

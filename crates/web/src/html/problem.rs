@@ -245,10 +245,7 @@ impl Page {
     /// Puts the warnings of a change that was made above all other sections.
     pub(crate) fn with_warnings(mut self, warnings: &[String]) -> Self {
         if !warnings.is_empty() {
-            let section = PageSection {
-                items: sentences(warnings),
-                ..PageSection::new("Warnings")
-            };
+            let section = PageSection::new("Warnings").items(sentences(warnings));
             self.sections.insert(0, section);
         }
         self

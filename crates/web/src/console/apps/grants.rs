@@ -91,7 +91,7 @@ fn scopes(
     scopes: &[String],
     rows: Vec<Vec<HtmlTableCell>>,
 ) -> PageSection {
-    let table = HtmlTable::new(&["Scope", "Group", "Action"], "", rows.into_iter());
+    let table = HtmlTable::new(&["Scope", "Group", "Action"], "", rows);
     let section = PageSection::new("Scopes").table(table);
     if scopes.is_empty() {
         return section.lead(

@@ -142,10 +142,8 @@ fn section(plan: &Plan) -> PageSection {
         ]
     });
     let table = HtmlTable::new(&["Property", "Old", "New"], "Nothing would change.", rows);
-    PageSection {
-        items: problem::sentences(&plan.warnings),
-        ..PageSection::new("Changes")
-            .lead("Nothing has been changed yet.")
-            .table(table)
-    }
+    PageSection::new("Changes")
+        .lead("Nothing has been changed yet.")
+        .table(table)
+        .items(problem::sentences(&plan.warnings))
 }

@@ -62,10 +62,8 @@ fn section(preset: &SsoAppPreset, values: &SnippetValues<'_>) -> PageSection {
     }
     // Backticks mark code for a terminal.
     let plain = |text: &str| text.replace('`', "\"");
-    PageSection {
-        items: notes.iter().map(|it| plain(it)).collect(),
-        ..PageSection::new(&format!("To paste into {}", preset.program()))
-            .lead(plain(place) + ".")
-            .setting(&format!("Lines for {}", preset.program()), settings)
-    }
+    PageSection::new(&format!("To paste into {}", preset.program()))
+        .lead(plain(place) + ".")
+        .setting(&format!("Lines for {}", preset.program()), settings)
+        .items(notes.iter().map(|it| plain(it)).collect())
 }

@@ -135,10 +135,7 @@ fn with_result(mut page: Page, preview: Preview) -> Page {
         page = page.section(PageSection::new("No tokens").lead(refusal));
     }
     if !preview.requirements.is_empty() {
-        page = page.section(PageSection {
-            items: preview.requirements,
-            ..PageSection::new("Requirements")
-        });
+        page = page.section(PageSection::new("Requirements").items(preview.requirements));
     }
     for (title, claims) in [
         ("SAML assertion", preview.assertion),

@@ -220,12 +220,10 @@ fn section(visit: &Visit, batch: &Table) -> PageSection {
     } else {
         (!batch.is_complete).then(|| link("Next page", &batch.next_page_token, skipped + end, 0))
     };
-    PageSection {
-        items: problem::sentences(&access::gaps(&batch.state)),
-        ..PageSection::default()
-            .lead("Times are in UTC.")
-            .table(table)
-    }
+    PageSection::default()
+        .lead("Times are in UTC.")
+        .table(table)
+        .items(problem::sentences(&access::gaps(&batch.state)))
 }
 
 /// The link to the report about an account, an app or a group, for a visitor who may read it.
@@ -258,7 +256,7 @@ pub(crate) async fn effects(
         Ok(items) if items.is_empty() => {
             section.lead("Nobody would gain or lose a role, or access to an app or an API.")
         }
-        Ok(items) => PageSection { items, ..section },
+        Ok(items) => section.items(items),
         Err(error) => section.lead(format!(
             "The effects could not be determined: {}.",
             error.message

@@ -61,7 +61,7 @@ pub(super) fn section(app: &DirectoryObject) -> Option<PageSection> {
     let table = HtmlTable::new(
         &["URL", "Use", "Accept", "Dismiss"],
         "The app has no redirect URI yet. Start a login from the app, then reload this page.",
-        rows.into_iter(),
+        rows,
     );
     Some(
         PageSection::new("URLs that the app has tried")

@@ -208,7 +208,7 @@ async fn list(visit: &Visit, reading: &Reader) -> Result<Page, ServiceError> {
         }
     }
     let empty = "There are no policies: users without MFA can log in with a password alone.";
-    let table = HtmlTable::new(&["For", "Required", "Action"], empty, rows.into_iter());
+    let table = HtmlTable::new(&["For", "Required", "Action"], empty, rows);
     page = page.section(PageSection::default().table(table));
     let new = PageSection::new("New policy");
     Ok(page.section(if has_sso(visit)? {

@@ -259,7 +259,7 @@ async fn all_members(
     let mut table = HtmlTable::new(
         &head(visit.language, allowed),
         visit.language.text("desk-no-members"),
-        rows.into_iter(),
+        rows,
     );
     if has_more && let Some(last) = memberships.last() {
         let to = format!(

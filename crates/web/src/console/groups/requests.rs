@@ -165,7 +165,7 @@ pub(crate) async fn page(visit: &Visit) -> Result<Page, ServiceError> {
         PageSection::new(language.text(title)).table(HtmlTable::new(
             &head,
             language.text("owners-none-waiting"),
-            rows.into_iter(),
+            rows,
         ))
     };
     if !waiting.is_empty() || !owned.is_empty() {

@@ -191,11 +191,7 @@ async fn table(visit: &Visit, changes: Vec<VisibleChange>) -> Result<HtmlTable, 
     });
     let rows = rows.collect::<Result<Vec<_>, ServiceError>>()?;
     let head = &["Time", "Changed by", "Object", "Change", "Action"];
-    Ok(HtmlTable::new(
-        head,
-        "Nothing was changed.",
-        rows.into_iter(),
-    ))
+    Ok(HtmlTable::new(head, "Nothing was changed.", rows))
 }
 
 fn of_object(

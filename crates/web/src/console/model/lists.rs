@@ -58,7 +58,7 @@ pub(crate) async fn search(visit: &Visit, kind: ListKind) -> Result<Reply, Servi
             table.range = range(language, skipped, &found, total);
             table
         }
-        None => HtmlTable::new(&[], language.text("desk-no-such-group"), [].into_iter()),
+        None => HtmlTable::new(&[], language.text("desk-no-such-group"), []),
     };
     let mut page = Page::translated(language, kind.title());
     if let Some(total) = total {
@@ -202,7 +202,7 @@ fn table(
     } else {
         language.text("desk-no-account-found")
     };
-    let mut table = HtmlTable::new(&head, empty, rows.into_iter());
+    let mut table = HtmlTable::new(&head, empty, rows);
     for (heading, column) in table.head.iter_mut().skip(selects.into()).zip(columns) {
         let is_sorted = query.sorted_by() == Some(*column);
         heading.order = match (is_sorted, query.is_descending) {

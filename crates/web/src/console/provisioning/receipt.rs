@@ -137,11 +137,7 @@ async fn section(
     } else {
         "Provisioning status"
     })
-    .table(HtmlTable::new(
-        head,
-        "No application is affected.",
-        rows.into_iter(),
-    ));
+    .table(HtmlTable::new(head, "No application is affected.", rows));
     if !has_actions || receipt.confirmations.is_empty() {
         return Ok(section);
     }

@@ -67,7 +67,7 @@ pub(crate) async fn show(visit: &Visit) -> Result<Reply, ServiceError> {
             .map(|(app, grants)| row(visit, app, grants));
         let rows: Vec<_> = rows.collect::<Result<_, _>>()?;
         let empty = language.text("home-none-connected");
-        let table = HtmlTable::new(&head.map(|id| language.text(id)), empty, rows.into_iter());
+        let table = HtmlTable::new(&head.map(|id| language.text(id)), empty, rows);
         let section = PageSection::new(language.text("home-connected"));
         page = page.section(
             section

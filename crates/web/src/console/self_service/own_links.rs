@@ -134,7 +134,7 @@ async fn page(visit: &Visit) -> Result<Page, ServiceError> {
     }
     let head =
         ["providers-provider", "providers-account", "sessions-action"].map(|id| language.text(id));
-    let table = HtmlTable::new(&head, language.text("providers-none"), rows.into_iter());
+    let table = HtmlTable::new(&head, language.text("providers-none"), rows);
     Ok(Page::translated(language, "providers-title")
         .lead(language.text(if is_bound {
             "providers-bound"

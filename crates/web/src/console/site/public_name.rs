@@ -76,10 +76,9 @@ async fn overview(visit: &Visit, present: &str, client: &Client) -> quorid_plans
         ));
     }
     if !items.is_empty() {
-        let section = PageSection {
-            items,
-            ..PageSection::new("Affected users").lead("Do this once the new domain is final.")
-        };
+        let section = PageSection::new("Affected users")
+            .lead("Do this once the new domain is final.")
+            .items(items);
         page = page.section(section.form(
             PageForm::new(Url::PublicName, "Invite them again").field(confirmation::field(visit)),
         ));
@@ -106,10 +105,9 @@ async fn preview(visit: &Visit, url: &str, client: &Client) -> quorid_plans::Res
         "DNS must point the domain to the servers, and the servers need a certificate for that \
          domain. Nothing has been changed yet: {url}"
     );
-    let section = PageSection {
-        items: problem::sentences(&warnings),
-        ..PageSection::new("Impact").form(form)
-    };
+    let section = PageSection::new("Impact")
+        .form(form)
+        .items(problem::sentences(&warnings));
     Ok(again().lead(lead).section(section))
 }
 

@@ -104,7 +104,7 @@ impl HtmlTable {
     pub(crate) fn new(
         head: &[&'static str],
         empty: &'static str,
-        rows: impl Iterator<Item = Vec<HtmlTableCell>>,
+        rows: impl IntoIterator<Item = Vec<HtmlTableCell>>,
     ) -> Self {
         let named = |row: Vec<HtmlTableCell>| {
             let columns = head.iter().zip(row);
@@ -119,7 +119,7 @@ impl HtmlTable {
                     ..HtmlTableHeading::default()
                 })
                 .collect(),
-            rows: rows.map(named).collect(),
+            rows: rows.into_iter().map(named).collect(),
             empty,
             ..Self::default()
         }

@@ -103,7 +103,7 @@ fn progress(language: Language, counts: InvitationCounts) -> HtmlTable {
         language.text("desk-count-failed"),
         language.text("desk-count-answered"),
     ];
-    HtmlTable::new(&head, "", [cells].into_iter())
+    HtmlTable::new(&head, "", [cells])
 }
 
 fn table(visit: &Visit, stage: Option<InvitationStage>, list: &InvitationList) -> PageSection {

@@ -41,6 +41,6 @@ pub(super) async fn section(visit: &Visit) -> Result<PageSection, ServiceError> 
         ]);
     }
     let head = ["Application", "Assigned to", "Accounts with access"];
-    let table = HtmlTable::new(&head, "There are no applications yet.", rows.into_iter());
+    let table = HtmlTable::new(&head, "There are no applications yet.", rows);
     Ok(PageSection::default().lead(lead).table(table))
 }

@@ -102,10 +102,7 @@ async fn answer(
 }
 
 fn with_test_results(mut page: Page, results: Vec<String>) -> Page {
-    let section = PageSection {
-        items: results,
-        ..PageSection::new("Test results")
-    };
+    let section = PageSection::new("Test results").items(results);
     page.sections.insert(0, section);
     page.with_success(
         "The connection works. Nothing has been saved yet: enter the passwords again, and save.",
