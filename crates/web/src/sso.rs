@@ -114,99 +114,48 @@ enum SsoEndpoint {
     KeycloakAccount,
 }
 
+/// Builds a route table from the methods, the path and the endpoint of each route.
+macro_rules! routes {
+    ($($($method:ident)|+ $path:literal => $endpoint:ident,)*) => {
+        HttpRouteTable(&[$(
+            ($path, &[$((stringify!($method), SsoEndpoint::$endpoint)),+]),
+        )*])
+    };
+}
+
 /// Single sign-on endpoints by URL path and HTTP method.
-const ROUTES: HttpRouteTable<SsoEndpoint> = HttpRouteTable(&[
-    (
-        ".well-known/openid-configuration",
-        &[("GET", SsoEndpoint::Discovery)],
-    ),
-    (
-        ".well-known/oauth-authorization-server",
-        &[("GET", SsoEndpoint::Discovery)],
-    ),
-    ("oauth2/jwks", &[("GET", SsoEndpoint::Keys)]),
-    (
-        "oauth2/authorize",
-        &[
-            ("GET", SsoEndpoint::Authorize),
-            ("POST", SsoEndpoint::Authorize),
-        ],
-    ),
-    ("oauth2/resume", &[("GET", SsoEndpoint::Resume)]),
-    ("oauth2/consent", &[("POST", SsoEndpoint::Consent)]),
-    ("oauth2/par", &[("POST", SsoEndpoint::Push)]),
-    ("oauth2/token", &[("POST", SsoEndpoint::Token)]),
-    (
-        "oauth2/userinfo",
-        &[
-            ("GET", SsoEndpoint::UserInfo),
-            ("POST", SsoEndpoint::UserInfo),
-        ],
-    ),
-    ("oauth2/introspect", &[("POST", SsoEndpoint::Introspect)]),
-    ("oauth2/revoke", &[("POST", SsoEndpoint::Revoke)]),
-    ("oauth2/register", &[("POST", SsoEndpoint::Register)]),
-    (
-        "oauth2/logout",
-        &[("GET", SsoEndpoint::LogOut), ("POST", SsoEndpoint::LogOut)],
-    ),
-    ("oauth2/device", &[("POST", SsoEndpoint::Device)]),
-    (
-        "device",
-        &[
-            ("GET", SsoEndpoint::DevicePage),
-            ("POST", SsoEndpoint::DevicePage),
-        ],
-    ),
-    ("forward-auth", &[("GET", SsoEndpoint::ForwardAuth)]),
-    (
-        "login",
-        &[("GET", SsoEndpoint::LogIn), ("POST", SsoEndpoint::LogIn)],
-    ),
-    ("login/logo", &[("GET", SsoEndpoint::Logo)]),
-    ("login/icon", &[("GET", SsoEndpoint::Icon)]),
-    ("login/color.css", &[("GET", SsoEndpoint::Color)]),
-    (
-        "login/provider/{name}",
-        &[("GET", SsoEndpoint::ProviderLogin)],
-    ),
-    (
-        "login/callback/{name}",
-        &[
-            ("GET", SsoEndpoint::ProviderCallback),
-            ("POST", SsoEndpoint::ProviderCallback),
-        ],
-    ),
-    ("saml/metadata", &[("GET", SsoEndpoint::SamlMetadata)]),
-    ("saml/certificate", &[("GET", SsoEndpoint::SamlCertificate)]),
-    (
-        "saml/sso",
-        &[
-            ("GET", SsoEndpoint::SamlLogin),
-            ("POST", SsoEndpoint::SamlLogin),
-        ],
-    ),
-    ("saml/start", &[("GET", SsoEndpoint::SamlStart)]),
-    (
-        "saml/slo",
-        &[
-            ("GET", SsoEndpoint::SamlLogout),
-            ("POST", SsoEndpoint::SamlLogout),
-        ],
-    ),
-    (
-        "realms/{realm}/protocol/openid-connect/3p-cookies/step1.html",
-        &[("GET", SsoEndpoint::CookieCheck)],
-    ),
-    (
-        "realms/{realm}/protocol/openid-connect/login-status-iframe.html",
-        &[("GET", SsoEndpoint::SessionCheck)],
-    ),
-    (
-        "realms/{realm}/account",
-        &[("GET", SsoEndpoint::KeycloakAccount)],
-    ),
-]);
+const ROUTES: HttpRouteTable<SsoEndpoint> = routes! {
+    GET ".well-known/openid-configuration" => Discovery,
+    GET ".well-known/oauth-authorization-server" => Discovery,
+    GET "oauth2/jwks" => Keys,
+    GET | POST "oauth2/authorize" => Authorize,
+    GET "oauth2/resume" => Resume,
+    POST "oauth2/consent" => Consent,
+    POST "oauth2/par" => Push,
+    POST "oauth2/token" => Token,
+    GET | POST "oauth2/userinfo" => UserInfo,
+    POST "oauth2/introspect" => Introspect,
+    POST "oauth2/revoke" => Revoke,
+    POST "oauth2/register" => Register,
+    GET | POST "oauth2/logout" => LogOut,
+    POST "oauth2/device" => Device,
+    GET | POST "device" => DevicePage,
+    GET "forward-auth" => ForwardAuth,
+    GET | POST "login" => LogIn,
+    GET "login/logo" => Logo,
+    GET "login/icon" => Icon,
+    GET "login/color.css" => Color,
+    GET "login/provider/{name}" => ProviderLogin,
+    GET | POST "login/callback/{name}" => ProviderCallback,
+    GET "saml/metadata" => SamlMetadata,
+    GET "saml/certificate" => SamlCertificate,
+    GET | POST "saml/sso" => SamlLogin,
+    GET "saml/start" => SamlStart,
+    GET | POST "saml/slo" => SamlLogout,
+    GET "realms/{realm}/protocol/openid-connect/3p-cookies/step1.html" => CookieCheck,
+    GET "realms/{realm}/protocol/openid-connect/login-status-iframe.html" => SessionCheck,
+    GET "realms/{realm}/account" => KeycloakAccount,
+};
 
 impl SsoEndpoint {
     /// Name of this single sign-on endpoint in metrics and traces.
