@@ -1,9 +1,6 @@
 //! Reader for the accounts or groups of an import file of any format.
 
-use std::{
-    fmt,
-    io::{self, BufRead, Read as _},
-};
+use std::io::{self, BufRead, Read as _};
 
 use super::{
     AccountFileFormat, FilePosition,
@@ -181,7 +178,8 @@ impl InvalidImportLine {
 }
 
 /// Error after which the rest of an import file cannot be read.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
+#[error("line {line}: {message}")]
 pub struct ImportReadError {
     /// Number of the line where reading the import file ended.
     pub line: u64,
@@ -189,12 +187,6 @@ pub struct ImportReadError {
     pub is_truncated: bool,
     /// The cause.
     pub message: String,
-}
-
-impl fmt::Display for ImportReadError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "line {}: {}", self.line, self.message)
-    }
 }
 
 impl ImportReadError {
