@@ -46,6 +46,15 @@ const PAUSE_MAX: Duration = Duration::from_secs(15);
 /// Maximum pause of writes after a follower fails.
 const FOLLOWER_PAUSE_MAX: Duration = Duration::from_secs(10);
 
+/// Log events of the servers that a time line shows when the leader is killed.
+pub(super) const FAILOVER_EVENTS: [&str; 5] = [
+    "leader_gone",
+    "leader_lost",
+    "candidate",
+    "elected",
+    "follows",
+];
+
 /// Log events of the servers that a time line shows when network connections are cut and restored.
 const NETWORK_EVENTS: [&str; 8] = [
     "majority_lost",

@@ -15,6 +15,7 @@ use tokio::time::Instant;
 use super::{
     PATIENCE, record,
     start_time::ClockReading,
+    tour::FAILOVER_EVENTS,
     watcher::DemoLeaderChangeRecorder,
     writers::{AcknowledgedWrite, DemoAccountCreationTasks, WriteResults},
 };
@@ -35,13 +36,6 @@ const PACE: Duration = Duration::from_millis(4);
 const AROUND: usize = 1500;
 /// Filter for the servers' logs that also enables the events of single Raft log entries.
 const LOG_FILTER: &str = "warn,quorid=info,quorid::entries=trace";
-const FAILOVER: [&str; 5] = [
-    "leader_gone",
-    "leader_lost",
-    "candidate",
-    "elected",
-    "follows",
-];
 
 /// Times of one account creation, as measured by its client.
 struct DemoAccountCreationTimes {
@@ -223,7 +217,7 @@ async fn failover(cluster: &mut Testbed) -> LabResult<Value> {
     }
 
     let mut events = cluster.events_since(killed.wall)?;
-    events.retain(|event| event.server != old && FAILOVER.contains(&event.event.as_str()));
+    events.retain(|event| event.server != old && FAILOVER_EVENTS.contains(&event.event.as_str()));
     let term = events.iter().rev().find(|event| event.is("elected"));
     let term = term.and_then(|event| event.number("term")).unwrap_or(0);
     let kill = format!("leader {old_name} is killed with SIGKILL");

@@ -3,17 +3,11 @@
 use std::time::Duration;
 
 use super::{
-    ClockReading, DemoTourState, PATIENCE, WRITERS, failover::DemoFailoverMeasurement, ledger,
+    ClockReading, DemoTourState, FAILOVER_EVENTS, PATIENCE, WRITERS,
+    failover::DemoFailoverMeasurement, ledger,
 };
 use crate::error::LabResult;
 
-const KINDS: [&str; 5] = [
-    "leader_gone",
-    "leader_lost",
-    "candidate",
-    "elected",
-    "follows",
-];
 const PACE: Duration = Duration::from_millis(10);
 /// Number of account creations to wait for before the leader is killed, and again afterwards.
 const CREATES: usize = 300;
@@ -40,7 +34,7 @@ pub(super) async fn tell(tour: &mut DemoTourState<'_>) -> LabResult<usize> {
     let new = tour.cluster.leader(PATIENCE).await?;
     let written = tour.stop_writers(writers, CREATES).await?;
 
-    let mut events = tour.logged_events(killed, &KINDS)?;
+    let mut events = tour.logged_events(killed, &FAILOVER_EVENTS)?;
     events.retain(|event| event.server != old);
     let failover = DemoFailoverMeasurement {
         began: killed,
