@@ -15,6 +15,7 @@ use std::{fmt, str::FromStr};
 pub(crate) use rules::{
     continues_session, end_tokens, find_tokens, revocation_events, revokes_itself,
 };
+use strum::IntoStaticStr;
 pub use text::{PresentedToken, TokenSecret};
 
 use crate::{
@@ -95,7 +96,8 @@ impl fmt::Debug for TokenSecretDigest {
 
 /// Purpose of a token: program login, web console session or password reset. Each interface accepts only tokens for its
 /// own purpose.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, IntoStaticStr)]
+#[strum(serialize_all = "snake_case")]
 pub enum TokenPurpose {
     /// A program logs in with the token instead of a password.
     Program,
@@ -113,6 +115,7 @@ pub enum TokenPurpose {
     /// scopes. A recorded use of the token means that the person has refused.
     DeviceLogin,
     /// The token stores a second factor of a person. It is used only for logins in a browser.
+    #[strum(transparent)]
     SecondFactor(SecondFactorKind),
     /// A browser sends the token as a cookie, so that a login with the password needs no second factor.
     RememberedDevice,
@@ -128,17 +131,7 @@ impl TokenPurpose {
 
     /// Name of the token purpose in stored data and in output.
     pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Program => "program",
-            Self::Session => "session",
-            Self::PasswordLink => "password_link",
-            Self::ClientSecret => "client_secret",
-            Self::Grant => "grant",
-            Self::DeviceLogin => "device_login",
-            Self::SecondFactor(kind) => kind.as_str(),
-            Self::RememberedDevice => "remembered_device",
-            Self::ProviderSecret => "provider_secret",
-        }
+        self.into()
     }
 }
 
