@@ -170,6 +170,9 @@ impl OauthSyntax {
             NOT_PRIVATE,
         )?;
         within(text, self.bytes_max())?;
+        let accept_if = |is_valid: bool, expected: &'static str| {
+            shape(is_valid, expected).map(|()| text.to_owned())
+        };
         match self {
             Self::ApiAddress => uri::absolute(text, API_ADDRESS),
             Self::Scope => {
@@ -190,33 +193,18 @@ impl OauthSyntax {
                 shape(!is_registered(name), OWN_CLAIM)?;
                 Ok(text.to_owned())
             }
-            Self::Subject => {
-                shape(
-                    Subject::parse(text).is_some(),
-                    "id, mail, login_name or former_subject",
-                )?;
-                Ok(text.to_owned())
-            }
+            Self::Subject => accept_if(
+                Subject::parse(text).is_some(),
+                "id, mail, login_name or former_subject",
+            ),
             Self::ClientId => {
                 all(text, CLIENT_ID, |c| c.is_ascii_graphic())?;
                 Ok(text.to_owned())
             }
-            Self::OpenTo => {
-                shape([EVERYBODY, GROUPS].contains(&text), "everybody or groups")?;
-                Ok(text.to_owned())
-            }
-            Self::Flow => {
-                shape(Flow::ALL.map(Flow::as_str).contains(&text), FLOW)?;
-                Ok(text.to_owned())
-            }
-            Self::ScimUserName => {
-                shape(text.parse::<UserName>().is_ok(), "login_name or mail")?;
-                Ok(text.to_owned())
-            }
-            Self::ScimFeature => {
-                shape(text.parse::<Feature>().is_ok(), SCIM_FEATURE)?;
-                Ok(text.to_owned())
-            }
+            Self::OpenTo => accept_if([EVERYBODY, GROUPS].contains(&text), "everybody or groups"),
+            Self::Flow => accept_if(Flow::ALL.map(Flow::as_str).contains(&text), FLOW),
+            Self::ScimUserName => accept_if(text.parse::<UserName>().is_ok(), "login_name or mail"),
+            Self::ScimFeature => accept_if(text.parse::<Feature>().is_ok(), SCIM_FEATURE),
             Self::SamlConsumer => {
                 let (index, address) = text.split_once('=').unwrap_or_default();
                 let expected = "an index and an ACS URL, such as 1=https://wiki.example.org/acs";
@@ -250,14 +238,8 @@ impl OauthSyntax {
                 )?;
                 Ok(text.to_owned())
             }
-            Self::TokenFormat => {
-                shape(text == KEYCLOAK, KEYCLOAK)?;
-                Ok(text.to_owned())
-            }
-            Self::AcrLevel => {
-                shape(Level::parse(text).is_some(), ACR_LEVEL)?;
-                Ok(text.to_owned())
-            }
+            Self::TokenFormat => accept_if(text == KEYCLOAK, KEYCLOAK),
+            Self::AcrLevel => accept_if(Level::parse(text).is_some(), ACR_LEVEL),
             Self::Verbatim => {
                 all(text, "one line of text", |c| !c.is_control())?;
                 Ok(text.to_owned())
