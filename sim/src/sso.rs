@@ -21,7 +21,7 @@ use crate::{
     clients::connect,
     http,
     observer::SimulationRunRecorder,
-    settings::{APP_HOST, CLIENT_PORT, PEOPLE_HOST, SimulationSettings},
+    settings::{APP_HOST, PEOPLE_HOST, SimulationSettings},
     trace::note,
 };
 

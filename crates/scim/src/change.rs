@@ -199,12 +199,12 @@ impl ScimRequest {
             let mut changed = self.apply_changes(&reading, of, &object, changes).await;
             // Nor may a weak password, or an attribute that the client cannot change, keep a leaver
             // in.
-            if let (Err(refusal), Some(hold), Some(false)) = (&changed, &hold, is_active)
+            if let (Err(refusal), Some(false)) = (&changed, is_active)
                 && (refusal.status == StatusCode::FORBIDDEN
                     || has_password && refusal.status == StatusCode::BAD_REQUEST)
             {
                 left_out.push(format!("all attributes except active: {}", refusal.detail));
-                changed = self.deactivate(id, hold).await.map(Some);
+                changed = self.deactivate(id, &client).await.map(Some);
             }
             let (object, reading) = match changed {
                 Ok(None) => (object, reading),
@@ -248,8 +248,9 @@ impl ScimRequest {
     async fn deactivate(
         &self,
         id: ObjectId,
-        hold: &Hold,
+        client: &str,
     ) -> Result<(VisibleObject, Revision), ScimError> {
+        let hold = Hold::Scim(client.to_owned());
         let change = ChangeRequest::new(ScimResourceType::User.selector(id), vec![hold.add()]);
         let objects = self.frontend.service.objects();
         let changed = objects.modify(&self.caller, change).await?;
@@ -310,8 +311,7 @@ impl ScimRequest {
         // Only admins delete a user with a role, but the leaver must not stay in until one does.
         if refusal.status == StatusCode::FORBIDDEN
             && of == ScimResourceType::User
-            && let hold = Hold::Scim(self.client(&reading)?)
-            && self.deactivate(id, &hold).await.is_ok()
+            && self.deactivate(id, &self.client(&reading)?).await.is_ok()
         {
             warn!("SCIM: account {id} has a role, so it was disabled instead of deleted");
             refusal.detail = format!("the user was disabled, but not deleted: {}", refusal.detail);

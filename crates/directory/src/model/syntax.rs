@@ -9,7 +9,6 @@ mod uri;
 
 use std::ops::RangeInclusive;
 
-pub(crate) use app_tokens::DEFAULT_SIGNING_ALGORITHM;
 pub use app_tokens::{DEFAULT_ID_TOKEN_LIFETIME_MS, duration_ms, token_lifetime_ms};
 use app_tokens::{signing_algorithm, token_lifetime};
 pub use oauth::{IDENTITY_SCOPES, OauthSyntax};

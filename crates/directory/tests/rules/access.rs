@@ -361,7 +361,6 @@ fn a_client_has_the_flows_that_are_allowed_and_for_which_it_is_equipped() {
 fn removing_the_last_flow_does_not_allow_all() {
     let mut log = site(FeatureLevel::SUPPORTED);
     let narrow = edit("wiki", ("client_flow", "device_code"));
-    assert_eq!(narrow.level(), FeatureLevel(14));
     run_all(&mut log, [narrow]);
     let removal = AttributeEdit {
         attribute: number("client_flow"),

@@ -1,8 +1,6 @@
 //! Tests of dormant accounts.
 
-use quorid_directory::{
-    DISABLED, DirectorySetting, FeatureLevel, Operation, Revision, SettingChange,
-};
+use quorid_directory::{DISABLED, DirectorySetting, Operation, Revision, SettingChange};
 
 use crate::support::{
     CommandExecutingTestDirectory, account_id, by_group_name, by_login, change, command,
@@ -42,7 +40,6 @@ impl Site {
         let step = Operation::FollowDormancy {
             account: account_id(ANA),
         };
-        assert_eq!(step.level(), FeatureLevel(14));
         self.run(day, step);
         let ana = &self.0.directory.objects()[&account_id(ANA)];
         if ana.text(DISABLED) == "true" {

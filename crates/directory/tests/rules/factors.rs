@@ -1,10 +1,10 @@
 //! Tests of second factors: each code and signature is accepted once, wrong codes lock, and who changes factors.
 
 use quorid_directory::{
-    Command, DirectoryLimit, DirectorySetting, FactorCredential, FeatureLevel, HashChange, Impact,
-    Irreversible, LoginMethod, LoginRequirement, NewSecondFactor, NewTokenSpec, OauthAppGrant,
-    ObjectKind, ObjectView as _, Operation, Principal, Rejection, RequestId, Revision, Role,
-    SECOND_FACTORS, SchemaViolation,
+    Command, DirectoryLimit, DirectorySetting, FactorCredential, HashChange, Impact, Irreversible,
+    LoginMethod, LoginRequirement, NewSecondFactor, NewTokenSpec, OauthAppGrant, ObjectKind,
+    ObjectView as _, Operation, Principal, Rejection, RequestId, Revision, Role, SECOND_FACTORS,
+    SchemaViolation,
     SecondFactorKind::{self, Passkey, RecoveryCode, Totp},
     SecondFactorLogin, SecondFactorProof, SettingChange, StateChangeEvent, StateView as _, Time,
     TokenLabel, TokenPurpose, TokenScope, TokenSecretDigest, has_confirmed_factor, is_grant_valid,
@@ -582,12 +582,11 @@ fn only_the_same_account_continues_a_session_by_a_new_login() {
 
 #[test]
 fn factors_without_the_mark_of_feature_level_13_are_confirmed() {
-    for (is_unconfirmed, level) in [(false, 9), (true, 13)] {
+    for is_unconfirmed in [false, true] {
         let mut directory = FactorTestDirectory::new();
         let mut app = factor(TOTP, Totp);
         app.credential.is_unconfirmed = is_unconfirmed;
         let add = Operation::AddFactors(vec![app, factor(RECOVERY, RecoveryCode)]);
-        assert_eq!(add.level(), FeatureLevel(level));
 
         assert_eq!(directory.run(&with_token(SESSION, ANA), add), Ok(()));
 

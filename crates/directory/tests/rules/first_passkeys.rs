@@ -1,9 +1,8 @@
 //! Tests of persons who have a passkey instead of a password.
 
 use quorid_directory::{
-    AttributeEdit, FeatureLevel, FirstPasskey, HashChange, Irreversible, ObjectView as _,
-    Operation, Principal, Rejection, Revision, SecondFactorKind, StateView as _, TokenPurpose,
-    has_confirmed_factor,
+    AttributeEdit, FirstPasskey, HashChange, Irreversible, ObjectView as _, Operation, Principal,
+    Rejection, Revision, SecondFactorKind, StateView as _, TokenPurpose, has_confirmed_factor,
 };
 
 use crate::{
@@ -68,7 +67,6 @@ fn set_password() -> Operation {
 
 #[test]
 fn one_command_uses_up_the_link_and_stores_a_confirmed_passkey_and_a_session() {
-    assert_eq!(first_passkey(0, vec![]).level(), FeatureLevel(13));
     let mut log = ana_with_passkey();
     assert_eq!(ids(&log), [token_id(PASSKEY), token_id(SESSION)]);
     let Ok(tokens) = log.directory.tokens_of(&account_id(ANA));

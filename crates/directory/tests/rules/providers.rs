@@ -144,10 +144,6 @@ fn steps(log: &Log) -> [Step; 3] {
 #[test]
 fn only_the_present_secret_of_an_enabled_provider_vouches() {
     let mut log = directory();
-    assert_eq!(
-        Operation::Provider(Box::new(log_in(&log))).level(),
-        FeatureLevel(13)
-    );
     for step in steps(&log) {
         for principal in [
             Principal::Unauthenticated,

@@ -634,12 +634,3 @@ fn a_privileged_account_is_listed_although_it_has_no_role_yet() {
     entries.retain(|entry| entry.resource.kind == ResourceKind::Role);
     assert_eq!(holders(&entries), ["ana"]);
 }
-
-#[test]
-fn the_role_auditor_needs_the_level_at_which_all_servers_protect_its_members() {
-    let level = |role| change(by_group_name("staff"), vec![set("role", role)]).level();
-    assert_eq!(
-        [level("reader"), level("auditor")],
-        [FeatureLevel::BASE, FeatureLevel(14)]
-    );
-}

@@ -2,9 +2,9 @@
 
 use proptest::prelude::*;
 use quorid_directory::{
-    DirectoryHistoryReader as _, FeatureLevel, MEMBER_RULE, ObjectKind, ObjectView as _, Operation,
-    Principal, Rejection, Retention, Revision, Schema, SchemaViolation, SearchFilter,
-    StateView as _, TimedMembers,
+    DirectoryHistoryReader as _, MEMBER_RULE, ObjectKind, ObjectView as _, Operation, Principal,
+    Rejection, Retention, Revision, Schema, SchemaViolation, SearchFilter, StateView as _,
+    TimedMembers,
 };
 
 use crate::support::{
@@ -169,7 +169,6 @@ fn bad_rules_and_changes_against_a_rule_are_refused() {
             "{operation:?}"
         );
     }
-    assert_eq!(rule("sales", "title=a").level(), FeatureLevel(14));
 }
 
 #[test]

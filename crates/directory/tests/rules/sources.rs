@@ -63,10 +63,10 @@ fn violation(result: Result<(), Rejection>) -> Option<SchemaViolation> {
 fn ignored_attributes_need_a_higher_level() {
     let mut ignoring = settings();
     ignoring.ldap.get_or_insert_default().ignored = vec!["uidNumber".to_owned()];
-    assert_eq!(add_source().level(), FeatureLevel(15));
+    assert_eq!(add_source().required_level(), None);
     assert_eq!(
-        step(SourceStep::Set(ignoring)).level(),
-        FeatureLevel::SAFE_DEFAULTS
+        step(SourceStep::Set(ignoring)).required_level(),
+        Some(FeatureLevel::SAFE_DEFAULTS)
     );
 }
 

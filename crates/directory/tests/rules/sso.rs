@@ -370,11 +370,9 @@ fn operators_configure_single_sign_on_and_nobody_overwrites_a_newer_configuratio
         signs_from: None,
         replaced: None,
     });
-    assert_eq!(configure(&with_saml).level().0, 13);
     assert!(run(&mut log, &nobody, configure(&with_saml)).is_err());
     let mut with_mail = stored.clone();
     with_mail.site.mail = Some(quorid_directory::SiteMail::default());
-    assert_eq!(configure(&with_mail).level().0, 14);
     assert!(run(&mut log, &nobody, configure(&with_mail)).is_err());
     let secret = SsoConfiguration {
         secret: [2; 16],

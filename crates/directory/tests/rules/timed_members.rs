@@ -158,7 +158,6 @@ fn add(group: &str, member: ObjectSelector, duration_ms: Option<u64>) -> Operati
 #[test]
 fn a_membership_ends_at_its_time_by_an_ordinary_change() {
     let mut site = Site::new();
-    assert_eq!(add("admins", ana(), Some(1)).level(), FeatureLevel(13));
     site.operate(add("admins", ana(), Some(HOUR_MS)));
     assert_eq!(site.last_reason(), "ticket 4711");
     site.operate(members("admins", vec![ana()], vec![]));

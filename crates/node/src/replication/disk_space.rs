@@ -12,7 +12,6 @@ use tokio::{
     sync::watch,
     time::{Instant, MissedTickBehavior, interval, timeout},
 };
-use tonic::Code;
 use tracing::{info, warn};
 
 use crate::{

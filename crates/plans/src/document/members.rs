@@ -90,9 +90,14 @@ impl Members {
     ) -> Result<(MemberChanges, usize)> {
         let is_compared =
             self.persons.is_some() || self.services.is_some() || self.groups.is_some();
-        let present = match directory.get(Kind::Group, group) {
-            Some(stored) if is_compared => Present::read(client, directory, &stored.id).await?,
-            _ => Present::default(),
+        let stored = if is_compared {
+            directory.get(Kind::Group, group)
+        } else {
+            None
+        };
+        let present = match stored {
+            Some(stored) => Present::read(client, directory, &stored.id).await?,
+            None => Present::default(),
         };
         let joining = self.persons.iter().flatten();
         let joining = joining.filter(|name| present.persons.get(*name) != Some(&None));

@@ -7,7 +7,10 @@ use quorid_runtime::access::AccessMode;
 use quorid_server::config::ServerSettings;
 use tokio::time::{sleep, timeout};
 
-use crate::support::{TestServer, accounts, person, start_servers};
+use crate::{
+    rights::person,
+    support::{TestServer, accounts, start_servers},
+};
 
 fn level(server: &TestServer) -> FeatureLevel {
     let status = server.server.service().cluster().status();

@@ -35,7 +35,6 @@ mod tried_addresses;
 use std::sync::Arc;
 
 use quorid_directory::TokenId;
-use quorid_storage::Fault;
 
 pub use self::{
     apis::LoginApi,

@@ -680,7 +680,7 @@ pub(super) async fn refused_with_advice(
                 section = section.form(
                     PageForm::new(Url::RedirectUris(app.id), "Allow this URL")
                         .hidden("seal", visitor.form_token)
-                        .hidden("add", &sent),
+                        .hidden("add", sent),
                 );
             }
         }

@@ -8,7 +8,7 @@ mod target;
 
 use std::sync::Arc;
 
-use axum::response::{AppendHeaders, IntoResponse as _, Response};
+use axum::response::{IntoResponse as _, Response};
 use data_encoding::HEXLOWER;
 use http::{HeaderMap, HeaderName, HeaderValue, StatusCode, header};
 use quorid_oidc::{AUTHORIZE_PATH, OauthError, PkceCodeChallenge};

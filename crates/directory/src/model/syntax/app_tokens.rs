@@ -13,9 +13,7 @@ pub const DEFAULT_ID_TOKEN_LIFETIME_MS: u64 = HOUR_MS;
 /// signature.
 const LIFETIMES_MS: RangeInclusive<u64> = MINUTE_MS..=24 * HOUR_MS;
 
-/// Name of the algorithm that signs the tokens of apps without a `signing_algorithm`.
-pub(crate) const DEFAULT_SIGNING_ALGORITHM: &str = "RS256";
-const SIGNING_ALGORITHMS: [&str; 2] = [DEFAULT_SIGNING_ALGORITHM, "ES256"];
+const SIGNING_ALGORITHMS: [&str; 2] = ["RS256", "ES256"];
 
 /// Converts a token lifetime such as `90m` or `8h` to ms. Returns `None` if the text is not a valid lifetime.
 pub fn token_lifetime_ms(text: &str) -> Option<u64> {

@@ -69,11 +69,9 @@ async fn an_election_keeps_a_server_ready_but_a_partition_does_not() {
 
 #[tokio::test(start_paused = true)]
 async fn bulk_writes_wait_for_the_best_voter_that_responds() {
-    let lag = |millis| {
-        Some(Lag {
-            time: ms(millis),
-            ..Lag::default()
-        })
+    let lag = |millis| Lag {
+        time: ms(millis),
+        ..Lag::default()
     };
     let followers = FollowerLags::new(ms(350));
     followers.record_leadership(Instant::now(), vec![1, 2, 3]);
@@ -81,7 +79,7 @@ async fn bulk_writes_wait_for_the_best_voter_that_responds() {
     let learner = 4;
     followers.record(learner, lag(0));
     followers.record(3, lag(60_000));
-    for (best, delay_ms) in [(lag(100), 0), (lag(260), 10), (lag(30_000), 100), (None, 0)] {
+    for (best, delay_ms) in [(lag(100), 0), (lag(260), 10), (lag(30_000), 100)] {
         followers.record(2, best);
         assert_eq!(followers.write_delay(), ms(delay_ms), "{best:?}");
     }
@@ -101,7 +99,7 @@ async fn a_new_leader_does_not_delay_its_first_writes() {
     followers.record_leadership(Instant::now(), vec![1, 2, 3]);
     for (step_ms, delay_ms) in [(100, 0), (160, 10), (2000, 100)] {
         advance(ms(step_ms)).await;
-        followers.record(2, Some(behind));
+        followers.record(2, behind);
         assert_eq!(followers.write_delay(), ms(delay_ms));
     }
 }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use base64::{Engine as _, prelude::BASE64_URL_SAFE_NO_PAD};
 use quorid_api::proto::{
-    Attribute, ChangeSsoRequest, ListTokensRequest, RaiseLevelRequest, groups_client::GroupsClient,
+    Attribute, ChangeSsoRequest, ListTokensRequest, groups_client::GroupsClient,
     sso_client::SsoClient, tokens_client::TokensClient,
 };
 use quorid_directory::FeatureLevel;

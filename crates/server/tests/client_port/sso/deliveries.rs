@@ -6,8 +6,8 @@ use http::{Request, Response};
 use hyper::{body::Incoming, server::conn::http1, service::service_fn};
 use hyper_util::rt::TokioIo;
 use quorid_api::proto::{
-    Attribute, ControlReceiverRequest, GetReceiptRequest, ListReceiversRequest, RaiseLevelRequest,
-    Receiver, control_receiver_request::Control, deliveries_client::DeliveriesClient,
+    Attribute, ControlReceiverRequest, GetReceiptRequest, ListReceiversRequest, Receiver,
+    control_receiver_request::Control, deliveries_client::DeliveriesClient,
     groups_client::GroupsClient,
 };
 use serde_json::json;
@@ -17,10 +17,7 @@ use tokio::{
 };
 
 use super::testbed::SsoTestbed;
-use crate::{
-    rights::group,
-    support::{TestServer, cluster},
-};
+use crate::rights::group;
 
 /// Sends a control to the SCIM receiver of `gitea`, and waits for a status.
 async fn control(testbed: &SsoTestbed, control: Control, is_done: fn(&Receiver) -> bool) {

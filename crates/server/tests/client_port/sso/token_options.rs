@@ -1,13 +1,11 @@
 //! Lifetime of ID tokens and signing algorithm, which each app can have for itself.
 
-use quorid_api::proto::{RaiseLevelRequest, cluster_client::ClusterClient};
 use serde_json::{Value, json};
 
 use super::{
     back_channel::{listen, receive},
-    testbed::{SsoTestHttpClient, SsoTestbed, document, encoded, threads, verified},
+    testbed::{SsoTestbed, document, encoded, verified},
 };
-use crate::support::TestServer;
 
 /// Verifies a token with the published keys. Returns its algorithm and its lifetime in minutes.
 async fn algorithm_and_minutes(testbed: &SsoTestbed, token: &Value) -> (Value, u64) {

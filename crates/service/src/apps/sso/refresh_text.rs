@@ -12,12 +12,11 @@ use std::iter::successors;
 use data_encoding::{BASE64URL_NOPAD, HEXLOWER};
 use quorid_directory::{AccountToken, PresentedToken, TokenId, TokenSecret, TokenSecretDigest};
 use quorid_oidc::{ProofKey, SecretFromOauthClient};
-use quorid_storage::Fault;
 use serde_json::{Value, json};
 use subtle::ConstantTimeEq as _;
 use zeroize::Zeroizing;
 
-use super::{CurrentIssuer, Sso, grants::ActiveGrant};
+use super::{CurrentIssuer, grants::ActiveGrant};
 
 /// Beginning of a bound token, and the purpose of its encryption.
 const BOUND: &str = "bound_";

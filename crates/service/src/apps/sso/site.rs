@@ -1,7 +1,6 @@
 //! Reads and changes the settings of the site, and encrypts their secrets.
 
 use quorid_directory::{BackupSchedule, Revision, Site, SiteMail, StateView as _};
-use quorid_storage::Fault;
 use zeroize::Zeroizing;
 
 use super::{Sso, SsoAvailability, SsoUpdateError};

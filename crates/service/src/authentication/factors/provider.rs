@@ -1,7 +1,7 @@
 //! Logins in which a provider replaces the password. It replaces the second factor only if an operator trusts it.
 
 use quorid_directory::{
-    DirectoryObject, ObjectView as _, Operation, Principal, ProviderLogin, Revision, TokenId,
+    DirectoryObject, ObjectView as _, Operation, Principal, ProviderLogin, TokenId,
     has_second_factor,
     providers::{Link, Step},
 };

@@ -86,7 +86,7 @@ pub(super) async fn groups(
         .lead(lead)
         .table(table)
         .form(add);
-    let opening = (stays_closed && open_to != OpenTo::Everybody).then(|| {
+    let opening = (open_to != OpenTo::Everybody).then(|| {
         let open = PageForm::new(to, "Allow all users")
             .hidden("open", EVERYBODY)
             .quiet();

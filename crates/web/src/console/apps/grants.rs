@@ -76,7 +76,7 @@ fn row(app: &DirectoryObject, name: &str, grant: &Grant<'_>) -> Vec<HtmlTableCel
     let remove = ButtonForm::new(Url::Grants(app.id), "Remove")
         .about(format!("{name} from {}", group.name()))
         .hidden("remove", group.id)
-        .hidden("grant", &value);
+        .hidden("grant", value);
     vec![
         HtmlTableCell::text(name),
         HtmlTableCell::link(group.name(), subject::path(group.kind, group.id).into()),

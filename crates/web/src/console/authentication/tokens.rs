@@ -233,7 +233,7 @@ pub(crate) async fn create(
         scope: TokenScope::parse(form.get("scope")).unwrap_or(TokenScope::Read),
         label,
         lifetime_ms: if purpose == TokenPurpose::Program {
-            lifetime_ms
+            *lifetime_ms
         } else {
             None
         },

@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use super::{Apis, BILLING, ORDERS, refresh, text};
+use super::{Apis, BILLING, ORDERS, refresh};
 use crate::support::change_setting;
 
 const BOTH: [(&str, &str); 2] = [("resource", BILLING), ("resource", ORDERS)];

@@ -15,7 +15,7 @@ use crate::{
         browser::{SsoTestBrowser, TestBrowserRedirectEnd, between},
         testbed::{ISSUER, SsoTestbed},
     },
-    support::{TestServer, accounts},
+    support::accounts,
 };
 
 const SUBMIT: &str = "Set password and log in";

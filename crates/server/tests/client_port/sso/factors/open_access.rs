@@ -11,7 +11,7 @@ use tonic::transport::Channel;
 use super::{LOGIN, add_passkey};
 use crate::{
     sso::testbed::SsoTestbed,
-    support::{TestServer, accounts, start_servers},
+    support::{TestServer, accounts},
 };
 
 async fn create(by: &Channel, name: &str, password: &str) {
