@@ -8,8 +8,8 @@ import tempfile
 from pathlib import Path
 
 from answers import Json
-from cluster import Cluster
 from jose import encoded
+from stored_cluster import StoredCluster
 
 # This name is only sent in headers and signed, never looked up.
 HOST = "id.example.org"
@@ -21,7 +21,7 @@ FLAGS = {"ES256": 1 | 4, "Ed25519": 1 | 4 | 24, "RS256": 1}
 class Passkey:
     """An authenticator whose key is a file beside the data."""
 
-    def __init__(self, cluster: Cluster, algorithm: str) -> None:
+    def __init__(self, cluster: StoredCluster, algorithm: str) -> None:
         self.cluster, self.algorithm = cluster, algorithm
         self.file = cluster.directory / f"passkey-{algorithm}.pem"
         self.id = hashlib.sha256(algorithm.encode()).digest()

@@ -9,7 +9,6 @@ The program must be linked dynamically for that.
 """
 
 import argparse
-import contextlib
 import json
 import shutil
 import subprocess
@@ -29,7 +28,10 @@ import logins
 import recovery
 import upgrade
 from answers import compare
-from cluster import Cluster, Failed
+from stored_cluster import Failed, StoredCluster
+
+from testkit import Processes
+from testkit.browser import BrowserError
 
 HERE = Path(__file__).resolve().parent
 DATA = HERE.parent / "data"
@@ -39,7 +41,7 @@ PARTS = {module.__name__: module.PARTS for module in (directory, governance, int
 PARTS_AT_ONCE = 3
 AGE_S = 60
 
-Part = Callable[[Cluster], None]
+Part = Callable[[StoredCluster], None]
 
 
 def main() -> None:
@@ -74,29 +76,32 @@ def main() -> None:
         sys.exit(sum(report(name, parts) for name, parts in clusters.items()) > 0)
 
 
-def run_parts(program: Path, names: list[str], work: Path) -> dict[str, list[Cluster]]:
+def run_parts(program: Path, names: list[str], work: Path) -> dict[str, list[StoredCluster]]:
     """The stopped cluster of each part, by archive."""
     clock = work / "clock.so"
     subprocess.run(["cc", "-shared", "-fPIC", "-o", clock, HERE / "clock.c", HERE / "redirect.c", "-ldl"], check=True)
 
-    def run(job: tuple[str, str, Part]) -> tuple[str, Cluster]:
+    def run(job: tuple[str, str, Part]) -> tuple[str, StoredCluster]:
         name, part_name, part = job
         copy = work / f"{name}-{part_name}"
         with tarfile.open(DATA / f"{name}.tar.xz") as archive:
             archive.extractall(copy)
             made = max(member.mtime for member in archive)
-        with contextlib.closing(Cluster(program, copy)) as cluster:
+        with Processes(copy) as processes:
+            cluster = StoredCluster(program, processes)
             if (recorded := DATA / f"{name}.json").exists():
                 cluster.expected = differences.expected(name, json.loads(recorded.read_text()))
             cluster.set_clock(clock, made + AGE_S)
             try:
                 part(cluster)
-            except (Failed, TimeoutError, subprocess.TimeoutExpired) as error:
+            except (BrowserError, RuntimeError, TimeoutError, subprocess.TimeoutExpired) as error:
                 raise Failed(f"{copy.name}: {error}") from error
+            finally:
+                cluster.stop()
         return name, cluster
 
     jobs = [(name, *part) for name in names for part in parts_of(name).items()]
-    clusters: dict[str, list[Cluster]] = {name: [] for name in names}
+    clusters: dict[str, list[StoredCluster]] = {name: [] for name in names}
     with ThreadPoolExecutor(PARTS_AT_ONCE) as pool:
         for name, cluster in pool.map(run, jobs):
             clusters[name].append(cluster)
@@ -112,7 +117,7 @@ def parts_of(name: str) -> dict[str, Part]:
     return parts
 
 
-def record(name: str, parts: list[Cluster]) -> None:
+def record(name: str, parts: list[StoredCluster]) -> None:
     items = {item: value for part in parts for item, value in part.items.items()}
     if failed := [f"{item}: {it}" for item, it in items.items() if str(it).startswith("failed")]:
         sys.exit("\n".join([*failed, "error: nothing is recorded"]))
@@ -120,7 +125,7 @@ def record(name: str, parts: list[Cluster]) -> None:
     print(f"{name}: {len(items)} items recorded")
 
 
-def report(name: str, parts: list[Cluster]) -> int:
+def report(name: str, parts: list[StoredCluster]) -> int:
     """Prints the differences from the expected answers, and returns their number."""
     items = {item: value for part in parts for item, value in part.items.items()}
     expected = {item: value for part in parts for item, value in part.expected.items()}

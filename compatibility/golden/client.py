@@ -1,154 +1,176 @@
-"""The clients of `integrations-*`: machines, agents, SAML apps, and people who come from a provider."""
+"""A user's browser, and the apps and the proxy that it visits."""
 
-import base64
-import contextlib
 import hashlib
 import html
 import http.client
 import json
 import re
-import ssl
-import uuid
-import zlib
 from collections.abc import Sequence
-from datetime import UTC, datetime
 from typing import Self
-from urllib.parse import parse_qsl, urlencode, urlsplit
-from xml.etree import ElementTree
+from urllib.parse import SplitResult, parse_qsl, urlencode, urljoin, urlsplit
 
 from answers import Json
-from authenticators import HOST, ISSUER, openssl
-from browser import PASSWORD, RUN_CLAIMS, SCOPES, Browser, Fields, Page
-from cluster import TIMEOUT_S
-from jose import encoded, is_signed, signed
+from authenticators import HOST, ISSUER, Passkey
+from jose import decoded, encoded, is_signed
+from stored_cluster import Failed, StoredCluster
 
-AGENT = "https://assistant.example.org/client.json"
-LOCAL_REDIRECTS = {
-    "CloudDesktop": "http://127.0.0.1:8000",
-    AGENT: "http://127.0.0.1:8001/in",
-    "agents": "http://127.0.0.1:8002/in",
+from testkit import Browser, totp
+from testkit.browser import Cookie, Navigation, Page
+from testkit.processes import PATIENCE_S
+
+PASSWORD = "quiet harbour 41"
+REDIRECTS = {
+    "gitea": "https://git.example.org/user/oauth2/quorid/callback",
+    "kubelogin": "http://localhost:8000",
+    "notes": "https://notes.example.org/callback",
+    "payroll": "https://payroll.example.org/callback",
 }
-# Claims that differ by run: in a token of a stored login, and in one of a new login.
-OF_RUN = (*RUN_CLAIMS, "rev")
-OF_LOGIN = (*OF_RUN, "auth_time", "sid", "grant_id", "kid", "updated_at")
+SCOPES = "openid profile email phone groups"
+VERIFIER = "a-code-verifier-of-at-least-forty-three-characters"
+# Claims whose values differ by run.
+RUN_CLAIMS = ("iat", "exp", "nbf", "jti", "at_hash")
+
+
+Fields = dict[str, str]
 
 
 class Client(Browser):
-    def request(
-        self, path: str, form: Fields | None = None, headers: Fields | None = None, cookies: Fields | None = None
-    ) -> Page:
-        """The servers' own language is French."""
-        return super().request(path, form, {"Accept-Language": "en", **(headers or {})}, cookies)
+    """A browser with its cookies, and the apps that it opens. Every request goes to one server."""
+
+    def __init__(self, cluster: StoredCluster, server: str = "", cookies: Fields | None = None) -> None:
+        """By default, it asks the server that was killed, if that runs."""
+        super().__init__(cluster.authority)
+        self.cluster = cluster
+        self.server = server or ("s3" if "s3" in cluster.running else "s1")
+        self.tls = cluster.trust()
+        # The default language of some archives is French.
+        self.headers |= {"Host": HOST, "Accept-Language": "en"}
+        for name, value in (cookies or {}).items():
+            self.cookies[HOST, "/", name] = Cookie(value, is_secure=True, same_site="lax")
+
+    def connect(self, url: SplitResult) -> http.client.HTTPConnection:
+        if url.hostname != HOST:
+            raise Failed(f"the browser leaves the issuer for {url.geturl()}")
+        port = self.cluster.port(self.server)
+        return http.client.HTTPSConnection("127.0.0.1", port, timeout=PATIENCE_S, context=self.tls)
+
+    def get(self, path: str, headers: Fields | None = None) -> Page:
+        """The answer for a path of the issuer, which may be a redirect."""
+        return self.send(Navigation(urljoin(ISSUER, path)), headers)
+
+    def visit(self, path: str) -> Page:
+        """Opens a path of the issuer, and follows redirects."""
+        return self.open(urljoin(ISSUER, path))
+
+    def post(self, path: str, form: Fields, headers: Fields | None = None) -> Page:
+        """Sends a form as an app does, without the user's cookies."""
+        return Client(self.cluster, self.server).send(Navigation(ISSUER + path, "POST", urlencode(form)), headers)
+
+    def who(self) -> str | None:
+        found = re.search(r'<form class="who".*?<bdi>([^<]*)', self.get("/console/sessions").text, re.S)
+        return found[1] if found else None
+
+    def log_in(self, name: str, code: str = "") -> Self:
+        self.visit("/console/login")
+        self.submit(name=name, password=PASSWORD)
+        if code:
+            self.submit(code=code)
+        return self
+
+    def logged_in(self, name: str, code: str = "") -> Self:
+        if not self.log_in(name, code).who():
+            raise Failed(f"{name} is not logged in")
+        return self
+
+    def log_in_by_passkey(self, passkey: Passkey, count: int, after: str = "") -> Self:
+        """With `after`, the passkey follows the password of that user."""
+        page = self.log_in(after).page if after else self.visit("/console/login")
+        options = json.loads(html.unescape(re.findall(r'data-options="([^"]*)"', page.text)[0]))
+        self.submit(passkey=passkey.assertion(options, count))
+        return self
+
+    def set_password(self, link: str, **fields: str) -> Self:
+        """Does nothing if the link is no longer valid. `fields` are additional fields of the form."""
+        if self.visit(link).has_form("new-password"):
+            self.submit(**{"new-password": PASSWORD, "again": PASSWORD}, **fields)
+        return self
+
+    def add_totp(self) -> Json:
+        seed = copyable(self.visit("/console/factors/totp")).replace(" ", "")
+        page = self.submit(code=totp(seed, self.cluster.now()))
+        return {"seed": seed, "recovery": copyable(page).split("\n")}
+
+    def authorize(self, query: Fields, redirect_uri: str) -> Fields:
+        """The parameters with which the browser returns to the app."""
+        back = self.follow_until(redirect_uri, Navigation(f"{ISSUER}/oauth2/authorize?{urlencode(query)}"))
+        consent = f"{ISSUER}/oauth2/consent"
+        if not back and (forms := [form for form in self.page.forms if form.action == consent]):
+            body = urlencode(forms[0].fields)
+            back = self.follow_until(redirect_uri, Navigation(consent, "POST", body, self.page, is_form=True))
+        if not back:
+            raise Failed("the browser stays at the issuer")
+        return dict(parse_qsl(urlsplit(back.url).query))
+
+    def as_app(self, app: str, endpoint: str, secret: str = "", **form: str) -> Page:
+        return self.post(f"/oauth2/{endpoint}", form | self.credentials(app, secret))
+
+    def credentials(self, app: str, secret: str = "") -> Fields:
+        secret = self.cluster.kept["secrets"][secret or app]
+        return {"client_id": app} | ({"client_secret": secret} if secret else {})
 
     def redirect_uri(self, app: str) -> str:
-        return LOCAL_REDIRECTS.get(app, f"https://{app.lower()}.example.org/callback")
+        return REDIRECTS[app]
 
-    def access(self, tokens: Json, without: Sequence[str] = OF_LOGIN) -> Json:
-        """The access token in an answer of the token endpoint, or the error."""
-        return tokens.get("error") or self.claims(tokens["access_token"], without)
+    def open_app(self, app: str, scope: str, *, pushed: bool = False) -> Json:
+        challenge = encoded(hashlib.sha256(VERIFIER.encode()).digest())
+        query = {"client_id": app, "redirect_uri": self.redirect_uri(app), "response_type": "code", "scope": scope}
+        query |= {"nonce": "n", "code_challenge": challenge, "code_challenge_method": "S256"}
+        if pushed:
+            query = {"client_id": app, "request_uri": self.as_app(app, "par", **query).json()["request_uri"]}
+        answer = self.authorize(query, self.redirect_uri(app))
+        if "code" not in answer:
+            raise Failed(answer["error"])
+        form = {"code": answer["code"], "redirect_uri": self.redirect_uri(app), "code_verifier": VERIFIER}
+        return self.as_app(app, "token", grant_type="authorization_code", **form).json()
 
-    def login_at(self, app: str) -> Json:
-        """The ID token of a new login."""
-        return self.claims(self.open_app(app, SCOPES)["id_token"], OF_LOGIN)
+    def claims_at(self, app: str) -> Json:
+        """The ID token of a new login, or that there is none."""
+        try:
+            tokens = self.open_app(app, SCOPES)
+        except Failed:
+            return None
+        return self.claims(tokens["id_token"], without=(*RUN_CLAIMS, "auth_time", "sid", "kid"))
 
-    def call_billing(self, app: str) -> Json:
-        return self.access(self.open_app(app, "billing:read billing:write"))
+    def user_info(self, token: str) -> Json:
+        return self.get("/oauth2/userinfo", headers={"Authorization": f"Bearer {token}"}).json()
 
-    def by_refresh_token(self, app: str, grant: str) -> Json:
-        return self.access(self.refresh(app, self.cluster.kept[grant]["refresh_token"]).json(), OF_RUN)
+    def introspect(self, app: str, token: str) -> Json:
+        return self.as_app(app, "introspect", token=token).json()
 
-    def by_secret(self, secret: str) -> Json:
-        return self.access(self.as_app("reports", "token", secret, grant_type="client_credentials").json())
+    def refresh(self, app: str, token: str, secret: str = "") -> Page:
+        return self.as_app(app, "token", secret, grant_type="refresh_token", refresh_token=token)
 
-    def by_key(self, algorithm: str) -> Json:
-        claims = {"iss": "signer", "sub": "signer", "aud": ISSUER, "jti": str(uuid.uuid4())}
-        return self.by_assertion("signer", self._assertion("client", algorithm, claims))
+    def refreshed(self, app: str, grant: str) -> Json:
+        """The ID token that a kept refresh token gets, or the error."""
+        tokens = self.refresh(app, self.cluster.kept[grant]["refresh_token"]).json()
+        return tokens.get("error") or {"scope": tokens["scope"]} | self.claims(tokens["id_token"], RUN_CLAIMS)
 
-    def by_workload(self, subject: str) -> Json:
-        claims = {"iss": "https://kubernetes.default.svc", "sub": subject, "aud": [ISSUER]}
-        return self.by_assertion("pod", self._assertion("k8s", "RS256", claims))
+    def claims(self, token: str, without: Sequence[str] = ()) -> Json:
+        """Header and claims of a token, and whether a published key has signed it."""
+        head, body, signature = token.split(".")
+        found = json.loads(decoded(head)) | json.loads(decoded(body))
+        keys = [it for it in self.get("/oauth2/jwks").json()["keys"] if it["kid"] == found["kid"]]
+        found["verified"] = any(is_signed(key, f"{head}.{body}".encode(), decoded(signature)) for key in keys)
+        found["lifetime"] = found["exp"] - found["iat"]
+        return {name: it for name, it in found.items() if name not in without}
 
-    def by_assertion(self, app: str, assertion: str) -> Json:
-        kind = "urn:ietf:params:oauth:client-assertion-type:jwt-bearer"
-        form = {"grant_type": "client_credentials", "client_assertion_type": kind, "client_assertion": assertion}
-        return self.access(self.as_app(app, "token", **form).json())
+    def ask_as_proxy(self) -> Json:
+        """What the proxy of the app `wiki` learns about the user."""
+        page = self.get("/forward-auth?app=wiki", {"X-Original-URL": "https://wiki.example.org/page"})
+        remote = {name: page.headers[f"Remote-{name}"] for name in ("User", "Name", "Email", "Groups")}
+        return {"status": page.status} | remote
 
-    def by_exchange(self, token: str) -> Json:
-        form = {
-            "grant_type": "urn:ietf:params:oauth:grant-type:token-exchange",
-            "subject_token": token,
-            "subject_token_type": "urn:ietf:params:oauth:token-type:access_token",
-            "resource": "https://billing.example.org",
-        }
-        return self.access(self.as_app("orders", "token", **form).json(), (*OF_RUN, "lifetime"))
 
-    def register(self, app: str) -> Json:
-        """The client id of an agent that registers with this app's redirect URI."""
-        body = json.dumps({"redirect_uris": [self.redirect_uri(app)], "token_endpoint_auth_method": "none"})
-        connection = http.client.HTTPSConnection(*self.address, context=self.cluster.trust(), timeout=TIMEOUT_S)
-        with contextlib.closing(connection):
-            connection.request("POST", "/oauth2/register", body, {"Host": HOST, "Content-Type": "application/json"})
-            return json.load(connection.getresponse())["client_id"]
-
-    def icons(self) -> list[str]:
-        """The icons on the page of a person's apps."""
-        paths = re.findall(r'src="(/login/icon[^"]*)', self.request("/console/apps").text)
-        return [self.request(html.unescape(path)).text for path in paths]
-
-    def set_password(self, link: str) -> Self:
-        hidden = re.findall(r'type="hidden" name="([^"]*)" value="([^"]*)"', self.request(link).text)
-        fields = {name: html.unescape(value) for name, value in hidden}
-        self.request("/console/new-password", fields | {"new-password": PASSWORD, "again": PASSWORD})
-        return self
-
-    def log_in_by_provider(self, provider: str, person: str, **claims: Json) -> Self:
-        query = dict(parse_qsl(urlsplit(self.request(f"/login/provider/{provider}").next()).query))
-        mail = {"email": f"{person}@partner.example", "email_verified": True}
-        claims = {"sub": f"id-{person}", "name": person.title(), "nonce": query["nonce"], **mail, **claims}
-        answer = urlencode({"code": encoded(json.dumps(claims).encode()), "state": query["state"]})
-        self.follow(f"{query['redirect_uri']}?{answer}")
-        return self
-
-    def saml_certificates(self) -> list[str]:
-        metadata = ElementTree.fromstring(self.request("/saml/metadata").text)
-        certificates = [base64.b64decode(element.text or "") for element in metadata.iterfind(".//{*}X509Certificate")]
-        return [hashlib.sha256(certificate).hexdigest() for certificate in certificates]
-
-    def saml_login(self, entity: str) -> Json:
-        """What a response says, and the certificate whose key has signed its assertion."""
-        instant = datetime.fromtimestamp(self.cluster.now(), UTC).strftime("%Y-%m-%dT%H:%M:%SZ")
-        request = (
-            '<AuthnRequest xmlns="urn:oasis:names:tc:SAML:2.0:protocol" '
-            f'ID="_1" Version="2.0" IssueInstant="{instant}">'
-            f'<Issuer xmlns="urn:oasis:names:tc:SAML:2.0:assertion">{entity}</Issuer></AuthnRequest>'
-        )
-        query = urlencode({"SAMLRequest": base64.b64encode(zlib.compress(request.encode(), wbits=-15))})
-        field = re.findall(r'name="SAMLResponse" value="([^"]*)', self.follow(f"/saml/sso?{query}").text)[0]
-        text = base64.b64decode(html.unescape(field)).decode()
-        response = ElementTree.fromstring(text)
-        assertion = response.findall("{*}Assertion")[0]
-        subject = assertion.findall(".//{*}NameID")[0]
-        certificate = base64.b64decode(assertion.findtext(".//{*}X509Certificate", ""))
-        signature = base64.b64decode(assertion.findtext(".//{*}SignatureValue", ""))
-        # The last signature is that of the assertion.
-        prefix, info = re.findall(r"<(\w+):SignedInfo[^>]*>(.*?)</\1:SignedInfo>", text, re.S)[-1]
-        info = f'<{prefix}:SignedInfo xmlns:{prefix}="http://www.w3.org/2000/09/xmldsig#">{info}</{prefix}:SignedInfo>'
-        attributes = assertion.iterfind(".//{*}Attribute")
-        return {
-            "destination": response.get("Destination"),
-            "audience": assertion.findtext(".//{*}Audience"),
-            "subject": [subject.text, subject.get("Format")],
-            "attributes": {attribute.get("Name"): [value.text for value in attribute] for attribute in attributes},
-            "certificate": hashlib.sha256(certificate).hexdigest(),
-            "verified": is_signed(self._key_of(certificate), ElementTree.canonicalize(info).encode(), signature),
-        }
-
-    def _key_of(self, certificate: bytes) -> Fields:
-        self.cluster.write("saml.crt", ssl.DER_cert_to_PEM_cert(certificate))
-        modulus = openssl("x509", "-in", self.cluster.directory / "saml.crt", "-noout", "-modulus").decode()
-        return {"kty": "RSA", "n": encoded(bytes.fromhex(modulus.removeprefix("Modulus="))), "e": "AQAB"}
-
-    def _assertion(self, owner: str, algorithm: str, claims: Json) -> str:
-        now = int(self.cluster.now())
-        key = self.cluster.directory / f"{owner}-{algorithm}.pem"
-        return signed(key, algorithm, claims | {"iat": now, "exp": now + 3_000})
+def copyable(page: Page) -> str:
+    """The first value for copying. Its label depends on the account's language."""
+    return html.unescape(str(re.findall(r'data-copy="[^"]*">([^<]*)', page.text)[0]))

@@ -4,16 +4,18 @@ import re
 import shutil
 
 from answers import ALL_BUT_EQUAL, CHANGED, EVERY_KEY, READ, without_run_values
-from browser import Browser
-from cluster import Cluster
+from client import PASSWORD, Client
+from stored_cluster import StoredCluster
+
+from testkit import free_port
 
 
-def whole(cluster: Cluster) -> None:
+def whole(cluster: StoredCluster) -> None:
     """All items, in one run of the three servers."""
     stored_data(cluster)
     cluster.move()
     for name in cluster.names:
-        valid = cluster.run("serve", "--config", f"{name}.toml", "--check-config")
+        valid = cluster.attempt("serve", "--config", f"{name}.toml", "--check-config")
         cluster.items[f"check-config {name}"] = {"exit": valid.returncode}
     cluster.start(*cluster.names)
     directory_contents(cluster)
@@ -22,7 +24,7 @@ def whole(cluster: Cluster) -> None:
     commands(cluster)
     cluster_commands(cluster)
     for name in cluster.names:
-        cluster.items[f"{name} stops"] = {"exit": cluster.stop(name)}
+        cluster.items[f"{name} stops"] = {"exit": cluster.terminate(name)}
     stopped_servers(cluster)
     local_commands(cluster)
 
@@ -30,14 +32,14 @@ def whole(cluster: Cluster) -> None:
 PARTS = [whole]
 
 
-def stored_data(cluster: Cluster) -> None:
+def stored_data(cluster: StoredCluster) -> None:
     """The data directories and the backup, before any server starts."""
     for name in ("s1", "s2", "s3"):
         cluster.item(f"check {name}", "check", name)
     cluster.item("backup verify", "backup", "verify", "golden.backup")
 
 
-def directory_contents(cluster: Cluster) -> None:
+def directory_contents(cluster: StoredCluster) -> None:
     """All that the directory has, before anything is changed."""
     item = cluster.item
     cluster.wait_comparable()
@@ -74,7 +76,7 @@ def directory_contents(cluster: Cluster) -> None:
     item("ssh-keys", "ssh-keys", "ana")
 
 
-def logins(cluster: Cluster) -> None:
+def logins(cluster: StoredCluster) -> None:
     """Passwords, tokens and certificates that are accepted, and those that are not."""
     item = cluster.item
 
@@ -91,11 +93,13 @@ def logins(cluster: Cluster) -> None:
         item(f"token {token}", "lookup", "ana", *login, run_keys=READ)
     revoked = ("--cert", "certs/gone.crt", "--key", "certs/gone.key", "--timeout", "5s")
     item("revoked certificate", "lookup", "ana", *revoked)
-    status = Browser(cluster, "s1").with_password("ana").status
+    browser = Client(cluster, "s1")
+    browser.visit("/console/login")
+    status = browser.send(browser.filled(name="ana", password=PASSWORD)).status
     cluster.items["console"] = {"exit": 0, "output": [status]}
 
 
-def changes(cluster: Cluster) -> None:
+def changes(cluster: StoredCluster) -> None:
     """Changes whose outcome follows from the stored data."""
     item = cluster.change
     cluster.write("ana.password", "quiet harbour 41")
@@ -123,7 +127,7 @@ def changes(cluster: Cluster) -> None:
     item("verify after it", "cluster", "verify", run_keys=ALL_BUT_EQUAL)
 
 
-def commands(cluster: Cluster) -> None:
+def commands(cluster: StoredCluster) -> None:
     """The other commands of clients, for the keys of their output."""
     item = cluster.change
     cluster.write("noa.password", "green lantern 5")
@@ -173,7 +177,7 @@ def commands(cluster: Cluster) -> None:
     item("bench title", "bench", "title", "--count", "5", "--rounds", "1", "--names", "5", run_keys=EVERY_KEY)
 
 
-def cluster_commands(cluster: Cluster) -> None:
+def cluster_commands(cluster: StoredCluster) -> None:
     """Commands about the cluster and its members."""
     item = cluster.change
     item("cluster status", "cluster", "status", run_keys=EVERY_KEY)
@@ -189,24 +193,25 @@ def cluster_commands(cluster: Cluster) -> None:
     with cluster.invitation("operator invite", "admin", "invite", "ben") as token:
         item("join as an operator", "join", token, *client, run_keys=EVERY_KEY)
 
-    client_port, peer_port = cluster.reserve_port(), cluster.reserve_port()
+    client_port, peer_port = free_port(), free_port()
+    config = cluster.directory / "s4.etc/quorid.toml"
     place = ("--dir", "s4.etc", "--data-dir", "s4", "--client-port", str(client_port), "--peer-port", str(peer_port))
     with cluster.invitation("cluster invite", "cluster", "invite", "s4") as token:
         item("join as a server", "join", token, "--host", "127.0.0.1", *place, "--no-start", run_keys=EVERY_KEY)
-    cluster.serve("s4", config="s4.etc/quorid.toml")
+    cluster.serve("s4", config).wait_for_port(client_port)
     addresses = (f"--client-address=127.0.0.1:{client_port}", f"--peer-address=127.0.0.1:{peer_port}")
     item("cluster add", "cluster", "add", "s4", *addresses, run_keys=EVERY_KEY)
     item("cluster move", "cluster", "move", "s4", *addresses, run_keys=EVERY_KEY)
-    cluster.stop("s4")
+    cluster.terminate("s4")
     shutil.rmtree(cluster.directory / "s4")
-    cluster.serve("s4", config="s4.etc/quorid.toml")
+    cluster.serve("s4", config).wait_for_port(client_port)
     item("cluster replace", "cluster", "replace", "s4", run_keys=EVERY_KEY)
     item("cluster remove", "cluster", "remove", "s4", "--yes", run_keys=EVERY_KEY)
-    cluster.stop("s4")
+    cluster.terminate("s4")
     item("cluster raise-level", "cluster", "raise-level", "--yes", run_keys=EVERY_KEY)
 
 
-def stopped_servers(cluster: Cluster) -> None:
+def stopped_servers(cluster: StoredCluster) -> None:
     """Commands on the data of stopped servers, and on a backup."""
     item = cluster.change
     restored = ("--name", "s1", "--client-address", "127.0.0.1:27964", "--peer-address", "127.0.0.1:27965")
@@ -216,7 +221,7 @@ def stopped_servers(cluster: Cluster) -> None:
     item("recover", "recover", "s1", "--yes", run_keys=EVERY_KEY)
 
 
-def local_commands(cluster: Cluster) -> None:
+def local_commands(cluster: StoredCluster) -> None:
     """Commands that need no cluster."""
     item = cluster.change
     item("cert ca", "cert", "ca", "--out", "authority")
@@ -225,5 +230,5 @@ def local_commands(cluster: Cluster) -> None:
     item("cert show", "cert", "show", "authority/s9.crt", run_keys=EVERY_KEY)
     place = ("--dir", "s9.etc", "--data-dir", "s9", "--client-dir", "s9.client")
     item("init", "init", "s9", "--host", "127.0.0.1", *place, "--no-start", run_keys=EVERY_KEY)
-    with cluster.first_line("demo", "--servers", "1") as line:
-        cluster.items["demo"] = {"exit": 0, "output": [without_run_values(line, EVERY_KEY)]}
+    line = cluster.first_line("demo", "--servers", "1")
+    cluster.items["demo"] = {"exit": 0, "output": [without_run_values(line, EVERY_KEY)]}

@@ -5,21 +5,21 @@ import uuid
 
 from answers import Json
 from authenticators import ISSUER, openssl
-from browser import Fields
-from client import Client
+from client import Fields
+from integrations_client import IntegrationsClient
 from jose import encoded, signed
 
 
-class DpopClient(Client):
+class DpopClient(IntegrationsClient):
     def renew(self, app: str, tokens: Json, key: str | None, **form: str) -> Json:
         form |= {"grant_type": "refresh_token", "refresh_token": tokens["refresh_token"], **self.credentials(app)}
-        return self.request("/oauth2/token", form, self._proof(key, "POST", "token"), cookies={}).json()
+        return self.post("/oauth2/token", form, self._proof(key, "POST", "token")).json()
 
     def bound_user_info(self, token: str, key: str | None) -> Json:
         """The claims, or the status of the error."""
         proof = self._proof(key, "GET", "userinfo", ath=encoded(hashlib.sha256(token.encode()).digest()))
         scheme = "DPoP" if key else "Bearer"
-        page = self.request("/oauth2/userinfo", headers={"Authorization": f"{scheme} {token}"} | proof)
+        page = self.get("/oauth2/userinfo", headers={"Authorization": f"{scheme} {token}"} | proof)
         return page.json() if page.status == 200 else page.status
 
     def _proof(self, key: str | None, method: str, endpoint: str, **claims: Json) -> Fields:

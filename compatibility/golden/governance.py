@@ -6,13 +6,13 @@ from functools import partial
 
 from answers import Json, digest
 from authenticators import ISSUER
-from client import OF_RUN
-from cluster import Cluster
 from dpop import DpopClient
 from integrations import item_without, members, receivers, task_status
+from integrations_client import OF_RUN
 from items import Items
 from logins import DAY_S, verify
 from site_peers import SitePeers
+from stored_cluster import StoredCluster
 
 from testkit import wait_for
 
@@ -25,7 +25,7 @@ hugo,Hugo,3,Works,plant
 """
 
 
-def whole(cluster: Cluster) -> None:
+def whole(cluster: StoredCluster) -> None:
     """All three servers, with read leases."""
     for name in cluster.names:
         cluster.item(f"check {name}", "check", name)
@@ -40,7 +40,7 @@ def whole(cluster: Cluster) -> None:
         verify(cluster, "verify at the end")
 
 
-def recovered(cluster: Cluster) -> None:
+def recovered(cluster: StoredCluster) -> None:
     """The killed server alone."""
     with SitePeers(cluster) as peers:
         cluster.move()
@@ -49,7 +49,7 @@ def recovered(cluster: Cluster) -> None:
         Site(peers, "s3 alone: ").features()
 
 
-def scheduled_backup(cluster: Cluster) -> None:
+def scheduled_backup(cluster: StoredCluster) -> None:
     """A new host, which has only the backup and its key."""
     for name in cluster.names:
         shutil.rmtree(cluster.directory / name)
@@ -58,7 +58,7 @@ def scheduled_backup(cluster: Cluster) -> None:
         Site(peers, "from the backup: ").features()
 
 
-def later(cluster: Cluster) -> None:
+def later(cluster: StoredCluster) -> None:
     """A review, a request and a refresh token have expired, and inactive users are disabled."""
     cluster.advance_clock(100 * DAY_S)
     with SitePeers(cluster) as peers:
@@ -94,7 +94,7 @@ class Site(Items):
         apps = [f"app show {name}" for name in ("billing", "portal", "phone", "closed", "crm")]
         for line in ("get groups", "history closed", "history hal", "history dora", "provider list", "sso show", *apps):
             item_without(self.cluster, line, line.split(), "revision", "settings", "notes", "presets", "explanation")
-        self.note("discovery", lambda: DpopClient(self.cluster).request("/.well-known/openid-configuration").json())
+        self.note("discovery", lambda: DpopClient(self.cluster).get("/.well-known/openid-configuration").json())
         self.note_settled("read leases", lambda: sum(map(self.has_lease, self.cluster.names)))
 
     def features(self) -> None:
@@ -141,7 +141,7 @@ class Site(Items):
         self.note("flow that is not listed", ana.access, response.json())
         self.note("SAML", ana.saml_login, "https://crm.example.org/sp")
         self.note("hash of Apache", lambda: new().log_in("apache").who())
-        page = new().request("/console/login").text
+        page = new().get("/console/login").text
         self.note("texts of the login page", lambda: ["help@example.org" in page, f"{ISSUER}/terms" in page])
 
     def delegation(self) -> None:
@@ -192,7 +192,7 @@ class Site(Items):
         return sorted(rows, key=lambda row: (row["account"]["login_name"], row.get("revision")))
 
     def receipt(self, part: str) -> Json:
-        rows = json.loads(self.cluster.run("provisioning", "status", "eve").stdout)[part]
+        rows = json.loads(self.cluster.attempt("provisioning", "status", "eve").stdout)[part]
         return {row["app"]: [task_status(row), row["ticked_by"], row["tick_time"]] for row in rows}
 
     def requests(self, user: str) -> Json:
@@ -202,4 +202,4 @@ class Site(Items):
         return sorted(user["login_name"] for user in self.json("get users --where disabled=true"))
 
     def has_lease(self, server: str) -> bool:
-        return "quorid_read_lease_held 1" in DpopClient(self.cluster, server).request("/metrics").text
+        return "quorid_read_lease_held 1" in DpopClient(self.cluster, server).get("/metrics").text

@@ -13,12 +13,12 @@ from functools import partial
 
 from answers import Json, compare, digest
 from authenticators import Passkey
-from browser import Browser, Fields
-from client import AGENT, Client
-from cluster import Cluster, Failed
+from client import Client, Fields
+from integrations_client import AGENT, IntegrationsClient
 from jose import encoded
 from logins import DAY_S, verify
 from peers import Peers
+from stored_cluster import Failed, StoredCluster
 
 from testkit import totp, wait_for
 
@@ -31,7 +31,7 @@ KEYCLOAK_SEED = b"k7Qw2LxP9aRt5ZbN3mVc"
 KEYCLOAK_ID_OF_KIM = b"6f1d2c3b-4a59-4e68-9b77-000000000002"
 
 
-def whole(cluster: Cluster) -> None:
+def whole(cluster: StoredCluster) -> None:
     """All three servers. Two receivers and the mail server are still down at first."""
     for name in cluster.names:
         cluster.item(f"check {name}", "check", name)
@@ -52,10 +52,10 @@ def whole(cluster: Cluster) -> None:
         invitations(cluster, peers, "")
         verify(cluster, "verify at the end")
         for name in cluster.names:
-            cluster.note(f"{name} stops", cluster.stop, name)
+            cluster.note(f"{name} stops", cluster.terminate, name)
 
 
-def recovered(cluster: Cluster) -> None:
+def recovered(cluster: StoredCluster) -> None:
     """The killed server, whose journal of deferred rows is full."""
     at = "s3 alone: "
     with Peers(cluster) as peers:
@@ -66,7 +66,7 @@ def recovered(cluster: Cluster) -> None:
         invitations(cluster, peers, at)
 
 
-def encrypted_backup(cluster: Cluster) -> None:
+def encrypted_backup(cluster: StoredCluster) -> None:
     at = "encrypted backup: "
     shutil.rmtree(cluster.directory / "s1")
     restore = ["restore", "encrypted.backup", "--identity", "backup-key.txt", "--server-config", "s1.toml"]
@@ -80,7 +80,7 @@ def encrypted_backup(cluster: Cluster) -> None:
             section(cluster, at)
 
 
-def later(cluster: Cluster) -> None:
+def later(cluster: StoredCluster) -> None:
     """Memberships, an account and a link have ended; keys of machines and of SAML have not."""
     at = "400 days later: "
     cluster.advance_clock(400 * DAY_S)
@@ -91,7 +91,7 @@ def later(cluster: Cluster) -> None:
         cluster.note(f"{at}members of admins", members, cluster, "admins")
         wait_for(lambda: len(cluster.json("history", "guest")) > 1, "the end of an account")
         cluster.note(f"{at}changes of guest", lambda: len(cluster.json("history", "guest")))
-        cluster.note(f"{at}link of ida", lambda: Client(cluster).request(cluster.kept["link of ida"]).status)
+        cluster.note(f"{at}link of ida", lambda: Client(cluster).get(cluster.kept["link of ida"]).status)
         deliveries(cluster, peers, at)
         for section in (machines, saml, providers):
             section(cluster, at)
@@ -101,7 +101,7 @@ def later(cluster: Cluster) -> None:
 PARTS = [whole, later, recovered, encrypted_backup]
 
 
-def alone(cluster: Cluster, at: str, name: str, *command: str) -> None:
+def alone(cluster: StoredCluster, at: str, name: str, *command: str) -> None:
     """A new cluster of one server, which has nothing but its own data or a backup."""
     cluster.move()
     cluster.json(*command)
@@ -112,7 +112,7 @@ def alone(cluster: Cluster, at: str, name: str, *command: str) -> None:
     indexes(cluster, at)
 
 
-def contents(cluster: Cluster) -> None:
+def contents(cluster: StoredCluster) -> None:
     """All that the directory has, before anything is changed."""
     item = partial(item_without, cluster)
     note = cluster.note
@@ -147,22 +147,22 @@ def contents(cluster: Cluster) -> None:
     states = {"hr": "held", "idle": "paused", "audit": "failing", "gone": "paused"}
     note_settled(cluster, "receivers", lambda: wait_for_receivers(cluster, **states))
     note("cursor of audit", lambda: cluster.json("provisioning", "show", "audit")[0]["cursor"])
-    note("discovery", lambda: Client(cluster).request("/.well-known/openid-configuration").json())
-    note("icon", Client(cluster, cookies=cluster.kept["session"]).icons)
+    note("discovery", lambda: Client(cluster).get("/.well-known/openid-configuration").json())
+    note("icon", IntegrationsClient(cluster, cookies=cluster.kept["session"]).icons)
     note("language of the server", language, cluster, "/console/login", {})
     note("language of ana", language, cluster, "/console/sessions", cluster.kept["session"])
 
 
-def indexes(cluster: Cluster, at: str) -> None:
+def indexes(cluster: StoredCluster, at: str) -> None:
     """Finds accounts by each index. At s3, most of their rows are in the journal."""
-    here = ("--servers", "{}:{}".format(*Client(cluster).address), "--any-server", "--consistency", "stale")
+    here = ("--servers", f"127.0.0.1:{cluster.port(Client(cluster).server)}", "--any-server", "--consistency", "stale")
     addresses = ("mail=m*", "mail=m7919@example.org", "mail=ismail@xn--bcher-kva.example")
     for condition in ("login_name=m*", "icon=owl", *addresses):
         found = cluster.json("get", "users", "--where", condition, *here)
         cluster.items[f"{at}where {condition}"] = digest(found, "id", "login_name")
     # While their rows were deferred, number 100 was renamed, 101 was deleted, and 102 got another address.
     for name in (crowd_name(100), crowd_name(101), crowd_name(CROWD - 1), "renamed", "ismail", "jo.lima"):
-        lines = cluster.run("lookup", name, *here).stdout.splitlines()
+        lines = cluster.attempt("lookup", name, *here).stdout.splitlines()
         cluster.items[f"{at}lookup {name}"] = [json.loads(line)["id"] for line in lines]
     for number in (101, 102):
         condition = f"mail={crowd_name(number)}@example.org"
@@ -170,11 +170,11 @@ def indexes(cluster: Cluster, at: str) -> None:
     cluster.item(f"{at}taken address", "create", "twin", "Twin", "--set", f"mail={crowd_name(CROWD - 2)}@example.org")
 
 
-def kept_tokens(cluster: Cluster, at: str) -> None:
+def kept_tokens(cluster: StoredCluster, at: str) -> None:
     """Tokens, cookies and an assertion from the time of the released program."""
     kept = cluster.kept
     note = cluster.note
-    client = Client(cluster)
+    client = IntegrationsClient(cluster)
     for name in ("portal", AGENT, "exchanged", "reports", "signer", "pod"):
         note(f"{at}access token of {name}", client.claims, kept[name]["access_token"])
         note(f"{at}introspection of {name}", client.introspect, "billing", kept[name]["access_token"])
@@ -183,12 +183,12 @@ def kept_tokens(cluster: Cluster, at: str) -> None:
     note(f"{at}refresh token of grafana", client.refreshed, "grafana", "grafana")
     for app, grant in (("portal", "portal"), (AGENT, AGENT), (AGENT, "replaced")):
         note(f"{at}refresh token {grant}", client.by_refresh_token, app, grant)
-    note(f"{at}session of pia", Client(cluster, cookies=kept["session of pia"]).login_at, "grafana")
+    note(f"{at}session of pia", IntegrationsClient(cluster, cookies=kept["session of pia"]).login_at, "grafana")
     machines(cluster, at)
 
 
-def machines(cluster: Cluster, at: str) -> None:
-    client = Client(cluster)
+def machines(cluster: StoredCluster, at: str) -> None:
+    client = IntegrationsClient(cluster)
     for secret in ("reports", "reports, revoked"):
         cluster.note(f"{at}secret {secret}", client.by_secret, secret)
     for algorithm in ("ES256", "RS256"):
@@ -197,7 +197,7 @@ def machines(cluster: Cluster, at: str) -> None:
         cluster.note(f"{at}workload {subject}", client.by_workload, subject)
 
 
-def deliveries(cluster: Cluster, peers: Peers, at: str) -> None:
+def deliveries(cluster: StoredCluster, peers: Peers, at: str) -> None:
     """The receivers are back, and get what they lack and no more."""
     note = partial(note_settled, cluster)
     cluster.json("provisioning", "resume", "audit")
@@ -226,7 +226,7 @@ def deliveries(cluster: Cluster, peers: Peers, at: str) -> None:
     note(f"{at}at idle", peers.at_app, "idle")
 
     def receipt() -> dict[str, str]:
-        rows = json.loads(cluster.run("provisioning", "status", "eve").stdout)["receipt"]
+        rows = json.loads(cluster.attempt("provisioning", "status", "eve").stdout)["receipt"]
         return {row["app"]: task_status(row) for row in rows if row["protocol"] == "scim"}
 
     # After a restore, an app confirms nothing until its lists are read.
@@ -235,7 +235,7 @@ def deliveries(cluster: Cluster, peers: Peers, at: str) -> None:
         raise Failed(f"the directory has no change for {needless}")
 
 
-def invitations(cluster: Cluster, peers: Peers, at: str) -> None:
+def invitations(cluster: StoredCluster, peers: Peers, at: str) -> None:
     cluster.note(f"{at}link of ida", lambda: Client(cluster).set_password(cluster.kept["link of ida"]).who())
     wait_for(lambda: "late" in peers.links(), "the deferred mail")
     cluster.note(f"{at}deferred mail", lambda: Client(cluster).set_password(peers.links()["late"]).who())
@@ -244,9 +244,9 @@ def invitations(cluster: Cluster, peers: Peers, at: str) -> None:
     cluster.items[f"{at}open invitations"] = [[row["login_name"], row["state"]] for row in rows]
 
 
-def new_logins(cluster: Cluster) -> None:
+def new_logins(cluster: StoredCluster) -> None:
     note = cluster.note
-    new = partial(Client, cluster)
+    new = partial(IntegrationsClient, cluster)
     ana = new().logged_in("ana")
     for app in ("grafana", "CloudDesktop"):
         note(f"login of ana at {app}", ana.login_at, app)
@@ -260,16 +260,16 @@ def new_logins(cluster: Cluster) -> None:
     note("first passkey", lambda: new().log_in_by_passkey(Passkey(cluster, "Ed25519"), 0).login_at("grafana"))
 
 
-def saml(cluster: Cluster, at: str) -> None:
-    ana = Client(cluster).logged_in("ana")
+def saml(cluster: StoredCluster, at: str) -> None:
+    ana = IntegrationsClient(cluster).logged_in("ana")
     cluster.note(f"{at}SAML certificates", ana.saml_certificates)
     for entity in ("https://crm.example.org/sp", "urn:amazon:webservices"):
         cluster.note(f"{at}SAML for {entity}", ana.saml_login, entity)
 
 
-def providers(cluster: Cluster, at: str) -> None:
-    def log_in(provider: str, person: str, **claims: Json) -> Client:
-        return Client(cluster).log_in_by_provider(provider, person, **claims)
+def providers(cluster: StoredCluster, at: str) -> None:
+    def log_in(provider: str, person: str, **claims: Json) -> IntegrationsClient:
+        return IntegrationsClient(cluster).log_in_by_provider(provider, person, **claims)
 
     note = cluster.note
     note(f"{at}created by a provider", lambda: log_in("partner", "pia", groups=[]).login_at("grafana"))
@@ -280,35 +280,36 @@ def providers(cluster: Cluster, at: str) -> None:
     note(f"{at}link from Keycloak", lambda: log_in("parent", "kurt").login_at("Team-Wiki"))
 
 
-def keycloak(cluster: Cluster, at: str) -> None:
+def keycloak(cluster: StoredCluster, at: str) -> None:
     """Migrated credentials work, and a later export changes only what has changed in the realm."""
     note = cluster.note
+    new = partial(IntegrationsClient, cluster)
     code = totp(base64.b32encode(KEYCLOAK_SEED).decode(), cluster.now())
-    note(f"{at}password and code from Keycloak", lambda: Client(cluster).logged_in("kai", code).login_at("Team-Wiki"))
+    note(f"{at}password and code from Keycloak", lambda: new().logged_in("kai", code).login_at("Team-Wiki"))
     cluster.kept["user handle"] = encoded(KEYCLOAK_ID_OF_KIM)
     passkey = Passkey(cluster, "ES256")
-    note(f"{at}passkey from Keycloak", lambda: Client(cluster).log_in_by_passkey(passkey, 4).login_at("Team-Wiki"))
+    note(f"{at}passkey from Keycloak", lambda: new().log_in_by_passkey(passkey, 4).login_at("Team-Wiki"))
     realm = json.loads((cluster.directory / "realm.json").read_text())
     realm["users"][0]["firstName"] = "Kay"
     del realm["users"][3]
     cluster.write("realm.json", json.dumps(realm))
-    cluster.items[f"{at}later export"] = cluster.run("migrate", "keycloak", "realm.json", "--delete").returncode
+    cluster.items[f"{at}later export"] = cluster.attempt("migrate", "keycloak", "realm.json", "--delete").returncode
     names = sorted(person["login_name"] for person in cluster.json("get", "users", "--where", "former_subject=*"))
     persons = [cluster.json("lookup", name)[0] for name in names]
     cluster.items[f"{at}after the later export"] = [person["attributes"]["given_name"] for person in persons]
 
 
-def site(cluster: Cluster, at: str) -> None:
+def site(cluster: StoredCluster, at: str) -> None:
     """The objects of a file still belong to it."""
     cluster.item(f"{at}same file", "apply", "site.toml", "--check", "--prune")
     shorter = (cluster.directory / "site.toml").read_text().partition("[[service]]")[0]
     cluster.write("site.toml", shorter)
     cluster.item(f"{at}shorter file", "apply", "site.toml", "--prune", "--dry-run")
     cluster.write("site.toml", shorter.replace('"git"', '"other"'))
-    cluster.items[f"{at}file of another owner"] = cluster.run("apply", "site.toml", "--dry-run").returncode != 0
+    cluster.items[f"{at}file of another owner"] = cluster.attempt("apply", "site.toml", "--dry-run").returncode != 0
 
 
-def item_without(cluster: Cluster, name: str, command: list[str], *keys: str) -> None:
+def item_without(cluster: StoredCluster, name: str, command: list[str], *keys: str) -> None:
     """Notes the answer to a command, except for these keys."""
     cluster.item(name, *command)
     for line in cluster.items[name]["output"]:
@@ -320,21 +321,23 @@ def crowd_name(number: int) -> str:
     return f"m{number * 7919 % 10_000:04}"
 
 
-def language(cluster: Cluster, path: str, cookies: Fields) -> Json:
-    return re.findall(r'<html[^>]* lang="([\w-]+)', Browser(cluster, cookies=cookies).follow(path).text)[0]
+def language(cluster: StoredCluster, path: str, cookies: Fields) -> Json:
+    browser = Client(cluster, cookies=cookies)
+    del browser.headers["Accept-Language"]
+    return re.findall(r'<html[^>]* lang="([\w-]+)', browser.visit(path).text)[0]
 
 
-def members(cluster: Cluster, group: str) -> list[str]:
+def members(cluster: StoredCluster, group: str) -> list[str]:
     found = cluster.json("group", "show", group)[0]["members"]
     return sorted(member.get("login_name") or member["group_name"] for member in found)
 
 
-def receivers(cluster: Cluster) -> dict[str, Json]:
+def receivers(cluster: StoredCluster) -> dict[str, Json]:
     keys = ("protocol", "address", "state", "accounts", "failed", "held")
     return {row["app"]: {key: row[key] for key in keys} for row in cluster.json("provisioning", "list")}
 
 
-def wait_for_receivers(cluster: Cluster, **states: str) -> dict[str, Json]:
+def wait_for_receivers(cluster: StoredCluster, **states: str) -> dict[str, Json]:
     """These receivers, once they have these states."""
 
     def is_final(name: str, receiver: Json) -> bool:
@@ -354,7 +357,7 @@ def wait_for_receivers(cluster: Cluster, **states: str) -> dict[str, Json]:
     return {name: found[name] for name in states}
 
 
-def note_settled(cluster: Cluster, name: str, read: Callable[..., Json], *arguments: object) -> None:
+def note_settled(cluster: StoredCluster, name: str, read: Callable[..., Json], *arguments: object) -> None:
     """Waits for the expected value, and notes the last one. A receiver is also `current` while a round is under way."""
     expected = cluster.expected
 

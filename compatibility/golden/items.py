@@ -4,14 +4,14 @@ import shlex
 from collections.abc import Callable
 
 from answers import Json
-from cluster import Cluster
 from integrations import note_settled
+from stored_cluster import StoredCluster
 
 
 class Items:
     """Items whose names share a prefix."""
 
-    def __init__(self, cluster: Cluster, prefix: str) -> None:
+    def __init__(self, cluster: StoredCluster, prefix: str) -> None:
         self.cluster = cluster
         self.prefix = prefix
 
@@ -25,7 +25,7 @@ class Items:
         return self.cluster.json(*command(line, user))
 
     def exit_code(self, line: str, user: str | None = None) -> int:
-        return self.cluster.run(*command(line, user)).returncode
+        return self.cluster.attempt(*command(line, user)).returncode
 
 
 def command(line: str, user: str | None) -> list[str]:

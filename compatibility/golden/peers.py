@@ -18,9 +18,9 @@ from typing import Any, Self
 from urllib.parse import parse_qsl, urlsplit
 
 from answers import Json
-from browser import Fields
-from cluster import Cluster
+from client import Fields
 from jose import decoded, key_set, signed
+from stored_cluster import StoredCluster
 
 # Nobody listens at the addresses in the archive: see `Peers.__enter__`.
 STORED_WEB_PORT = 27967
@@ -37,7 +37,7 @@ class Peers:
 
     STORED_HOST = "127.67.11.9"
 
-    def __init__(self, cluster: Cluster, *down: str) -> None:
+    def __init__(self, cluster: StoredCluster, *down: str) -> None:
         self.cluster = cluster
         # Each user that a request has changed, by app and id, as it was before.
         self._written: dict[tuple[str, str], Json] = {}
@@ -63,7 +63,7 @@ class Peers:
 
     def __exit__(self, *_: object) -> None:
         # The servers end first, because another part may get these ports.
-        self.cluster.close()
+        self.cluster.stop()
         for listener in self._listeners.values():
             listener.shutdown()
             listener.server_close()

@@ -9,17 +9,18 @@ from pathlib import Path
 
 from answers import Json, digest
 from authenticators import HOST
-from browser import PASSWORD
-from client import OF_LOGIN
-from cluster import TIMEOUT_S, Cluster, listens
+from client import PASSWORD
 from integrations import item_without, receivers, task_status
+from integrations_client import OF_LOGIN
 from items import Items
 from ldap_source import USER_PASSWORD
 from logins import DAY_S, verify
 from recovery_client import RecoveryClient
 from recovery_peers import RecoveryPeers
+from stored_cluster import StoredCluster
 
-from testkit import wait_for
+from testkit import free_port, wait_for
+from testkit.processes import PATIENCE_S, is_open
 
 KEY = ("--identity", "backup-key.txt")
 # The last sync before the archive was made did not have hugo, gave hal an end date, and had both others in canteen.
@@ -30,7 +31,7 @@ hugo,Hugo,3,Works,plant,
 """
 
 
-def whole(cluster: Cluster) -> None:
+def whole(cluster: StoredCluster) -> None:
     """All three servers. They continue the log archive, which is then restored."""
     for name in (*cluster.names, "drill"):
         cluster.item(f"check {name}", "check", name)
@@ -55,7 +56,7 @@ def whole(cluster: Cluster) -> None:
         site.note("continued archive", lambda: site.accounts() == accounts)
 
 
-def recovered(cluster: Cluster) -> None:
+def recovered(cluster: StoredCluster) -> None:
     """The killed server alone."""
     with RecoveryPeers(cluster) as peers:
         cluster.move()
@@ -64,26 +65,26 @@ def recovered(cluster: Cluster) -> None:
         Site(peers, "s3 alone: ").features("s3")
 
 
-def log_archive(cluster: Cluster) -> None:
+def log_archive(cluster: StoredCluster) -> None:
     """A new host, which has only the archive and the backup key."""
     lose_servers(cluster)
     keep_oldest_backup(cluster)
     with RecoveryPeers(cluster) as peers:
-        ports = {kind: cluster.reserve_port() for kind in ("https", "http")}
+        ports = {kind: free_port() for kind in ("https", "http")}
         options = [f"--acme-{kind}-listen=127.0.0.1:{port}" for kind, port in ports.items()]
         cluster.start_from_backup("backups", "backup-key.txt", *options)
-        Site(peers, "from the archive: ").features("s1", ("127.0.0.1", ports["https"]))
+        Site(peers, "from the archive: ").features("s1", ports["https"])
 
 
-def until_revision(cluster: Cluster) -> None:
+def until_revision(cluster: StoredCluster) -> None:
     point_in_time(cluster, "good revision")
 
 
-def until_time(cluster: Cluster) -> None:
+def until_time(cluster: StoredCluster) -> None:
     point_in_time(cluster, "first day")
 
 
-def drill(cluster: Cluster) -> None:
+def drill(cluster: StoredCluster) -> None:
     """A data directory that `restore --drill` has written."""
     lose_servers(cluster)
     with RecoveryPeers(cluster) as peers:
@@ -98,7 +99,7 @@ def drill(cluster: Cluster) -> None:
         site.note("lost periods in a report", lambda: sum("lost_period" in row for row in rows))
 
 
-def later(cluster: Cluster) -> None:
+def later(cluster: StoredCluster) -> None:
     """The certificates of the servers, of the admin and for browsers have expired."""
     cluster.advance_clock(1000 * DAY_S)
     with RecoveryPeers(cluster) as peers:
@@ -118,35 +119,35 @@ def later(cluster: Cluster) -> None:
 PARTS = [whole, recovered, log_archive, later, until_revision, until_time, drill]
 
 
-def point_in_time(cluster: Cluster, point: str) -> None:
+def point_in_time(cluster: StoredCluster, point: str) -> None:
     lose_servers(cluster)
     with RecoveryPeers(cluster) as peers:
         restore(cluster, "--until", str(cluster.kept[point]))
         Site(peers, f"until the {point}: ").restored()
 
 
-def backups(cluster: Cluster) -> list[Path]:
+def backups(cluster: StoredCluster) -> list[Path]:
     return sorted((cluster.directory / "backups").glob("*.backup*"))
 
 
-def periods(cluster: Cluster) -> Json:
+def periods(cluster: StoredCluster) -> Json:
     return cluster.json("backup", "list", "backups")[0]["recoverable"]
 
 
-def lose_servers(cluster: Cluster) -> None:
+def lose_servers(cluster: StoredCluster) -> None:
     for name in cluster.names:
         if name in cluster.running:
-            cluster.stop(name)
+            cluster.terminate(name)
         shutil.rmtree(cluster.directory / name)
 
 
-def keep_oldest_backup(cluster: Cluster) -> None:
+def keep_oldest_backup(cluster: StoredCluster) -> None:
     """That backup has no users, so a restore replays every later command."""
     for path in backups(cluster)[1:]:
         path.unlink()
 
 
-def restore(cluster: Cluster, *options: str) -> None:
+def restore(cluster: StoredCluster, *options: str) -> None:
     cluster.move()
     cluster.json("restore", "backups", *KEY, "--server-config", "s1.toml", *options)
     cluster.start("s1")
@@ -170,16 +171,16 @@ class Site(Items):
         for line in ("get groups", "get deleted", *apps, *histories):
             item_without(self.cluster, line, line.split(), "revision", "settings", "notes", "presets")
         client = RecoveryClient(self.cluster)
-        self.note("discovery", lambda: client.request("/.well-known/openid-configuration").json())
+        self.note("discovery", lambda: client.get("/.well-known/openid-configuration").json())
         for name in self.cluster.names:
-            https = self.cluster.address(name, "https_listen")
-            self.note(f"public certificate at {name}", self.public_certificate, https)
+            https_port = self.cluster.port(name, "https_listen")
+            self.note(f"public certificate at {name}", self.public_certificate, https_port)
         self.note("checks of certificates", self.doctor, "certificates", "ca_recovery")
 
-    def features(self, server: str, https: tuple[str, int] | None = None) -> None:
+    def features(self, server: str, https_port: int | None = None) -> None:
         for section in (self.stored, self.logins, self.deprovisioning, self.hr, self.ldap):
             section()
-        self.certificates(server, https or self.cluster.address(server, "https_listen"))
+        self.certificates(server, https_port or self.cluster.port(server, "https_listen"))
 
     def restored(self) -> None:
         self.note("all accounts", self.accounts)
@@ -255,9 +256,9 @@ class Site(Items):
         # leo logged in only while the data was made, and liv never.
         self.note("stored passwords", lambda: [self.exit_code("source remove corp"), passwords("leo", "liv")])
 
-    def certificates(self, server: str, https: tuple[str, int]) -> None:
+    def certificates(self, server: str, https_port: int) -> None:
         self.note("ACME", lambda: self.json("acme show")[0])
-        self.note("public certificate", self.public_certificate, https)
+        self.note("public certificate", self.public_certificate, https_port)
         exit_code = self.exit_code("acme renew --timeout 100s")
         self.note("renewal by the stored account", list, [exit_code, len(self.peers.ca.account_keys)])
         self.note("recovered admin", self.recover_admin, server)
@@ -277,21 +278,21 @@ class Site(Items):
         return {source["name"]: source for source in self.json("source list")}
 
     def status(self, arguments: str) -> Json:
-        done = self.cluster.run("provisioning", "status", *arguments.split())
+        done = self.cluster.attempt("provisioning", "status", *arguments.split())
         rows = json.loads(done.stdout)["receipt"]
         return [done.returncode, [[row["app"], task_status(row)] for row in rows]]
 
     def doctor(self, *ids: str) -> dict[str, str]:
-        checks = json.loads(self.cluster.run("doctor").stdout)["checks"]
+        checks = json.loads(self.cluster.attempt("doctor").stdout)["checks"]
         return {check["id"]: check["status"] for check in checks if check["id"] in ids}
 
     def expiries(self) -> dict[str, str]:
-        servers = json.loads(self.cluster.run("cluster", "status").stdout)["servers"]
+        servers = json.loads(self.cluster.attempt("cluster", "status").stdout)["servers"]
         return {server["name"]: server.get("certificate_expires") for server in servers}
 
-    def public_certificate(self, https: tuple[str, int]) -> str:
-        wait_for(lambda: listens(https), "the HTTPS port")
-        connection = socket.create_connection(https, TIMEOUT_S)
+    def public_certificate(self, https_port: int) -> str:
+        wait_for(lambda: is_open(https_port), "the HTTPS port")
+        connection = socket.create_connection(("127.0.0.1", https_port), PATIENCE_S)
         with self.cluster.trust("public/ca.crt").wrap_socket(connection, server_hostname=HOST) as tls:
             return hashlib.sha256(tls.getpeercert(binary_form=True) or b"").hexdigest()
 

@@ -1,28 +1,28 @@
 """The clients of `recovery-*`: apps with `acr` levels, SAML apps that log out, and a SCIM client."""
 
 import base64
-import contextlib
 import hashlib
 import html
-import http.client
 import json
 import re
 import zlib
 from datetime import UTC, datetime
-from urllib.parse import parse_qsl, urlencode
+from urllib.parse import urlencode
 from xml.etree import ElementTree
 
 from answers import Json
 from authenticators import ISSUER, openssl
-from browser import VERIFIER, Page
-from client import Client
-from cluster import TIMEOUT_S, Failed
+from client import VERIFIER
+from integrations_client import IntegrationsClient
 from jose import encoded
+from stored_cluster import Failed
+
+from testkit.browser import Navigation, Page
 
 RSA_SHA256 = "http://www.w3.org/2001/04/xmldsig-more#rsa-sha256"
 
 
-class RecoveryClient(Client):
+class RecoveryClient(IntegrationsClient):
     def id_token(self, app: str, **parameters: str) -> str | None:
         """The ID token of a new login with these parameters, or None if the login is denied."""
         challenge = encoded(hashlib.sha256(VERIFIER.encode()).digest())
@@ -30,14 +30,17 @@ class RecoveryClient(Client):
         query |= {"scope": "openid offline_access", "code_challenge": challenge, "code_challenge_method": "S256"}
         query |= parameters
         try:
-            code = dict(parse_qsl(self.authorize(f"/oauth2/authorize?{urlencode(query)}")))["code"]
+            code = self.authorize(query, query["redirect_uri"])["code"]
         except (Failed, KeyError):
             return None
         form = {"code": code, "redirect_uri": query["redirect_uri"], "code_verifier": VERIFIER}
         return str(self.as_app(app, "token", grant_type="authorization_code", **form).json()["id_token"])
 
     def saml_logout(self, app: str, signer: str) -> Page:
-        """Sends a logout request for the stored session of an app, signed with the key of `signer`."""
+        """Sends a logout request for the stored session of an app, signed with the key of `signer`.
+
+        Returns the page that the browser shows. It does not follow a redirect back to the app.
+        """
         session = self.cluster.kept["saml"][app]
         instant = datetime.fromtimestamp(self.cluster.now(), UTC).strftime("%Y-%m-%dT%H:%M:%SZ")
         request = (
@@ -52,7 +55,9 @@ class RecoveryClient(Client):
         self.cluster.write("saml.query", query)
         key = self.cluster.directory / f"{signer}-RS256.pem"
         signature = openssl("dgst", "-sha256", "-sign", key, self.cluster.directory / "saml.query")
-        return self.follow(f"/saml/slo?{query}&{urlencode({'Signature': base64.b64encode(signature)})}")
+        url = f"{ISSUER}/saml/slo?{query}&{urlencode({'Signature': base64.b64encode(signature)})}"
+        self.follow_until(f"https://{app}.example.org/", Navigation(url))
+        return self.page
 
     def saml_logout_chain(self, app: str, next_app: str) -> Json:
         """Logs out at one app, and describes the logout request for the other app of the session."""
@@ -75,8 +80,5 @@ class RecoveryClient(Client):
             "Operations": [{"op": "replace", "path": "active", "value": True}],
         }
         token = self.cluster.kept["token of okta"]
-        headers = {"Authorization": f"Bearer {token}", "Content-Type": "application/scim+json"}
-        connection = http.client.HTTPSConnection(*self.address, context=self.cluster.trust(), timeout=TIMEOUT_S)
-        with contextlib.closing(connection):
-            connection.request("PATCH", path, json.dumps(patch), headers)
-            return connection.getresponse().status
+        request = Navigation(ISSUER + path, "PATCH", json.dumps(patch), content_type="application/scim+json")
+        return self.send(request, {"Authorization": f"Bearer {token}"}).status

@@ -10,11 +10,11 @@ from typing import BinaryIO, cast
 
 from answers import Json
 from authenticators import HOST, openssl
-from browser import Fields
-from cluster import Cluster
+from client import Fields
 from jose import decoded, is_signed
 from ldap_source import LdapSource
 from peers import Handler, Peers, Response
+from stored_cluster import StoredCluster
 
 STORED_LDAP_PORT = 27969
 STORED_ACME_PORT = 27970
@@ -23,7 +23,7 @@ STORED_ACME_PORT = 27970
 class RecoveryPeers(Peers):
     STORED_HOST = "127.67.13.9"
 
-    def __init__(self, cluster: Cluster) -> None:
+    def __init__(self, cluster: StoredCluster) -> None:
         super().__init__(cluster)
         self.source = LdapSource(cluster.kept["at the source"])
         self.ca = AcmeCa(cluster)
@@ -52,7 +52,7 @@ class AcmeCa:
 
     URL = f"https://{RecoveryPeers.STORED_HOST}:{STORED_ACME_PORT}"
 
-    def __init__(self, cluster: Cluster) -> None:
+    def __init__(self, cluster: StoredCluster) -> None:
         self.account_keys: list[Fields] = cluster.kept["at the CA"]
         self._files = cluster.directory / "public"
         self._certificate = ""

@@ -7,15 +7,15 @@ from email.message import Message
 from urllib.parse import parse_qsl, quote, unquote, urlsplit
 
 from answers import Json
-from browser import Fields
-from cluster import Cluster
+from client import Fields
 from peers import Peers, Response, has_client_secret, secret_of
+from stored_cluster import StoredCluster
 
 
 class SitePeers(Peers):
     STORED_HOST = "127.67.12.9"
 
-    def __init__(self, cluster: Cluster) -> None:
+    def __init__(self, cluster: StoredCluster) -> None:
         super().__init__(cluster)
         self._objects: dict[str, bytes] = {}
         self.mail_tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)

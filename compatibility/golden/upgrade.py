@@ -11,13 +11,12 @@ from dataclasses import dataclass
 
 from answers import Json, digest
 from authenticators import ISSUER
-from browser import PASSWORD
-from client import Client
-from cluster import Cluster
+from client import PASSWORD, Client
 from items import Items
 from peers import Peers
 from recovery_peers import RecoveryPeers
 from site_peers import SitePeers
+from stored_cluster import StoredCluster
 
 from testkit import totp
 
@@ -48,7 +47,7 @@ USERS = {
 }
 
 
-def upgraded(kind: str, cluster: Cluster) -> None:
+def upgraded(kind: str, cluster: StoredCluster) -> None:
     """`kind` is the first word of the archive's name."""
     with PEERS[kind](cluster) if kind in PEERS else contextlib.nullcontext():
         cluster.move()
@@ -88,7 +87,8 @@ class Upgrade(Items):
         token = kept[users.app]["refresh_token"]
         self.expect("stored refresh token", 200, lambda: Client(self.cluster).refresh(users.app, token).status)
         if link := kept.get("operator link"):
-            self.enroll("stored link for a new admin", Client(self.cluster).set_password(link))
+            browser = Client(self.cluster).set_password(link, login_name="noa", real_name="Noa Levi")
+            self.enroll("stored link for a new admin", browser)
 
     def without_sso(self, admin: str) -> None:
         """MFA needs single sign-on, so the password is enough until that is set up."""
@@ -142,10 +142,8 @@ class Upgrade(Items):
 
     def landing(self, browser: Client) -> str:
         """What a browser gets when it opens a page that only admins can see."""
-        page = browser.request(ADMIN_PAGE)
-        if page.next():
-            page = browser.follow(page.next())
-        elif page.status == 200:
+        page = browser.visit(ADMIN_PAGE)
+        if (page.url, page.status) == (ISSUER + ADMIN_PAGE, 200):
             return "console"
         if 'href="/console/factors/totp' in page.text:
             return "enrollment"
@@ -157,7 +155,7 @@ class Upgrade(Items):
         return self.json("cluster raise-level --dry-run")[0]["affected"]
 
     def doctor(self) -> Json:
-        checks = json.loads(self.cluster.run("doctor").stdout)["checks"]
+        checks = json.loads(self.cluster.attempt("doctor").stdout)["checks"]
         return [line for check in checks if check["id"] == "feature_level" for line in check["details"]]
 
     def enrollees(self, preview: Callable[[], list[str]], users: Users) -> list[str]:

@@ -14,7 +14,7 @@ from dataclasses import dataclass, field
 from html.parser import HTMLParser
 from pathlib import Path
 from typing import Any
-from urllib.parse import urlencode, urljoin, urlsplit
+from urllib.parse import SplitResult, urlencode, urljoin, urlsplit
 
 # Maximum number of addresses that one link or form may lead through.
 STEPS_MAX = 20
@@ -45,6 +45,9 @@ class Page:
     text: str
     forms: list[Form] = field(default_factory=list)
     refresh: str | None = None
+
+    def json(self) -> Any:
+        return json.loads(self.text)
 
     def form(self, *fields: str) -> Form:
         """Returns the first form with these fields."""
@@ -112,6 +115,11 @@ class Browser:
         self.tls = ssl.create_default_context(cafile=authority)
         # By host, path and name. A browser does not separate the cookies of different ports.
         self.cookies: dict[tuple[str, str, str], Cookie] = {}
+        # Sent with every request.
+        self.headers = {
+            "Accept": "text/html,application/xhtml+xml,application/xml;q=0.9,*/*;q=0.8",
+            "User-Agent": "Mozilla/5.0 (X11; Linux x86_64) Test/1.0",
+        }
         self.page = Page("about:blank", 200, http.client.HTTPMessage(), "")
 
     def open(self, url: str) -> Page:
@@ -142,9 +150,9 @@ class Browser:
     def fetch(self, url: str, document: dict[str, Any] | None = None, headers: dict[str, str] | None = None) -> Page:
         """Reads an address, or sends JSON to it, as a script of the page would. The browser still shows the page."""
         if document is None:
-            return self._request(Navigation(url, source=self.page), headers)
+            return self.send(Navigation(url, source=self.page), headers)
         body = json.dumps(document)
-        return self._request(Navigation(url, "POST", body, self.page, content_type="application/json"), headers)
+        return self.send(Navigation(url, "POST", body, self.page, content_type="application/json"), headers)
 
     def follow(self, start: Navigation) -> Page:
         """Sends a request, and follows its answers to the page at which the browser stops."""
@@ -158,7 +166,7 @@ class Browser:
         for _ in range(STEPS_MAX):
             if stop and step.url.startswith(stop):
                 return step
-            page = self._request(step)
+            page = self.send(step)
             location = page.headers.get("Location")
             if page.status in (301, 302, 303, 307, 308) and location:
                 url = urljoin(step.url, location)
@@ -172,22 +180,15 @@ class Browser:
                 return None
         raise BrowserError(f"{start.url} leads through more than {STEPS_MAX} addresses, the last one is {step.url}")
 
-    def _request(self, step: Navigation, more_headers: dict[str, str] | None = None) -> Page:
+    def send(self, step: Navigation, more_headers: dict[str, str] | None = None) -> Page:
+        """Sends one request, and follows no redirect. The browser still shows its page."""
         if step.is_form and step.source:
             _check_form_action(step.source, step.url)
         url = urlsplit(step.url)
         host = url.hostname or ""
         is_tls = url.scheme == "https"
-        if is_tls:
-            connection = http.client.HTTPSConnection(host, url.port, timeout=TIMEOUT_S, context=self.tls)
-        else:
-            connection = http.client.HTTPConnection(host, url.port, timeout=TIMEOUT_S)  # type: ignore[assignment]
-        headers = {
-            "Accept": "text/html,application/xhtml+xml,application/xml;q=0.9,*/*;q=0.8",
-            "User-Agent": "Mozilla/5.0 (X11; Linux x86_64) Test/1.0",
-            **_origin_headers(step),
-            **(more_headers or {}),
-        }
+        connection = self.connect(url)
+        headers = {**self.headers, **_origin_headers(step), **(more_headers or {})}
         if cookies := self._cookies_for(step):
             headers["Cookie"] = cookies
         if step.method != "GET":
@@ -212,6 +213,12 @@ class Browser:
         if "html" in response.headers.get("Content-Type", ""):
             _PageReader(page).feed(text)
         return page
+
+    def connect(self, url: SplitResult) -> http.client.HTTPConnection:
+        """Returns a connection for a URL. A subclass can override this in place of DNS."""
+        if url.scheme == "https":
+            return http.client.HTTPSConnection(url.hostname or "", url.port, timeout=TIMEOUT_S, context=self.tls)
+        return http.client.HTTPConnection(url.hostname or "", url.port, timeout=TIMEOUT_S)
 
     def _store(self, host: str, is_tls: bool, line: str) -> None:
         pair, *rest = [part.strip() for part in line.split(";")]

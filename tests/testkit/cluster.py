@@ -1,4 +1,4 @@
-"""Three Quorid servers on this machine, behind one address that a load balancer keeps reachable."""
+"""Quorid servers on this machine, and a load balancer that keeps them reachable at one address."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ import socket
 import socketserver
 import subprocess
 import threading
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from pathlib import Path
 from types import TracebackType
 from typing import Any
@@ -24,60 +24,41 @@ from testkit.processes import Process, Processes, is_open, wait_for
 PAGE = TOP / "docs/operations/sso.md"
 
 
-class Cluster:
-    """Three servers with single sign-on. Their issuer is the address of the balancer."""
+class Servers:
+    """Servers with the configurations NAME.toml in one directory, and the commands of their admin."""
 
-    def __init__(self, program: Path, processes: Processes, *demo_options: str) -> None:
-        self.program, self.processes = program, processes
-        command: list[str | Path] = [program, "demo", "--output", "json", *demo_options]
-        self.demo = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, text=True)
-        assert self.demo.stdout
-        # The demo prints this line once the servers have a leader. The line is empty if the program ends first.
-        started = json.loads(self.demo.stdout.readline() or "{}")
-        if not started:
-            raise RuntimeError("`quorid demo` did not start (see above)")
-        self.directory = Path(started["directory"])
-        self.environment: dict[str, str] = {**os.environ, **started["environment"]}
-        self.authority = Path(started["environment"]["QUORID_CA"])
-        # A certificate for this machine that browsers of the test trust.
-        self.certificate, self.key = self.directory / "certs/s1.crt", self.directory / "certs/s1.key"
+    # Working directory of servers and commands. By default, that of the script.
+    cwd: Path | None = None
+    server_environment: Mapping[str, str] = os.environ
+    command_timeout_s: float | None = None
+
+    def __init__(self, program: Path, processes: Processes, directory: Path, environment: dict[str, str]) -> None:
+        """`environment` is that of the admin's commands."""
+        self.program = program
+        self.processes = processes
+        self.directory = directory
+        self.environment = environment
+        # Client ports and process IDs, by server.
+        self.ports: dict[str, int] = {}
+        self.pids: dict[str, int] = {}
         self.restarted: list[Process] = []
-        self.pids: dict[str, int] = {it["name"]: it["process"] for it in started["servers"]}
-        self.ports: dict[str, int] = {
-            it["name"]: int(it["client_address"].rsplit(":", 1)[1]) for it in started["servers"]
-        }
-        # The first leader is the last one. Neither list follows later elections.
-        servers = sorted(started["servers"], key=lambda server: server["name"] == started["leader"])
-        self.names: list[str] = [server["name"] for server in servers]
-        self.followers = [f"https://{server['client_address']}" for server in servers[:-1]]
-        # Benchmarks also run the released version, whose demo has no LDAP.
-        self.ldap_addresses: list[str] = [it["ldap_address"] for it in started["servers"] if "ldap_address" in it]
-        self.balancer = Balancer(list(self.ports.values()))
-        # Programs are at 127.0.0.1, so they are other web sites than the issuer, as in a real network.
-        self.issuer = f"https://localhost:{self.balancer.port}"
 
-    def __enter__(self) -> Cluster:
-        return self
-
-    def __exit__(self, kind: type[BaseException] | None, error: BaseException | None, at: TracebackType | None) -> None:
-        self.balancer.shutdown()
-        self.balancer.server_close()
-        # Nobody needs the data, so the servers need no clean end. The demo ends its own ones.
-        for process in self.restarted:
-            process.popen.kill()
-        self.demo.send_signal(signal.SIGINT)
-        self.demo.wait()
-
-    def run(self, *arguments: str, typed: str = "") -> str:
-        """Runs a command as an operator, and returns its output."""
-        done = subprocess.run(
+    def attempt(self, *arguments: str, typed: str = "") -> subprocess.CompletedProcess[str]:
+        """Runs a command as an admin. It may fail."""
+        return subprocess.run(
             [self.program, *arguments],
+            cwd=self.cwd,
             env=self.environment,
             input=typed,
             text=True,
             capture_output=True,
+            timeout=self.command_timeout_s,
             check=False,
         )
+
+    def run(self, *arguments: str, typed: str = "") -> str:
+        """Runs a command as an admin, and returns its output. Raises `RuntimeError` if it fails."""
+        done = self.attempt(*arguments, typed=typed)
         if done.returncode:
             raise RuntimeError(f"quorid {' '.join(arguments)}: {done.stderr.strip()}")
         return done.stdout
@@ -121,9 +102,10 @@ class Cluster:
         finally:
             self.start(server)
 
-    def start(self, server: str) -> None:
-        """Starts a server that was killed."""
-        self._wait_until_ready(self.launch(server))
+    def start(self, *servers: str) -> None:
+        """Starts servers that do not run, and waits until they are ready."""
+        for process in [self.launch(server) for server in servers]:
+            self._wait_until_ready(process)
 
     def stop(self) -> None:
         """Kills all servers."""
@@ -133,8 +115,7 @@ class Cluster:
     def restart(self) -> None:
         """Restarts all servers."""
         self.stop()
-        for process in [self.launch(server) for server in self.ports]:
-            self._wait_until_ready(process)
+        self.start(*self.ports)
 
     def restart_with(self, setting: str, value: int) -> None:
         """Restarts all servers with a further setting."""
@@ -149,8 +130,13 @@ class Cluster:
         wait_for(lambda: not is_open(self.ports[server]), f"the end of {server}")
 
     def launch(self, server: str) -> Process:
-        config = self.directory / f"{server}.toml"
-        process = self.processes.start(server, [self.program, "serve", "--config", config])
+        """Starts a server without waiting for it."""
+        return self.serve(server, self.directory / f"{server}.toml")
+
+    def serve(self, server: str, config: Path, *options: str) -> Process:
+        """Like `launch`, with any configuration and options."""
+        command: list[str | Path] = [self.program, "serve", "--config", config, *options]
+        process = self.processes.start(server, command, self.server_environment, self.cwd)
         self.restarted.append(process)
         self.pids[server] = process.popen.pid
         return process
@@ -159,9 +145,51 @@ class Cluster:
         command: list[str | Path] = [self.program, "health", "--config", self.directory / f"{server.name}.toml"]
 
         def is_ready() -> bool:
-            return subprocess.run(command, capture_output=True, check=False).returncode == 0
+            done = subprocess.run(command, cwd=self.cwd, env=self.server_environment, capture_output=True, check=False)
+            return done.returncode == 0
 
         server.wait_for(is_ready, "a server that is ready")
+
+
+class Cluster(Servers):
+    """Three servers with single sign-on. Their issuer is the address of the balancer."""
+
+    def __init__(self, program: Path, processes: Processes, *demo_options: str) -> None:
+        command: list[str | Path] = [program, "demo", "--output", "json", *demo_options]
+        self.demo = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, text=True)
+        assert self.demo.stdout
+        # The demo prints this line once the servers have a leader. The line is empty if the program ends first.
+        started = json.loads(self.demo.stdout.readline() or "{}")
+        if not started:
+            raise RuntimeError("`quorid demo` did not start (see above)")
+        super().__init__(program, processes, Path(started["directory"]), {**os.environ, **started["environment"]})
+        self.authority = Path(started["environment"]["QUORID_CA"])
+        # A certificate for this machine that browsers of the test trust.
+        self.certificate, self.key = self.directory / "certs/s1.crt", self.directory / "certs/s1.key"
+        for server in started["servers"]:
+            self.pids[server["name"]] = server["process"]
+            self.ports[server["name"]] = int(server["client_address"].rsplit(":", 1)[1])
+        # The first leader is the last one. Neither list follows later elections.
+        servers = sorted(started["servers"], key=lambda server: server["name"] == started["leader"])
+        self.names: list[str] = [server["name"] for server in servers]
+        self.followers = [f"https://{server['client_address']}" for server in servers[:-1]]
+        # Benchmarks also run the released version, whose demo has no LDAP.
+        self.ldap_addresses: list[str] = [it["ldap_address"] for it in started["servers"] if "ldap_address" in it]
+        self.balancer = Balancer(list(self.ports.values()))
+        # Programs are at 127.0.0.1, so they are other web sites than the issuer, as in a real network.
+        self.issuer = f"https://localhost:{self.balancer.port}"
+
+    def __enter__(self) -> Cluster:
+        return self
+
+    def __exit__(self, kind: type[BaseException] | None, error: BaseException | None, at: TracebackType | None) -> None:
+        self.balancer.shutdown()
+        self.balancer.server_close()
+        # Nobody needs the data, so the servers need no clean end. The demo ends its own ones.
+        for process in self.restarted:
+            process.popen.kill()
+        self.demo.send_signal(signal.SIGINT)
+        self.demo.wait()
 
 
 class Balancer(socketserver.ThreadingTCPServer):

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import random
+import signal
 import socket
 import subprocess
 import time
@@ -40,12 +41,18 @@ class Processes:
                 process.kill()
                 process.wait()
 
-    def start(self, name: str, command: Sequence[str | Path], environment: Mapping[str, str] = os.environ) -> Process:
+    def start(
+        self,
+        name: str,
+        command: Sequence[str | Path],
+        environment: Mapping[str, str] = os.environ,
+        cwd: Path | None = None,
+    ) -> Process:
         """Starts a program. Its output goes to the file `name`.log."""
         log = self.folder / f"{name}.log"
         with log.open("a") as output:
             popen = subprocess.Popen(
-                command, env=environment, stdin=subprocess.DEVNULL, stdout=output, stderr=output, text=True
+                command, cwd=cwd, env=environment, stdin=subprocess.DEVNULL, stdout=output, stderr=output, text=True
             )
         self._started.append(popen)
         return Process(name, popen, log)
@@ -68,6 +75,11 @@ class Process:
 
     def wait_for_port(self, port: int) -> None:
         self.wait_for(lambda: is_open(port), f"port {port}")
+
+    def stop(self, how: signal.Signals = signal.SIGTERM) -> int:
+        """Sends a signal, waits for the program's end, and returns its exit code."""
+        self.popen.send_signal(how)
+        return self.popen.wait(PATIENCE_S)
 
     def tail(self) -> str:
         return "\n".join(self.log.read_text(errors="replace").splitlines()[-30:])
