@@ -103,3 +103,10 @@ def digest(rows: list[Json], *keys: str) -> Json:
     """Stands for a long list. Only these keys count, so that later versions may add others."""
     text = json.dumps([[row.get(key) for key in keys] for row in rows], sort_keys=True)
     return {"count": len(rows), "sha256": hashlib.sha256(text.encode()).hexdigest()}
+
+
+def audit_log(changes: list[Json], *keys: str) -> Json:
+    """The digest of the stored changes. A raise of the feature level after them is listed in full."""
+    if changes[-1]["kind"] == "level":
+        return digest(changes[:-1], *keys) | {"raise": changes[-1]}
+    return digest(changes, *keys) | {"raise": None}

@@ -25,6 +25,8 @@ REVOKED = "A restore revokes all sessions, app logins and links, because they ma
 ONE_STATUS = (
     "One `status` replaces the flags of an offboarding task, so that *no account found* is not taken for proof."
 )
+OLDEST_SERVED = 15
+RAISED = f"A server never serves below feature level {OLDEST_SERVED}, so the leader raises the level of older data."
 DIGEST_WITHOUT_LOGINS = "aa89ffeeacb6817ff9bb871e0a3d98b3643a2a5c6e1560b3373f5cda97740b18"
 
 
@@ -43,6 +45,16 @@ def replaced(*path: str | int, by: Json) -> Callable[[Json], Json]:
 
 def without(*keys: str) -> Callable[[Json], Json]:
     return lambda recorded: {key: value for key, value in recorded.items() if key not in keys}
+
+
+def level_record(before: int) -> Json:
+    """The record of the leader's raise in the audit log."""
+    attribute = {"attribute": "level", "before": [str(before)], "after": [str(OLDEST_SERVED)]}
+    return {"kind": "level", "actor": "operator system:upgrade", "attributes": [attribute]}
+
+
+def raised_from_5(recorded: Json) -> Json:
+    return recorded | {"output": [*recorded["output"], level_record(5)]}
 
 
 def receipt(recorded: Json) -> Json:
@@ -92,6 +104,15 @@ DIFFERENCES = [
     Difference(ONE_STATUS, "governance-.*/(.*: )?receipt of eve", receipt),
     Difference(ONE_STATUS, "governance-.*/(.*: )?by_hand of eve", manual_steps),
     Difference(ONE_STATUS, "recovery-.*/(.*: )?(deprovisioning of .*|carl is .*|the app still .*)", deprovisioning),
+    Difference(RAISED, "directory-0.1.0/level", replaced("output", 0, "level", by=OLDEST_SERVED)),
+    Difference(RAISED, "(logins-0.2.0|integrations-0.3.0)/cluster", replaced("level", by=OLDEST_SERVED)),
+    Difference(RAISED, "governance-0.4.0/level", lambda _: OLDEST_SERVED),
+    Difference(RAISED, "directory-0.1.0/changes", raised_from_5),
+    Difference(RAISED, "logins-0.2.0/changes", replaced("raise", by=level_record(12))),
+    Difference(RAISED, "integrations-0.3.0/changes", replaced("raise", by=level_record(13))),
+    Difference(RAISED, "governance-0.4.0/changes", replaced("raise", by=level_record(14))),
+    # This archive has that level already.
+    Difference(RAISED, "recovery-0.5.0/changes", replaced("raise", by=None)),
 ]
 
 

@@ -4,8 +4,9 @@ import json
 import shutil
 from functools import partial
 
-from answers import Json, digest
+from answers import Json, audit_log, digest
 from authenticators import ISSUER
+from differences import OLDEST_SERVED
 from dpop import DpopClient
 from integrations import item_without, members, receivers, task_status
 from integrations_client import OF_RUN
@@ -46,6 +47,7 @@ def recovered(cluster: StoredCluster) -> None:
         cluster.move()
         cluster.json("recover", "s3", "--yes")
         cluster.start("s3")
+        cluster.expect("s3 alone: level", OLDEST_SERVED, cluster.level)
         Site(peers, "s3 alone: ").features()
 
 
@@ -55,6 +57,7 @@ def scheduled_backup(cluster: StoredCluster) -> None:
         shutil.rmtree(cluster.directory / name)
     with SitePeers(cluster) as peers:
         cluster.start_from_backup("scheduled.backup", "backup-key.txt")
+        cluster.expect("from the backup: level", OLDEST_SERVED, cluster.level)
         Site(peers, "from the backup: ").features()
 
 
@@ -86,10 +89,10 @@ class Site(Items):
 
     def contents(self) -> None:
         """The directory before anything is changed."""
-        self.note("level", lambda: self.json("cluster status")[0]["level"])
+        self.note("level", self.cluster.level)
         self.note("accounts", lambda: {account["login_name"]: account for account in self.json("get all")})
         self.note("schema", lambda: {row["name"]: row["number"] for row in self.json("schema list")})
-        self.note("changes", digest, self.json("changes"), "revision", "time", "done", "id", "display_name", "actor")
+        self.note("changes", audit_log, self.json("changes"), "revision", "time", "done", "id", "display_name", "actor")
         self.note("recent logins", lambda: self.json("logins dora")[0]["logins"])
         apps = [f"app show {name}" for name in ("billing", "portal", "phone", "closed", "crm")]
         for line in ("get groups", "history closed", "history hal", "history dora", "provider list", "sso show", *apps):

@@ -11,9 +11,10 @@ from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
 
-from answers import Json, compare, digest
+from answers import Json, audit_log, compare, digest
 from authenticators import Passkey
 from client import Client, Fields
+from differences import OLDEST_SERVED
 from integrations_client import AGENT, IntegrationsClient
 from jose import encoded
 from logins import DAY_S, verify
@@ -42,6 +43,8 @@ def whole(cluster: StoredCluster) -> None:
         cluster.start(*cluster.names)
         verify(cluster, "verify")
         contents(cluster)
+        # The raise reopens the confirmations of level 13, until the app responds again.
+        cluster.expect("reopened confirmation", "open", lambda: deprovisioning(cluster)["wiki"])
         peers.down.clear()
         kept_tokens(cluster, "")
         indexes(cluster, "")
@@ -106,6 +109,7 @@ def alone(cluster: StoredCluster, at: str, name: str, *command: str) -> None:
     cluster.move()
     cluster.json(*command)
     cluster.start(name)
+    cluster.expect(f"{at}level", OLDEST_SERVED, cluster.level)
     cluster.note(f"{at}accounts", lambda: digest(cluster.json("get", "all"), "id", "login_name", "attributes", "etag"))
     item_without(cluster, f"{at}admins", ["group", "show", "admins"], "revision")
     kept_tokens(cluster, at)
@@ -122,7 +126,7 @@ def contents(cluster: StoredCluster) -> None:
     crowd = [accounts.pop(name) for name in list(accounts) if re.fullmatch(r"m\d{4}", name)]
     note("crowd", digest, crowd, "id", "login_name", "attributes", "create_time", "etag")
     cluster.items["accounts"] = accounts
-    note("changes", digest, cluster.json("changes"), "revision", "time", "done", "id", "display_name")
+    note("changes", audit_log, cluster.json("changes"), "revision", "time", "done", "id", "display_name")
     note("schema", lambda: {row["name"]: row["number"] for row in cluster.json("schema", "list")})
     for what in ("groups", "deleted"):
         item(f"get {what}", ["get", what])
@@ -225,11 +229,8 @@ def deliveries(cluster: StoredCluster, peers: Peers, at: str) -> None:
     note(f"{at}at hr", peers.at_app, "hr")
     note(f"{at}at idle", peers.at_app, "idle")
 
-    def receipt() -> dict[str, str]:
-        rows = json.loads(cluster.attempt("provisioning", "status", "eve").stdout)["receipt"]
-        return {row["app"]: task_status(row) for row in rows if row["protocol"] == "scim"}
-
     # After a restore, an app confirms nothing until its lists are read.
+    receipt = partial(deprovisioning, cluster)
     note(f"{at}receipt for eve", settled, "the receipt", receipt, lambda apps: "open" not in apps.values())
     if needless := peers.needless_changes():
         raise Failed(f"the directory has no change for {needless}")
@@ -367,6 +368,12 @@ def note_settled(cluster: StoredCluster, name: str, read: Callable[..., Json], *
 
     with suppress(TimeoutError):
         wait_for(is_expected, name)
+
+
+def deprovisioning(cluster: StoredCluster) -> dict[str, str]:
+    """The status of the leaver eve at each SCIM target."""
+    rows = json.loads(cluster.attempt("provisioning", "status", "eve").stdout)["receipt"]
+    return {row["app"]: task_status(row) for row in rows if row["protocol"] == "scim"}
 
 
 def task_status(row: Json) -> str:

@@ -8,9 +8,10 @@ import shutil
 import socket
 from functools import partial
 
-from answers import READ, Json, digest
+from answers import READ, Json, audit_log, digest
 from authenticators import Passkey
 from client import PASSWORD, REDIRECTS, Client
+from differences import OLDEST_SERVED
 from stored_cluster import StoredCluster
 
 from testkit import totp
@@ -90,6 +91,7 @@ def alone(cluster: StoredCluster, at: str, name: str, *command: str, rekey: bool
     cluster.move()
     cluster.note(f"{at}made", lambda: cluster.attempt(*command).returncode)
     cluster.start(name)
+    cluster.expect(f"{at}level", OLDEST_SERVED, cluster.level)
     cluster.note(f"{at}accounts", lambda: digest(cluster.json("get", "all"), "id", "login_name", "attributes", "etag"))
     cluster.item(f"{at}sso", "sso", "show", run_keys=READ)
     cluster.item(f"{at}apps", "app", "list")
@@ -116,7 +118,7 @@ def contents(cluster: StoredCluster) -> None:
     cluster.note("crowd", lambda: digest(crowd, "id", "login_name", "real_name", "create_time", "etag"))
     for name in [it["login_name"] for it in accounts if not in_crowd(it["login_name"])]:
         item(f"lookup {name}", "lookup", name, run_keys=READ)
-    cluster.note("changes", lambda: digest(changes, "revision", "time", "actor", "done", "id", "display_name"))
+    cluster.note("changes", lambda: audit_log(changes, "revision", "time", "actor", "done", "id", "display_name"))
     for what in ("groups", "deleted", "reserved"):
         item(f"get {what}", "get", what)
     for group in ("engineers", "finance", "R&D: Lisbon, floor 1/2"):

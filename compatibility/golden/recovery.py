@@ -7,7 +7,7 @@ import shutil
 import socket
 from pathlib import Path
 
-from answers import Json, digest
+from answers import Json, audit_log, digest
 from authenticators import HOST
 from client import PASSWORD
 from integrations import item_without, receivers, task_status
@@ -162,10 +162,10 @@ class Site(Items):
 
     def contents(self) -> None:
         """The directory before anything is changed."""
-        self.note("level", lambda: self.json("cluster status")[0]["level"])
+        self.note("level", self.cluster.level)
         self.note("accounts", lambda: {account["login_name"]: account for account in self.json("get all")})
         self.note("schema", lambda: {row["name"]: row["number"] for row in self.json("schema list")})
-        self.note("changes", digest, self.json("changes"), "revision", "time", "done", "id", "display_name", "actor")
+        self.note("changes", audit_log, self.json("changes"), "revision", "time", "done", "id", "display_name", "actor")
         apps = [f"app show {name}" for name in ("shop", "crm", "hrm")]
         histories = [f"history {name}" for name in ("hugo", "lou", "dora", "group:canteen")]
         for line in ("get groups", "get deleted", *apps, *histories):

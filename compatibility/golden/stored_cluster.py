@@ -111,6 +111,11 @@ class StoredCluster(Servers):
         except (BrowserError, LookupError, OSError, RuntimeError, TypeError, ValueError) as error:
             self.items[name] = f"failed: {error!r}"
 
+    def expect(self, name: str, expected: Json, function: Callable[..., Json], *arguments: object) -> None:
+        """Notes an item that no released program has recorded."""
+        self.expected[name] = expected
+        self.note(name, function, *arguments)
+
     def json(self, *command: str) -> list[Json]:
         """The output of a command that succeeds."""
         return parsed(self.run(*command), command)
@@ -185,6 +190,10 @@ class StoredCluster(Servers):
     def serve(self, server: str, config: Path, *options: str) -> Process:
         self.running[server] = super().serve(server, config, *options)
         return self.running[server]
+
+    def level(self) -> int:
+        """The feature level."""
+        return int(self.json("cluster", "status")[0]["level"])
 
     def wait_moved(self) -> None:
         """Waits until the cluster lists the addresses from `move`, which the leader records after the start."""

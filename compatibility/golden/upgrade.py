@@ -1,4 +1,4 @@
-"""Raises the feature level of each archive, and checks that no admin is locked out.
+"""Raises each archive to the newest feature level, and checks that no admin is locked out.
 
 No released program can answer these items, so their expected values are here.
 """
@@ -12,6 +12,7 @@ from dataclasses import dataclass
 from answers import Json, digest
 from authenticators import ISSUER
 from client import PASSWORD, Client
+from differences import OLDEST_SERVED
 from items import Items
 from peers import Peers
 from recovery_peers import RecoveryPeers
@@ -116,16 +117,13 @@ class Upgrade(Items):
             self.json(f"group add more-admins {name}")
 
     def raise_level(self) -> None:
-        def level() -> Json:
-            return self.json("cluster status")[0]["level"]
-
         def users() -> Json:
             return digest(self.json("get users"), "id", "login_name", "real_name", "has_password")
 
-        self.expect("the previews raise nothing", True, lambda: level() < LEVEL)
+        self.expect("the previews raise nothing", OLDEST_SERVED, self.cluster.level)
         before = users()
         self.json("cluster raise-level --yes")
-        self.expect("level", LEVEL, level)
+        self.expect("level", LEVEL, self.cluster.level)
         self.expect("users", before, users)
         self.expect("admin certificate", 0, self.exit_code, "group create after-upgrade --set role=operator")
 
@@ -165,5 +163,4 @@ class Upgrade(Items):
         return [name for name in names if any(re.match(rf"{name}\b", line) for line in lines)]
 
     def expect(self, name: str, expected: Json, read: Callable[..., Json], *arguments: object) -> None:
-        self.cluster.expected[self.prefix + name] = expected
-        self.note(name, read, *arguments)
+        self.cluster.expect(self.prefix + name, expected, read, *arguments)
