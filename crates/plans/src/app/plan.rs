@@ -6,6 +6,7 @@
 mod access;
 mod attributes;
 mod checks;
+mod client_ids;
 mod draft;
 mod groups;
 mod omitted;
@@ -198,6 +199,7 @@ impl Plan {
         {
             provider::find(name, client).await?;
         }
+        client_ids::check(&spec, account, &names, client).await?;
         let redirect_uris = stored.after(&spec, REDIRECT_URI);
         let app = App::parse(&after);
         let kind = app.kind;

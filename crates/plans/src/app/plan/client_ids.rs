@@ -1,0 +1,51 @@
+//! Names the app that already has a client ID. The directory rejects such a change too, but its
+//! rejection has only the ID of the other account.
+
+use std::pin::pin;
+
+use futures_util::TryStreamExt as _;
+use quorid_api::{Account, AccountKinds, AccountName, Client, Read};
+
+use crate::{
+    Error, Result,
+    app::{
+        attribute::CLIENT_ALIAS,
+        spec::{CheckedSpec, login_name},
+        stored::{self, is_client, values},
+    },
+    names::Names,
+};
+
+/// Refuses a new alias or a new client whose client id belongs to another client. `own` is the stored account.
+pub(super) async fn check(
+    spec: &CheckedSpec,
+    own: &Account,
+    names: &Names,
+    client: &Client,
+) -> Result {
+    let taken = |id: &str, other: &Account| {
+        let why = format!("`{id}` is a client ID of the app `{}`", other.login_name);
+        Err(Error::invalid(why).hint(format!("quorid app show {}", other.login_name)))
+    };
+    for alias in spec.values(CLIENT_ALIAS) {
+        let is_other_name =
+            *alias != spec.name && login_name(alias).is_ok_and(|name| name == *alias);
+        if !is_other_name || values(own, CLIENT_ALIAS).contains(alias) {
+            continue;
+        }
+        let name = AccountName::meant_by(alias);
+        let other = stored::get(&name, Read::Linearizable, names, client).await?;
+        if let Some(other) = other.filter(|other| is_client(other) && other.login_name == *alias) {
+            return taken(alias, &other);
+        }
+    }
+    if is_client(own) {
+        return Ok(());
+    }
+    let filter = format!("{}={}", names.actual(CLIENT_ALIAS), spec.name);
+    let holders = client.accounts_of(AccountKinds::Services, &filter, Read::Linearizable);
+    match pin!(holders).try_next().await? {
+        Some(other) if other.id != own.id => taken(&spec.name, &other),
+        _ => Ok(()),
+    }
+}
