@@ -254,7 +254,7 @@ struct RunningRaftNodeInner {
     /// Locked while the cluster's membership is changed, so that only one change runs at a time.
     changing: Arc<tokio::sync::Mutex<()>>,
     level_hold: membership::levels::LevelHold,
-    started_with_old_data: bool,
+    may_have_old_data: bool,
     fault: watch::Receiver<Option<Fault>>,
     /// The task that runs all other tasks of this node. They end when it is aborted.
     supervisor: AbortHandle,

@@ -228,11 +228,6 @@ impl StartingClusterNode {
             );
         }
         StartRefusal::check_log(&identity, &state, &store.durable())?;
-        let stored_level = old_data::stored_level(&store, &log, &outside.threads).await?;
-        let has_old_data = stored_level.is_some_and(|level| level < config.oldest_served());
-        if has_old_data {
-            old_data::check_peers(&config, &identity, &dialer).await?;
-        }
         warn_of_repeated_replay(gate.identity(), &state, &store)?;
         let roll = Arc::clone(gate.roll());
         roll.begin(OwnClusterMemberIdentity {
@@ -268,6 +263,15 @@ impl StartingClusterNode {
         fetch_state::cut_off_replaced(&*log, &store)
             .await
             .or_fault("truncating the log")?;
+        let may_have_old_data = match old_data::stored_level(&store, &log, &outside.threads).await?
+        {
+            Some(level) => level < config.oldest_served(),
+            // The state will come from an existing cluster, which may have any level.
+            None => config.join || gate.identity().has_found_formed(),
+        };
+        if may_have_old_data {
+            old_data::check_peers(&config, &identity, peers.standing().dialer()).await?;
+        }
         fetch_state::raise_vote(&*log, &store, identity.server_id)
             .await
             .or_fault("saving a vote")?;
@@ -322,7 +326,7 @@ impl StartingClusterNode {
             clock: outside.clock,
             leases,
             fault,
-            has_old_data,
+            may_have_old_data,
         };
         Ok(RaftNode::run(
             config,
@@ -396,7 +400,7 @@ struct Engine {
     leases: Arc<Leases>,
     /// Gets the reason why the server cannot continue.
     fault: watch::Sender<Option<Fault>>,
-    has_old_data: bool,
+    may_have_old_data: bool,
 }
 
 /// Starts the Raft log of a new cluster with its initial members.
@@ -437,7 +441,7 @@ impl RaftNode {
             clock,
             leases,
             fault,
-            has_old_data,
+            may_have_old_data,
         } = engine;
         let state = ObservedCluster::of(cluster_id, &raft.server_metrics().pick(Clone::clone));
         let (state, cluster) = watch::channel(Arc::new(state));
@@ -626,7 +630,7 @@ impl RaftNode {
                 cluster,
                 changing,
                 level_hold: gate.level_hold(),
-                started_with_old_data: has_old_data,
+                may_have_old_data,
                 fault: faults,
                 supervisor,
                 is_stalled: Default::default(),

@@ -205,7 +205,8 @@ pub(super) fn judge(facts: &Facts) -> Vec<Check> {
 }
 
 fn feature_level(effects: &[String]) -> Finding {
-    let summary = "the protections of this version apply only once the feature level is raised";
+    let summary = "the protections of this version apply once the feature level rises, which ends \
+        the option to roll back; by default, that is a day after the last server is upgraded";
     let fix = if effects.is_empty() {
         "once all servers are upgraded: quorid cluster raise-level"
     } else {

@@ -92,10 +92,11 @@ impl RaftNode {
         self.config().supports
     }
 
-    /// Whether this server started with data below [`oldest_served`](Self::oldest_served).
+    /// Whether this server started with data below [`oldest_served`](Self::oldest_served), or joins
+    /// a cluster whose level it does not know yet.
     #[must_use]
-    pub fn started_with_old_data(&self) -> bool {
-        self.inner.started_with_old_data
+    pub fn may_have_old_data(&self) -> bool {
+        self.inner.may_have_old_data
     }
 
     /// Checks that a majority of the voters supports [`oldest_served`](Self::oldest_served). The

@@ -231,7 +231,7 @@ async fn old_data_takes_no_new_command_and_needs_only_a_majority_to_be_raised() 
     cluster.start(&[0, 2]).await;
 
     let (_, leader) = cluster.leader().await;
-    assert!(leader.started_with_old_data());
+    assert!(leader.may_have_old_data());
     let result = leader
         .propose(create(9))
         .await

@@ -79,19 +79,27 @@ impl Cluster<'_> {
     /// Waits until the directory has a level that this version serves.
     pub async fn wait_migrated(self) -> Result<(), Fault> {
         let node = &self.service.node;
-        if !node.started_with_old_data() {
+        if !node.may_have_old_data() {
             return Ok(());
         }
         let floor = node.oldest_served();
-        info!(
-            event = "migrating",
-            "waiting until the leader has raised the feature level to {floor}; start a majority of \
-             the servers, or if the leader runs version 0.5, run: quorid cluster raise-level"
-        );
-        while node.applied_level()?.is_none_or(|level| level < floor) {
+        let mut is_logged = false;
+        loop {
+            let level = node.applied_level()?;
+            if level >= Some(floor) {
+                return Ok(());
+            }
+            if level.is_some() && !is_logged {
+                is_logged = true;
+                info!(
+                    event = "migrating",
+                    "waiting until the leader has raised the feature level to {floor}; start a \
+                     majority of the servers, or if the leader runs version 0.5, run: quorid \
+                     cluster raise-level"
+                );
+            }
             sleep(MIGRATION_POLL).await;
         }
-        Ok(())
     }
 
     /// Returns the level afterward.

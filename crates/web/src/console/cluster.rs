@@ -232,8 +232,8 @@ fn differences(all: &ClusterStatusReport) -> Option<String> {
     let common = levels.map(|(_, supported)| supported).min()?;
     if common > level && said().count() == all.members.len() {
         lines.push(format!(
-            "All servers support feature level {common}; to use it, run: quorid cluster \
-             raise-level."
+            "All servers support feature level {common}, which follows after raise_level_after. To \
+             raise it now, run: quorid cluster raise-level."
         ));
     }
     for (it, said) in said() {

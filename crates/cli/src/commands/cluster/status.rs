@@ -436,7 +436,8 @@ impl FeatureLevels {
         let answered = members.iter().all(|member| member.status.is_ok());
         if self.all > self.level && answered {
             return Some(format!(
-                "all servers support feature level {}; to use it: quorid cluster raise-level",
+                "all servers support feature level {}, which follows after raise_level_after; to \
+                 raise it now: quorid cluster raise-level",
                 self.all
             ));
         }

@@ -110,7 +110,7 @@ fn time_outs_that_are_too_short_are_shown_with_the_preset_for_the_longest_round_
     });
     let advice = "a round trip from s2 to another server takes 200 ms; this is too long for the configured timeouts and can cause unnecessary elections; set timing = \"wan\" on all servers";
     assert_eq!(to_text(&view, &members).lines().last(), Some(advice));
-    assert!(!to_text(&view, &members[..1]).contains("round trip"));
+    assert!(!to_text(&view, &members[..1]).contains("too long"));
 }
 
 #[test]
@@ -245,7 +245,9 @@ fn status_says_what_there_is_to_do_about_the_feature_level() {
         (&[Some(1), Some(1)][..], None),
         (
             &[Some(2), Some(2)],
-            Some("all servers support feature level 2; to use it: quorid cluster raise-level"),
+            Some(
+                "all servers support feature level 2, which follows after raise_level_after; to raise it now: quorid cluster raise-level",
+            ),
         ),
         (
             &[Some(2), Some(1)],
