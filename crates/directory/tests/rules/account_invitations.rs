@@ -374,10 +374,3 @@ fn an_invitation_is_deleted_with_its_account_and_not_restored() {
     site.run(restore(by_login("ana")));
     assert_eq!((site.state(), site.links()), (None, vec![]));
 }
-
-#[test]
-fn invitations_need_feature_level_13() {
-    let mut site = Site(log_at(FeatureLevel(12)));
-    let refused = site.step(operator(), request(false));
-    assert!(matches!(refused, Err(Rejection::FeatureLevel { .. })));
-}

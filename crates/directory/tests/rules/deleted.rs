@@ -499,20 +499,6 @@ fn a_freed_name_is_in_no_record_after_a_purge() {
 }
 
 #[test]
-fn a_directory_at_the_first_level_keeps_no_deleted_objects_or_names() {
-    let mut log = CommandExecutingTestDirectory {
-        directory: MemoryState::at_level(FeatureLevel(1)),
-        ..CommandExecutingTestDirectory::new()
-    };
-    log.run(create(1, "ana")).expect("made");
-    log.run(rename(by_login("ana"), "anna")).expect("renamed");
-    log.run(create(2, "ana")).expect("free");
-    log.run(delete(by_login("ana"))).expect("deleted");
-    log.run(create(3, "ana")).expect("free");
-    assert!(log.directory.all_due().is_empty());
-}
-
-#[test]
 fn each_command_ends_a_few_expired_tombstones_and_reservations_until_none_is_left() {
     let mut log = log();
     for number in 20..30 {

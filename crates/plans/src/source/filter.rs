@@ -29,7 +29,7 @@ pub(crate) fn reject_quotes(text: &str) -> Result {
     let mut values = text.split('=').skip(1);
     if values.any(|value| value.trim_start().starts_with('"')) {
         let why = format!("`{text}` is not a valid LDAP filter: values are not quoted");
-        return Err(Error::invalid(why).hint(r#"(cn=Ana Lima); in a value, write " as \22"#));
+        return Err(Error::invalid(why).hint("(cn=Ana Lima); in a value, write \" as \\22"));
     }
     Ok(())
 }

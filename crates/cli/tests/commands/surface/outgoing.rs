@@ -46,12 +46,17 @@ const SENDERS: [(&str, Option<&str>); 12] = [
     ("service/src/providers/remote.rs", None),
 ];
 
+fn builds_request(source: &str) -> bool {
+    let mut uses = source.match_indices("Request::");
+    uses.any(|(at, _)| !source[..at].ends_with(char::is_alphanumeric))
+}
+
 #[test]
 fn every_sender_has_samples() {
     let sources = sources::all();
     let senders = sources
         .iter()
-        .filter(|(_, text)| text.contains("http_client") && text.contains("Request::"));
+        .filter(|(_, text)| text.contains("http_client") && builds_request(text));
     assert_eq!(
         Vec::from_iter(senders.map(|(path, _)| path.as_str())),
         SENDERS.map(|(path, _)| path),

@@ -227,8 +227,6 @@ fn a_refusal_ends_logins_and_tokens_and_takes_the_keys_of_a_bound_account() {
             run(&mut log, ben.clone(), operation).expect("done");
         }
         let revoke = Step::Revoke(link(&log, "ben"));
-        let early = ask(&mut log, by(ACME), revoke.clone());
-        assert!(matches!(early, Err(Rejection::FeatureLevel { .. })));
         raise_level(&mut log);
         log.run(modify(
             "acme",

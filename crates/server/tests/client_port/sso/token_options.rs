@@ -47,11 +47,3 @@ async fn all_tokens_of_an_app_follow_its_options_and_those_of_others_do_not() {
         assert_eq!(found, (json!(algorithm), minutes), "{token}");
     }
 }
-
-async fn announced_algorithms(testbed: &SsoTestbed) -> Value {
-    let discovery = testbed
-        .http()
-        .get("/.well-known/openid-configuration")
-        .await;
-    document(&discovery).1["id_token_signing_alg_values_supported"].take()
-}
