@@ -263,7 +263,7 @@ impl MachineWorkload {
             let why = "two servers refused a new assertion of a valid key";
             self.observer.saw_violation(why.to_owned());
         }
-        if first.iter().any(|it| it.revision().is_some()) {
+        if first.iter().any(|outcome| outcome.revision().is_some()) {
             if first.contains(&Answer::Refused) {
                 self.observer.count(ACCEPTED_BY_ONE);
             }
@@ -380,7 +380,7 @@ async fn create_service(
     };
     match operator.create_account(service).await {
         // An earlier attempt has created it.
-        Err(Error::Rejected(it)) if it.reason == Reason::LoginNameTaken => Ok(()),
+        Err(Error::Rejected(rejection)) if rejection.reason == Reason::LoginNameTaken => Ok(()),
         created => created.map(drop),
     }
 }

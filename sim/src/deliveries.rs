@@ -55,7 +55,7 @@ impl Operator {
         for number in 0..=i32::MAX {
             sleep(Duration::from_millis(chance.in_range(30..=300))).await;
             let delayed = self.app.delayed();
-            let changed = match open.iter().position(|it| delayed.contains(it)) {
+            let changed = match open.iter().position(|name| delayed.contains(name)) {
                 Some(at) => self.change(&open.swap_remove(at), &mut chance).await,
                 None if open.len() < 2 => {
                     let name = format!("chatter{number}");
@@ -157,11 +157,11 @@ impl Operator {
         revision: u64,
     ) -> anyhow::Result<()> {
         let receivers = self.client.receivers(None).await?;
-        if receivers.len() < 2 || receivers.iter().any(|it| it.state == "no_secret") {
+        if receivers.len() < 2 || receivers.iter().any(|target| target.state == "no_secret") {
             return Ok(());
         }
         // The repetition relies on the clocks. Where it fails, the daily comparison repairs the app.
-        let is_far_off = |it: &ScheduledSimFault| matches!(it.fault, SimFault::ClockError { error_ms, .. } if error_ms.abs() > 10_000);
+        let is_far_off = |scheduled: &ScheduledSimFault| matches!(scheduled.fault, SimFault::ClockError { error_ms, .. } if error_ms.abs() > 10_000);
         let has_wrong_clock = plan.iter().any(is_far_off);
         if has_wrong_clock {
             self.control("scim", Control::Compare(())).await?;
@@ -199,19 +199,29 @@ impl Operator {
                 .client
                 .get_account(&AccountName::meant_by(&member.id), Read::Linearizable)
                 .await?;
-            if person.attributes.iter().all(|it| it.name != "disabled") {
+            if person
+                .attributes
+                .iter()
+                .all(|attribute| attribute.name != "disabled")
+            {
                 active.insert(person.login_name, person.real_name);
             }
         }
-        Ok((active, members.iter().any(|it| it.end_time.is_some())))
+        Ok((
+            active,
+            members.iter().any(|member| member.end_time.is_some()),
+        ))
     }
 }
 
 /// An earlier attempt may have created the object.
 fn or_exists<T>(created: Result<T, Error>) -> Result<(), Error> {
     match created {
-        Err(Error::Rejected(it))
-            if matches!(it.reason, Reason::LoginNameTaken | Reason::ValueTaken) =>
+        Err(Error::Rejected(rejection))
+            if matches!(
+                rejection.reason,
+                Reason::LoginNameTaken | Reason::ValueTaken
+            ) =>
         {
             Ok(())
         }

@@ -39,7 +39,7 @@ pub(crate) async fn follower(
                 is_over = batch
                     .changes
                     .iter()
-                    .any(|it| it.display_name == LAST_ACCOUNT);
+                    .any(|change| change.display_name == LAST_ACCOUNT);
                 is_over || left == 0
             },
         );

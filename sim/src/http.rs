@@ -36,7 +36,7 @@ impl SimHttpMessage {
     /// Returns the status code of a response.
     pub(crate) fn status(&self) -> u16 {
         let status = self.head.split(' ').nth(1);
-        status.and_then(|it| it.parse().ok()).unwrap_or(0)
+        status.and_then(|status| status.parse().ok()).unwrap_or(0)
     }
 
     /// Returns the method of a request, and its path with the query.
@@ -56,7 +56,9 @@ impl SimHttpMessage {
     }
 
     fn is_complete(&self) -> bool {
-        let length = self.header("content-length").and_then(|it| it.parse().ok());
+        let length = self
+            .header("content-length")
+            .and_then(|length| length.parse().ok());
         self.bytes.len() >= length.unwrap_or(0)
     }
 }
@@ -72,7 +74,10 @@ pub(crate) async fn ask(
     form: &str,
 ) -> Option<SimHttpMessage> {
     let length = form.len();
-    let headers: String = headers.iter().flat_map(|it| [*it, "\r\n"]).collect();
+    let headers: String = headers
+        .iter()
+        .flat_map(|header| [*header, "\r\n"])
+        .collect();
     let message = format!(
         "{request} HTTP/1.0\r\nHost: id.example.org\r\nX-Forwarded-For: 192.0.2.7\r\nX-Forwarded-Proto: https\r\n\
          Content-Type: application/x-www-form-urlencoded\r\nContent-Length: {length}\r\n{headers}\r\n{form}"

@@ -236,7 +236,7 @@ impl SimFinalChecker {
     fn all_are_new(&self) -> bool {
         self.settings.older.iter().all(|older| {
             let upgrades =
-                |it: &ScheduledSimFault| matches!(it.fault, SimFault::Upgrade { server } if server == *older);
+                |scheduled: &ScheduledSimFault| matches!(scheduled.fault, SimFault::Upgrade { server } if server == *older);
             self.plan.iter().any(upgrades)
         })
     }

@@ -192,9 +192,9 @@ impl<'a> SimFaultInjector<'a> {
     /// Reports an election as a violation if the leader was running and reachable. Reset connections and slow reads
     /// are no reason for an election.
     fn look_for_needless_elections(&mut self, now_ms: u64) {
-        let harmless = |it: &&ScheduledSimFault| {
+        let harmless = |scheduled: &&ScheduledSimFault| {
             matches!(
-                it.fault,
+                scheduled.fault,
                 SimFault::ConnectionsReset { .. } | SimFault::SlowReads { .. }
             )
         };

@@ -169,7 +169,7 @@ impl SimAuthenticatorUsers {
             if let Some(parsed) = response.as_ref().and_then(&parse) {
                 return Some(parsed);
             }
-            let status = response.map(|it| it.status());
+            let status = response.map(|response| response.status());
             note!("{request} fails at {server}, status {status:?}");
             sleep(RETRY_PAUSE).await;
         }
@@ -190,7 +190,7 @@ impl SimAuthenticatorUsers {
         note!("{person} enters the code of time step {step}: {first:?}, then {second:?}");
 
         let answers = first.iter().chain(&second);
-        let sessions = answers.filter(|it| **it == SessionBegun).count();
+        let sessions = answers.filter(|answer| **answer == SessionBegun).count();
         if sessions > 1 {
             let why = format!("{person} got {sessions} sessions for the code of time step {step}");
             self.observer.saw_violation(why);
@@ -215,12 +215,14 @@ impl SimAuthenticatorUsers {
         let leader = leader.and_then(|(id, _)| usize::try_from(id - 1).ok());
         let now_ms = elapsed_ms();
         let next = self.plan.iter().find(|planned| {
-            planned.from_ms > now_ms && leader.is_some_and(|it| planned.fault.disables(it))
+            planned.from_ms > now_ms && leader.is_some_and(|leader| planned.fault.disables(leader))
         });
         // A login takes about ten messages, so the fault can strike between any two of them, or just after the last.
         let login_ms = 10 * self.settings.latency_max_ms + 10;
         let early_ms = self.chance.in_range(0..=login_ms);
-        let wait_ms = next.map_or(u64::MAX, |it| it.from_ms.saturating_sub(now_ms + early_ms));
+        let wait_ms = next.map_or(u64::MAX, |next| {
+            next.from_ms.saturating_sub(now_ms + early_ms)
+        });
         sleep(Duration::from_millis(wait_ms.min(FAULT_WAIT_MAX_MS))).await;
     }
 
@@ -232,8 +234,8 @@ impl SimAuthenticatorUsers {
 
 async fn send_code(server: &str, form: &str) -> SimCodeAnswer {
     match http::ask(server, LOG_IN, &[SAME_ORIGIN], form).await {
-        Some(it) if it.header("set-cookie").is_some() => SimCodeAnswer::SessionBegun,
-        Some(it) if it.body.contains("already used") => SimCodeAnswer::AlreadyUsed,
+        Some(response) if response.header("set-cookie").is_some() => SimCodeAnswer::SessionBegun,
+        Some(response) if response.body.contains("already used") => SimCodeAnswer::AlreadyUsed,
         Some(_) | None => SimCodeAnswer::Unknown,
     }
 }

@@ -363,7 +363,7 @@ impl SimulationRun {
         let forgotten = checked
             .forgotten_notices
             .iter()
-            .filter(|it| !seen.told.contains(*it));
+            .filter(|notice| !seen.told.contains(*notice));
         report.violations.extend(forgotten.map(|session| {
             format!("the servers forgot to tell the app that session {session} has ended")
         }));

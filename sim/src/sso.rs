@@ -157,7 +157,7 @@ impl SimSsoWorkload {
             match self.operator.create_account(account).await {
                 Ok(_) => {}
                 // An earlier attempt of the set-up has already created the account.
-                Err(Error::Rejected(it)) if it.reason == Reason::LoginNameTaken => {}
+                Err(Error::Rejected(rejection)) if rejection.reason == Reason::LoginNameTaken => {}
                 Err(error) => return Err(error),
             }
         }
@@ -270,7 +270,7 @@ impl SimSsoWorkload {
         tokens: Option<&SimOauthAppTokens>,
     ) {
         let server = self.server();
-        let bearer = tokens.map(|it| format!("Authorization: Bearer {}", it.access));
+        let bearer = tokens.map(|tokens| format!("Authorization: Bearer {}", tokens.access));
         let user_info = async {
             match &bearer {
                 Some(bearer) => http::ask(server, "GET /oauth2/userinfo", &[bearer], "").await,
@@ -290,7 +290,7 @@ impl SimSsoWorkload {
             ("a refresh token", renewed),
             ("an access token", data),
         ] {
-            match answer.map(|it| it.status()) {
+            match answer.map(|answer| answer.status()) {
                 Some(200) => {
                     let why = format!(
                         "{server} accepted {what} of {person} after the end of the session"

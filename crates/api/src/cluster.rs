@@ -52,7 +52,11 @@ impl Client {
                     Some(leader) => vec![leader],
                     None => {
                         let servers = finder.servers();
-                        servers.iter().filter(|it| unasked(it)).cloned().collect()
+                        servers
+                            .iter()
+                            .filter(|server| unasked(server))
+                            .cloned()
+                            .collect()
                     }
                 };
                 asked.extend(next.iter().cloned());
@@ -205,7 +209,8 @@ impl Client {
         };
         self.change_membership(request, |before, now| {
             let lost = member(before, &asked.server_name);
-            let gone = lost.is_some_and(|lost| now.servers.iter().all(|it| it.id != lost.id));
+            let gone =
+                lost.is_some_and(|lost| now.servers.iter().all(|server| server.id != lost.id));
             gone && member(now, new_name)
                 .is_some_and(|new| has_addresses(new, &asked.client_address, &asked.peer_address))
         })

@@ -155,7 +155,12 @@ impl Client {
                 ask: std::mem::take(&mut ask),
             };
             let receipt = self.read(Read::Linearizable, request).await?;
-            if wait_ms < STEP_MS || receipt.confirmations.iter().all(|it| !it.pending) {
+            if wait_ms < STEP_MS
+                || receipt
+                    .confirmations
+                    .iter()
+                    .all(|confirmation| !confirmation.pending)
+            {
                 return Ok(receipt);
             }
         }

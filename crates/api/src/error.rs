@@ -155,8 +155,11 @@ impl fmt::Display for Unavailable {
                 continue;
             }
             told.push(problem);
-            let alike = self.tries.iter().filter(|it| it.problem == *problem);
-            let servers: Vec<_> = alike.map(|it| it.server.as_str()).collect();
+            let alike = self
+                .tries
+                .iter()
+                .filter(|attempt| attempt.problem == *problem);
+            let servers: Vec<_> = alike.map(|attempt| attempt.server.as_str()).collect();
             write!(f, "; {}: {problem}", servers.join(", "))?;
         }
         Ok(())

@@ -164,7 +164,7 @@ impl From<Status> for CallTryFailure {
             (Code::ResourceExhausted, Reason::Busy) => {
                 let asked = status
                     .get_details_retry_info()
-                    .and_then(|it| it.retry_delay);
+                    .and_then(|info| info.retry_delay);
                 Self::Busy(rejected, asked.unwrap_or_default())
             }
             (Code::Unavailable, Reason::NotLeader) => Self::NotLeader(rejected),

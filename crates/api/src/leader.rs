@@ -217,11 +217,11 @@ impl LeaderFinder {
         servers
             .iter()
             .filter(|server| !server.is_among(tried))
-            .min_by_key(|it| {
+            .min_by_key(|server| {
                 (
-                    it.failed_recently(),
-                    known.is_led_by(it),
-                    !it.is_connected(),
+                    server.failed_recently(),
+                    known.is_led_by(server),
+                    !server.is_connected(),
                 )
             })
             .cloned()

@@ -72,7 +72,7 @@ impl Client {
     ) -> Result<CreatePasswordLinkResponse, Error> {
         let operators = self.operators().await?;
         let [name, password] =
-            [rand::random::<u64>(), rand::random()].map(|it| format!("{it:016x}"));
+            [rand::random::<u64>(), rand::random()].map(|half| format!("{half:016x}"));
         // The servers recognise an unused invitation by these two names.
         let account = NewAccount {
             login_name: format!("operator-{}", &name[..8]),

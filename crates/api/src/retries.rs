@@ -333,7 +333,7 @@ async fn pause(
         let new = |leader: &ServerConnectionPool| {
             gone || now.term > round.term || !leader.is_among(&round.tried)
         };
-        now.leader.as_deref().is_some_and(new) && !busy.is_some_and(|it| now.is_led_by(it))
+        now.leader.as_deref().is_some_and(new) && !busy.is_some_and(|server| now.is_led_by(server))
     };
     matches!(
         time::timeout_at(until, news.wait_for(worth_a_try)).await,

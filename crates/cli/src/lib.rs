@@ -56,7 +56,9 @@ fn parse() -> Result<QuoridCommandLine, clap::Error> {
     let matches = cli.try_get_matches_from_mut(env::args_os());
     let mut matches = matches.map_err(|mut error| {
         let words = env::args_os().skip(1);
-        let words: Vec<_> = words.map(|it| it.to_string_lossy().into_owned()).collect();
+        let words: Vec<_> = words
+            .map(|word| word.to_string_lossy().into_owned())
+            .collect();
         suggestions::explain(&mut error, &cli, &words);
         error
     })?;

@@ -224,9 +224,11 @@ fn commands(cli: &Command, before: &[String], wrong: &[String]) -> Vec<String> {
 
 /// Suggests the commands that have a subcommand with the name `word`.
 fn elsewhere(cli: &Command, word: &str) -> Vec<String> {
-    let above = cli.get_subcommands().filter(|it| it.get_name() != "help");
-    let above = above.filter(|it| it.find_subcommand(word).is_some());
-    let found = above.map(|it| format!("quorid {} {word}", it.get_name()));
+    let above = cli
+        .get_subcommands()
+        .filter(|subcommand| subcommand.get_name() != "help");
+    let above = above.filter(|parent| parent.find_subcommand(word).is_some());
+    let found = above.map(|parent| format!("quorid {} {word}", parent.get_name()));
     found.collect()
 }
 
@@ -243,7 +245,7 @@ fn first_example(cli: &Command, words: &[String]) -> Option<String> {
 /// Explains why an argument is missing after `--password`: its value is optional, so the parser took the next word for
 /// the password.
 fn taken_for_password(words: &[String]) -> Option<String> {
-    let is_option = |it: &String| ["--password", "--new-password"].contains(&it.as_str());
+    let is_option = |word: &String| ["--password", "--new-password"].contains(&word.as_str());
     let at = words.iter().position(is_option)?;
     let (option, next) = (&words[at], words.get(at + 1)?);
     let is_taken = !next.starts_with('-');
@@ -259,7 +261,11 @@ fn too_many(cli: &Command, words: &[String], at: usize) -> Option<String> {
     if let Some(option) = word.strip_prefix("--") {
         let later = named(command, &words[at..]).0;
         let option = option.split('=').next();
-        let has = |long| later.get_arguments().any(|it| it.get_long() == long);
+        let has = |long| {
+            later
+                .get_arguments()
+                .any(|argument| argument.get_long() == long)
+        };
         if option == Some("email") && has(Some("set")) {
             return Some("--set email=ADDRESS".to_owned());
         }
@@ -276,13 +282,13 @@ fn too_many(cli: &Command, words: &[String], at: usize) -> Option<String> {
     let has = |option| {
         command
             .get_arguments()
-            .any(|it| it.get_long() == Some(option))
+            .any(|argument| argument.get_long() == Some(option))
     };
     if word.ends_with(".toml") && has("config") {
         return Some(format!("--config {word}"));
     }
     let before = at.checked_sub(1).filter(|before| *before >= count);
-    let is_value = before.is_some_and(|it| it > 0 && words[it - 1].starts_with("--"));
+    let is_value = before.is_some_and(|index| index > 0 && words[index - 1].starts_with("--"));
     if word.contains('=') && has("set") && !is_value {
         return Some(format!("--set {word}"));
     }
@@ -293,7 +299,7 @@ fn too_many(cli: &Command, words: &[String], at: usize) -> Option<String> {
     }
     let together = words[before?..]
         .iter()
-        .take_while(|it| !it.starts_with('-'));
+        .take_while(|word| !word.starts_with('-'));
     let together: Vec<_> = together.map(String::as_str).collect();
     let together = together.join(" ");
     Some(format!(
@@ -310,7 +316,7 @@ mod tests {
 
     fn refusal(line: &[&str]) -> String {
         let mut cli = QuoridCommandLine::command();
-        let words: Vec<_> = line.iter().map(|it| (*it).to_owned()).collect();
+        let words: Vec<_> = line.iter().map(|word| (*word).to_owned()).collect();
         let all = ["quorid".to_owned()].into_iter().chain(words.clone());
         let mut error = cli
             .try_get_matches_from_mut(all)
@@ -437,7 +443,7 @@ mod tests {
             let words = ["quorid"].into_iter().chain(line.split(' '));
             let parsed = cli.try_get_matches_from_mut(words);
             let is_known =
-                parsed.map_or_else(|it| it.kind() == ErrorKind::DisplayVersion, |_| true);
+                parsed.map_or_else(|error| error.kind() == ErrorKind::DisplayVersion, |_| true);
             assert!(is_known, "{line}");
         }
     }

@@ -113,14 +113,14 @@ impl ClientAddress {
 
     /// The client's IP address; `None` if the text has none.
     pub fn ip(&self) -> Option<IpAddr> {
-        let with_port = self.0.parse().map(|it: SocketAddr| it.ip());
+        let with_port = self.0.parse().map(|address: SocketAddr| address.ip());
         with_port.or_else(|_| self.0.parse()).ok()
     }
 
     /// The address as people read it. The port tells them nothing, and is 0 behind most reverse proxies.
     pub fn without_port(&self) -> String {
         self.ip()
-            .map_or_else(|| self.0.clone(), |it| it.to_string())
+            .map_or_else(|| self.0.clone(), |ip| ip.to_string())
     }
 
     /// The address without its port and, for IPv6, without the 64 bits that a host chooses itself.
@@ -254,7 +254,7 @@ impl CommonName {
     /// safe because the name is only displayed and grants no rights.
     pub fn of_certificate(common_name: &str) -> Self {
         let shown = common_name.chars().take(Self::CHARS_MAX);
-        let shown = shown.map(|it| if it.is_control() { '\u{fffd}' } else { it });
+        let shown = shown.map(|c| if c.is_control() { '\u{fffd}' } else { c });
         Self(shown.collect())
     }
 

@@ -189,8 +189,8 @@ pub fn followed_claims<'a>(
     group: &'a DirectoryObject,
     provider: &'a DirectoryObject,
 ) -> impl Iterator<Item = (&'a str, &'a str)> {
-    group.texts(FOLLOWS_CLAIM).filter_map(|it| {
-        it.strip_prefix(provider.login_name())?
+    group.texts(FOLLOWS_CLAIM).filter_map(|text| {
+        text.strip_prefix(provider.login_name())?
             .strip_prefix(':')?
             .split_once('=')
     })

@@ -66,7 +66,9 @@ impl Protocol {
 
     /// The protocol with this name.
     pub fn parse(name: &str) -> Option<Self> {
-        Self::ALL.into_iter().find(|it| it.as_str() == name)
+        Self::ALL
+            .into_iter()
+            .find(|protocol| protocol.as_str() == name)
     }
 
     /// The attribute of apps with the receiver's URL.

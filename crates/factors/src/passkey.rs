@@ -280,7 +280,7 @@ impl RelyingParty {
         }
         if passkey
             .is_backup_eligible
-            .is_some_and(|it| it != data.is_backup_eligible())
+            .is_some_and(|is_eligible| is_eligible != data.is_backup_eligible())
         {
             return Err(PasskeyError::BackupEligibilityChanged);
         }

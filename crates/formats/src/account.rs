@@ -191,8 +191,8 @@ impl ParsedAccount {
             AccountField::Groups => {
                 let names = values
                     .iter()
-                    .map(|it| it.trim())
-                    .filter(|it| !it.is_empty());
+                    .map(|value| value.trim())
+                    .filter(|value| !value.is_empty());
                 self.groups.extend(names.map(str::to_owned));
             }
             AccountField::Active => {
@@ -297,12 +297,16 @@ impl ParsedAccount {
                 .to_string();
             Some((!is_true(&value), value))
         };
-        match self.attributes.iter_mut().find(|it| it.name == name) {
+        match self
+            .attributes
+            .iter_mut()
+            .find(|attribute| attribute.name == name)
+        {
             Some(there)
                 if there
                     .values
                     .iter()
-                    .all(|it| leniency(it) <= leniency(&value)) => {}
+                    .all(|other| leniency(other) <= leniency(&value)) => {}
             Some(there) => there.values = vec![value],
             None => self.attributes.push(Attribute {
                 name: name.to_owned(),
@@ -352,7 +356,10 @@ impl ParsedAccount {
                  clear the end date",
             );
         }
-        let is_padded = self.password.as_ref().is_some_and(|it| it.trim() != it);
+        let is_padded = self
+            .password
+            .as_ref()
+            .is_some_and(|password| password.trim() != password);
         is_padded.then_some(
             "the password begins or ends with a space, which is kept as part of the password",
         )

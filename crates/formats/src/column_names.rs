@@ -160,7 +160,7 @@ const OTHER_ENDS: [&str; 8] = [
 pub(super) fn loosely(name: &str) -> String {
     let kept = name
         .chars()
-        .filter(|it| !it.is_whitespace() && !"-_".contains(*it));
+        .filter(|c| !c.is_whitespace() && !"-_".contains(*c));
     kept.flat_map(char::to_lowercase).collect()
 }
 

@@ -281,15 +281,18 @@ impl<'s> ImportColumnRules<'s> {
     /// Names of the unknown columns that these rules and their clones have ignored.
     #[must_use]
     pub fn ignored_others(&self) -> Vec<String> {
-        let others = self.others.iter().map(|it| it.lock().clone());
+        let others = self.others.iter().map(|others| others.lock().clone());
         others.flatten().collect()
     }
 
     /// Warnings for the columns that `--ignore` names although they may limit logins.
     pub fn warnings(&self) -> impl Iterator<Item = String> {
-        let columns = self.ignored.iter().filter(|it| may_limit_logins(it));
-        columns.map(|it| {
-            format!("`{it}` is ignored; if it marks users who must not log in, those users can still log in")
+        let columns = self
+            .ignored
+            .iter()
+            .filter(|column| may_limit_logins(column));
+        columns.map(|column| {
+            format!("`{column}` is ignored; if it marks users who must not log in, those users can still log in")
         })
     }
 
@@ -337,7 +340,10 @@ impl<'s> ImportColumnRules<'s> {
 
     /// Account fields to which the option `--map` assigns this column of an import file.
     pub fn mapped(&self, column: &str) -> Vec<AccountField<'s>> {
-        let of_column = self.mappings.iter().filter(|it| same(&it.column, column));
+        let of_column = self
+            .mappings
+            .iter()
+            .filter(|mapping| same(&mapping.column, column));
         of_column.map(|mapping| mapping.field).collect()
     }
 
@@ -478,7 +484,9 @@ impl<'s> ImportColumnRules<'s> {
         let named = fields.find(|field| {
             same(field.name(), column) && self.may_provide_field(column, *field, origin)
         });
-        let servers = COMPUTED_COLUMNS.iter().any(|it| same(it, column))
+        let servers = COMPUTED_COLUMNS
+            .iter()
+            .any(|computed| same(computed, column))
             || same(LAST_LOGIN_DAY, column)
             || same(EXPIRING_GROUPS, column)
             || is_read_only_attribute(self.schema, column);
@@ -714,7 +722,7 @@ const OTHERS_LISTED_MAX: usize = 100;
 /// Error message for unknown columns, keys or LDAP attributes. It advises ignoring only what cannot let people in.
 pub(super) fn unknown_names(what: &str, unknown: &[&str]) -> String {
     let names = not_recognised(what, unknown);
-    let Some(name) = unknown.iter().find(|it| may_limit_logins(it)) else {
+    let Some(name) = unknown.iter().find(|column| may_limit_logins(column)) else {
         return format!(
             "{names}; map them (--map '{}=FIELD', with a field from `quorid schema list`) or ignore them (--ignore, \
              --ignore-others)",
@@ -824,7 +832,13 @@ mod tests {
         ] {
             let cells: Vec<_> = text.split(',').map(String::from).collect();
             let header = columns.of_header(&cells).map_err(drop);
-            let names = header.map(|it| it.fields.iter().map(|(it, _)| it.name()).collect());
+            let names = header.map(|header| {
+                header
+                    .fields
+                    .iter()
+                    .map(|(field, _)| field.name())
+                    .collect()
+            });
             assert_eq!(names, expected, "{text}");
         }
     }

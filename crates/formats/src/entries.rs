@@ -175,8 +175,9 @@ impl LdifAccounts {
                     maintained.clear_missing(account);
                 }
                 let attributes = account.attributes.iter_mut();
-                let references = attributes.filter(|it| self.references.contains(&it.name));
-                for value in references.flat_map(|it| &mut it.values) {
+                let references =
+                    attributes.filter(|attribute| self.references.contains(&attribute.name));
+                for value in references.flat_map(|attribute| &mut attribute.values) {
                     if let Some(ObjectNamedByDn::Account(name)) = self.dns.resolve(value) {
                         *value = name;
                     }
@@ -190,7 +191,7 @@ impl LdifAccounts {
 /// Converts a login name to the form in which accounts store it. An invalid name is returned unchanged.
 #[must_use]
 pub fn normal_name(name: &str) -> String {
-    LoginName::parse(name).map_or_else(|_| name.to_owned(), |it| it.as_str().to_owned())
+    LoginName::parse(name).map_or_else(|_| name.to_owned(), |login| login.as_str().to_owned())
 }
 
 /// Group of an import file. The members of an LDIF group are DNs, which must be resolved first.
@@ -299,7 +300,11 @@ impl<'e> ParsedLdifEntry<'e> {
 
     fn has_class(&self, classes: &[&str]) -> bool {
         let mut own = self.texts("objectclass");
-        own.any(|own| classes.iter().any(|it| own.trim().eq_ignore_ascii_case(it)))
+        own.any(|own| {
+            classes
+                .iter()
+                .any(|class| own.trim().eq_ignore_ascii_case(class))
+        })
     }
 
     /// Whether the LDIF entry is a service account. Some LDAP servers use the object class `account` for people too, so
@@ -448,7 +453,7 @@ impl<'s> LdifImportConverter<'s> {
         for (attribute, values) in &said.values {
             let texts = values
                 .iter()
-                .map(|it| String::from_utf8_lossy(it).into_owned());
+                .map(|value| String::from_utf8_lossy(value).into_owned());
             match attribute.as_str() {
                 "cn" => {}
                 "member" | "uniquemember" => members.extend(texts.filter(|dn| !dn.is_empty())),

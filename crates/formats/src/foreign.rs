@@ -35,8 +35,9 @@ type Entry = (u64, Result<JsonObjectMembers, InvalidImportLine>);
 impl Kind {
     /// Detects the format by the first line with content.
     pub(super) fn of(input: &mut TextDecodingReader<impl BufRead>) -> Result<Option<Self>, String> {
-        let ahead = input
-            .ahead_until(|it| first_line(it).is_some_and(|it| it.last().is_some_and(is_break)));
+        let ahead = input.ahead_until(|bytes| {
+            first_line(bytes).is_some_and(|line| line.last().is_some_and(is_break))
+        });
         let line = first_line(ahead.map_err(|error| error.to_string())?).unwrap_or_default();
         let line = String::from_utf8_lossy(line);
         let key = line.split('#').next().unwrap_or_default().trim();
@@ -61,7 +62,7 @@ impl Kind {
         };
         let count = entries.len();
         let convert = |(index, (number, members)): (usize, Entry)| {
-            let mut content = members.and_then(|it| json::line(it, columns));
+            let mut content = members.and_then(|members| json::line(members, columns));
             if let Ok(account) = &mut content
                 && let Some(Err(why)) = account.password_hash.as_deref().map(given_hash)
             {
@@ -96,12 +97,15 @@ fn member(key: &str, value: impl Into<Value>) -> (String, Value) {
 /// Hides the password hashes in a message that quotes a file.
 #[must_use]
 pub fn without_hashes(message: &str) -> String {
-    let is_end = |it: char| it.is_whitespace() || "`'\":;".contains(it);
+    let is_end = |c: char| c.is_whitespace() || "`'\":;".contains(c);
     let hide = |part: &str| {
         let word = part.trim_end_matches(is_end);
         // A comma separates the parameters of Argon2 into columns, and its salt and digest stand in the last one.
         let has_digest = word.matches('$').count() >= 2
-            && word.rsplit('$').next().is_some_and(|it| it.len() >= 22);
+            && word
+                .rsplit('$')
+                .next()
+                .is_some_and(|digest| digest.len() >= 22);
         if has_digest || word.len() >= HASH_CHARS_MIN && is_hash(word) {
             format!("[a hash]{}", &part[word.len()..])
         } else {

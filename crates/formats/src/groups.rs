@@ -139,7 +139,7 @@ impl<'s> ImportLineParser for GroupFileColumns<'s> {
     const ARRAY_KEYS: &'static [&'static str] = &["data", "groups", "items", "records", "value"];
 
     fn knows(&self, column: &str) -> bool {
-        GroupField::all(self.0.schema).any(|it| loosely(it.name()) == loosely(column))
+        GroupField::all(self.0.schema).any(|field| loosely(field.name()) == loosely(column))
     }
 
     fn of_header(&self, cells: &[String]) -> Result<CsvHeader<GroupField<'s>>, String> {
@@ -314,7 +314,10 @@ mod tests {
             ("group_name,members\na,b,c\nd,e\n", &[(2, false), (3, true)]),
         ] {
             let lines = read(text).expect("a whole file");
-            let lines: Vec<_> = lines.iter().map(|(line, it)| (*line, it.is_ok())).collect();
+            let lines: Vec<_> = lines
+                .iter()
+                .map(|(line, result)| (*line, result.is_ok()))
+                .collect();
             assert_eq!(lines, expected, "{text:?}");
         }
         for text in [

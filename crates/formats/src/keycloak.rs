@@ -80,7 +80,10 @@ impl<R: Read> Read for Counting<'_, R> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         let length = self.input.read(buffer)?;
         let FilePosition { line, bytes } = self.position.get();
-        let breaks = buffer[..length].iter().filter(|it| **it == b'\n').count();
+        let breaks = buffer[..length]
+            .iter()
+            .filter(|byte| **byte == b'\n')
+            .count();
         self.position.set(FilePosition {
             line: line + breaks as u64,
             bytes: bytes + length as u64,

@@ -68,7 +68,7 @@ pub fn parse_time(text: &str) -> Option<Time> {
     let zone = text.find(['Z', '+', '-'])?;
     let (digits, zone) = text.split_at(zone);
     let digits = digits.split(['.', ',']).next()?;
-    if !matches!(digits.len(), 10 | 12 | 14) || !digits.bytes().all(|it| it.is_ascii_digit()) {
+    if !matches!(digits.len(), 10 | 12 | 14) || !digits.bytes().all(|byte| byte.is_ascii_digit()) {
         return None;
     }
     let zone = match zone.len() {

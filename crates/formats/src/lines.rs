@@ -124,7 +124,7 @@ pub enum Verdict {
 pub(super) fn split_cell(cell: &str, separators: &[char]) -> Vec<String> {
     let values = cell.split(separators).map(str::trim);
     values
-        .filter(|it| !it.is_empty())
+        .filter(|value| !value.is_empty())
         .map(str::to_owned)
         .collect()
 }
@@ -502,7 +502,7 @@ fn read_entries<R: BufRead>(
     let mut entries = LdifImportConverter::new(columns, storage);
     let mut is_empty = true;
     while let Some(LdifRecord { line, content }) =
-        reader.next_record().map_err(|it| it.to_string())?
+        reader.next_record().map_err(|error| error.to_string())?
     {
         let bytes = reader.input().position();
         entries.add(FilePosition { line, bytes }, content);
@@ -640,7 +640,7 @@ fn csv_line<C: ImportLineParser>(
     if fields
         .iter()
         .skip(header.count)
-        .any(|it| !it.trim_ascii().is_empty())
+        .any(|field| !field.trim_ascii().is_empty())
     {
         return Err(bad(format!(
             "{} fields instead of {}; a field that contains a separator needs quotes",
@@ -648,7 +648,12 @@ fn csv_line<C: ImportLineParser>(
             header.count
         )));
     }
-    if fields.len() < header.count && header.fields.iter().any(|(it, _)| C::limits_logins(*it)) {
+    if fields.len() < header.count
+        && header
+            .fields
+            .iter()
+            .any(|(field, _)| C::limits_logins(*field))
+    {
         return Err(bad(format!(
             "{} fields instead of {}; add separators for the empty fields, because one of the columns controls who \
              can log in",

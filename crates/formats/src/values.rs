@@ -33,7 +33,7 @@ const FORMULA: [char; 6] = ['=', '+', '-', '@', '\t', '\r'];
 pub(super) fn usual(attribute: &SchemaAttribute, text: &str) -> String {
     let text = text.trim();
     let converted = if attribute.syntax == AttributeSyntax::Flag {
-        flag(text).map(|it| it.to_string())
+        flag(text).map(|flag| flag.to_string())
     } else if attribute.syntax == AttributeSyntax::Time && attribute.syntax.parse(text).is_err() {
         let time = Calendar::default().convert(text, Boundary::End);
         time.ok().flatten()
@@ -56,11 +56,11 @@ pub fn with_text_mark(cell: &str) -> String {
 /// Removes what makes a spreadsheet keep a cell as text: the apostrophe before `=1+1`, or the formula `="007"`.
 pub(super) fn without_text_mark(cell: &str) -> &str {
     let marked = cell.strip_prefix('\'');
-    let marked = marked.filter(|it| it.trim_start_matches('\'').starts_with(FORMULA));
+    let marked = marked.filter(|rest| rest.trim_start_matches('\'').starts_with(FORMULA));
     let formula = || {
         cell.strip_prefix("=\"")?
             .strip_suffix('"')
-            .filter(|it| !it.contains('"'))
+            .filter(|inner| !inner.contains('"'))
     };
     marked.or_else(formula).unwrap_or(cell)
 }

@@ -56,7 +56,7 @@ pub fn caller_of(
     };
     let if_not_leader = headers.get(IF_NOT_LEADER_HEADER);
     let mut caller = caller(remote, interface)?.with_login(login);
-    if if_not_leader.is_some_and(|it| it == "refuse") {
+    if if_not_leader.is_some_and(|value| value == "refuse") {
         caller.if_not_leader = IfNotLeader::Refuse;
     }
     Ok(caller)

@@ -60,7 +60,7 @@ impl RequestEnvelope<'_> {
     ) -> (T, Option<ClientRequestPermit>) {
         let started = Instant::now();
         let traces = self.frontend.traces.as_ref();
-        let trace = traces.and_then(|it| it.begin(self.method.name(), self.parent));
+        let trace = traces.and_then(|traces| traces.begin(self.method.name(), self.parent));
         let permit = self.remote.map(if self.method.is_urgent() {
             Remote::begin_urgent
         } else {

@@ -55,8 +55,10 @@ impl ClusterStatusReport {
         let said = self
             .members
             .iter()
-            .filter_map(|it| it.status_report.as_ref().ok());
-        said.map(|it| it.status.committed_index).max().unwrap_or(0)
+            .filter_map(|member| member.status_report.as_ref().ok());
+        said.map(|report| report.status.committed_index)
+            .max()
+            .unwrap_or(0)
     }
 
     /// Mail and backups at all servers that answer.
@@ -75,7 +77,9 @@ impl ClusterStatusReport {
 
     /// Finds a member by its name.
     pub fn named(&self, name: &str) -> Option<&ClusterMemberStatusReport> {
-        self.members.iter().find(|it| it.member.server.name == name)
+        self.members
+            .iter()
+            .find(|member| member.member.server.name == name)
     }
 }
 
@@ -122,8 +126,9 @@ impl Frontend {
         // The lock is held during the status requests, so that concurrent callers wait for one result.
         let mut last = self.servers.0.lock().await;
         let cluster = Arc::clone(&self.service.cluster().watch().borrow());
-        let is_fresh =
-            |it: &&Arc<ClusterStatusReport>| it.asked.elapsed() < age_max && it.cluster == cluster;
+        let is_fresh = |report: &&Arc<ClusterStatusReport>| {
+            report.asked.elapsed() < age_max && report.cluster == cluster
+        };
         if let Some(known) = last.as_ref().filter(is_fresh) {
             return Ok(Arc::clone(known));
         }

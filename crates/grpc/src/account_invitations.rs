@@ -82,7 +82,10 @@ fn accounts(names: &[String]) -> Result<Vec<ObjectSelector>, RequestError> {
         let why = format!("the request lists {count} accounts; the maximum is {max}");
         return Err(RequestError::Message(why));
     }
-    names.iter().map(|it| convert::account_name(it)).collect()
+    names
+        .iter()
+        .map(|name| convert::account_name(name))
+        .collect()
 }
 
 fn stages(state: &str) -> Result<Vec<InvitationStage>, RequestError> {
@@ -90,16 +93,22 @@ fn stages(state: &str) -> Result<Vec<InvitationStage>, RequestError> {
         return Ok(InvitationStage::UNANSWERED.to_vec());
     }
     let why = "`state` must be waiting, deferred, sent or failed";
-    let stage = InvitationStage::parse_unanswered(state).map(|it| vec![it]);
+    let stage = InvitationStage::parse_unanswered(state).map(|stage| vec![stage]);
     stage.ok_or_else(|| RequestError::Message(why.to_owned()))
 }
 
 fn results(outcomes: Vec<InvitationOutcome>) -> InvitationResults {
-    let result = |it: InvitationOutcome| InvitationResult {
-        account_id: it.account.map(|id| id.to_string()).unwrap_or_default(),
-        login_name: it.login_name,
-        skipped: it.obstacle.map_or("", |it| it.as_str()).to_owned(),
-        message: it.obstacle.map(|it| it.to_string()).unwrap_or_default(),
+    let result = |outcome: InvitationOutcome| InvitationResult {
+        account_id: outcome.account.map(|id| id.to_string()).unwrap_or_default(),
+        login_name: outcome.login_name,
+        skipped: outcome
+            .obstacle
+            .map_or("", |obstacle| obstacle.as_str())
+            .to_owned(),
+        message: outcome
+            .obstacle
+            .map(|obstacle| obstacle.to_string())
+            .unwrap_or_default(),
     };
     InvitationResults {
         results: outcomes.into_iter().map(result).collect(),

@@ -127,8 +127,11 @@ impl GrpcCall<'_> {
         self,
         request: CreateAccountRequest,
     ) -> GrpcResult<proto::Account> {
-        let given = request.account.iter().flat_map(|it| &it.attributes);
-        let names = given.map(|it| it.name.as_str());
+        let given = request
+            .account
+            .iter()
+            .flat_map(|account| &account.attributes);
+        let names = given.map(|attribute| attribute.name.as_str());
         let schema = self.schema_with(names).await?;
         let new = convert::new_account(&schema, request)?;
         let created = self.service.objects().create(self.caller, new).await?;
@@ -139,7 +142,7 @@ impl GrpcCall<'_> {
         self,
         request: UpdateAccountRequest,
     ) -> GrpcResult<proto::Account> {
-        let names = request.edits.iter().map(|it| it.attribute.as_str());
+        let names = request.edits.iter().map(|edit| edit.attribute.as_str());
         let schema = self.schema_with(names).await?;
         let change = convert::account_change(&schema, request)?;
         let changed = self.service.objects().modify(self.caller, change).await?;

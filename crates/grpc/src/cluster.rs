@@ -320,9 +320,9 @@ fn setting_changes(changes: &[proto::SettingChange]) -> Result<Vec<SettingChange
         let why = "`changes` is empty; specify a setting and its value".to_owned();
         return Err(RequestError::Edit(why));
     }
-    let change = |it: &proto::SettingChange| {
-        let setting = DirectorySetting::parse(&it.name)?;
-        Ok(SettingChange::new(setting, it.value)?)
+    let change = |change: &proto::SettingChange| {
+        let setting = DirectorySetting::parse(&change.name)?;
+        Ok(SettingChange::new(setting, change.value)?)
     };
     changes.iter().map(change).collect()
 }

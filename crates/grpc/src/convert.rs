@@ -489,10 +489,10 @@ fn actors(shown: &VisibleObject) -> Vec<proto::ReferencedAccount> {
 fn referenced(shown: &VisibleObject) -> Vec<proto::ReferencedAccount> {
     let accounts = shown.referenced.iter();
     accounts
-        .map(|it| proto::ReferencedAccount {
-            attribute: shown.schema.name(it.attribute).name.into_owned(),
-            id: it.id.to_string(),
-            login_name: it.login_name.clone(),
+        .map(|account| proto::ReferencedAccount {
+            attribute: shown.schema.name(account.attribute).name.into_owned(),
+            id: account.id.to_string(),
+            login_name: account.login_name.clone(),
         })
         .collect()
 }

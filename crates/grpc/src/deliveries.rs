@@ -145,9 +145,9 @@ impl GrpcCall<'_> {
             name,
             detail,
         };
-        Ok(preview.map(|it| PreviewDeliveriesResponse {
-            deliveries: it.intentions.into_iter().map(planned).collect(),
-            next_page_token: it.next,
+        Ok(preview.map(|preview| PreviewDeliveriesResponse {
+            deliveries: preview.intentions.into_iter().map(planned).collect(),
+            next_page_token: preview.next,
         }))
     }
 
@@ -181,12 +181,12 @@ fn protocol(name: &str) -> Result<Protocol, RequestError> {
 }
 
 fn receiver(status: Status) -> proto::Receiver {
-    let failure = |it: FailedItem| proto::FailedDelivery {
-        id: it.id.to_string(),
-        name: it.name,
-        group: it.group,
-        error: it.error,
-        retry_time: Some(timestamp(it.retry)),
+    let failure = |item: FailedItem| proto::FailedDelivery {
+        id: item.id.to_string(),
+        name: item.name,
+        group: item.group,
+        error: item.error,
+        retry_time: Some(timestamp(item.retry)),
     };
     proto::Receiver {
         explanation: status.explanation(),

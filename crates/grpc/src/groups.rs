@@ -76,8 +76,8 @@ impl GrpcCall<'_> {
         self,
         request: CreateGroupRequest,
     ) -> GrpcResult<proto::Group> {
-        let given = request.group.iter().flat_map(|it| &it.attributes);
-        let names = given.map(|it| it.name.as_str());
+        let given = request.group.iter().flat_map(|group| &group.attributes);
+        let names = given.map(|attribute| attribute.name.as_str());
         let schema = self.schema_with(names).await?;
         let new = convert::new_group(&schema, request)?;
         let members_changed = !new.members.is_empty();
@@ -92,7 +92,7 @@ impl GrpcCall<'_> {
         self,
         request: UpdateGroupRequest,
     ) -> GrpcResult<proto::Group> {
-        let names = request.edits.iter().map(|it| it.attribute.as_str());
+        let names = request.edits.iter().map(|edit| edit.attribute.as_str());
         let schema = self.schema_with(names).await?;
         let change = convert::group_change(&schema, &request)?;
         let members_changed = change.members.is_some();

@@ -28,8 +28,10 @@ impl GrpcCall<'_> {
         let target = match request.person {
             Some(Person::Account(name)) => ImportTarget::Existing(convert::account_name(&name)?),
             Some(Person::Create(new)) => {
-                let given = new.account.iter().flat_map(|it| &it.attributes);
-                let schema = self.schema_with(given.map(|it| it.name.as_str())).await?;
+                let given = new.account.iter().flat_map(|account| &account.attributes);
+                let schema = self
+                    .schema_with(given.map(|attribute| attribute.name.as_str()))
+                    .await?;
                 ImportTarget::New(convert::new_account(&schema, new)?)
             }
             None => {
@@ -80,24 +82,30 @@ fn credentials(given: ImportedCredentials) -> Result<ForeignCredentials, Request
             "totp_seed must be 10 to 64 bytes".to_owned(),
         ));
     }
-    let passkeys = given.passkeys.iter().map(|it| {
+    let passkeys = given.passkeys.iter().map(|given_passkey| {
         let passkey = ImportedPasskey {
-            id: &it.id,
-            public_key: &it.public_key,
-            user_handle: &it.user_handle,
-            transports: &it.transports,
-            sign_count: it.sign_count,
-            is_passwordless: it.passwordless,
+            id: &given_passkey.id,
+            public_key: &given_passkey.public_key,
+            user_handle: &given_passkey.user_handle,
+            transports: &given_passkey.transports,
+            sign_count: given_passkey.sign_count,
+            is_passwordless: given_passkey.passwordless,
         };
         let registered = passkey
             .register()
             .map_err(|why| RequestError::Message(format!("passkeys: {why}")))?;
-        Ok((registered, TokenLabel::parse(&it.label).unwrap_or_default()))
+        Ok((
+            registered,
+            TokenLabel::parse(&given_passkey.label).unwrap_or_default(),
+        ))
     });
-    let links = given
-        .links
-        .into_iter()
-        .map(|it| Ok((convert::login_name(&it.provider)?, it.subject, it.label)));
+    let links = given.links.into_iter().map(|link| {
+        Ok((
+            convert::login_name(&link.provider)?,
+            link.subject,
+            link.label,
+        ))
+    });
     Ok(ForeignCredentials {
         seed,
         passkeys: passkeys.collect::<Result<_, RequestError>>()?,

@@ -62,11 +62,11 @@ impl Invitations for GrpcApiServices {
                 http_listen: shared
                     .http
                     .as_ref()
-                    .map_or_else(String::new, |it| it.listen.clone()),
+                    .map_or_else(String::new, |http| http.listen.clone()),
                 http_proxies: shared
                     .http
                     .iter()
-                    .flat_map(|it| &it.proxies)
+                    .flat_map(|http| &http.proxies)
                     .map(ToString::to_string)
                     .collect(),
                 url: self.0.url().unwrap_or_default(),
@@ -110,7 +110,7 @@ pub fn shared_mail(mail: &MailSettings) -> SharedMailSettings {
         from: mail.from.to_string(),
         tls: mail.tls.as_str().to_owned(),
         user: mail.user.clone().unwrap_or_default(),
-        authorities: authorities.map_or_else(String::new, |it| it.display().to_string()),
+        authorities: authorities.map_or_else(String::new, |path| path.display().to_string()),
         token_address: oauth.map_or_else(String::new, |oauth| oauth.token_address.clone()),
         client_id: oauth.map_or_else(String::new, |oauth| oauth.client_id.clone()),
         scope: oauth.map_or_else(String::new, |oauth| oauth.scope.clone()),

@@ -23,10 +23,10 @@ impl GrpcCall<'_> {
         let consistency = convert::consistency(request.read)?;
         let logins = self.service.logins();
         let recent = logins.recent(self.caller, &account, consistency).await?;
-        Ok(recent.map(|it| ListLoginsResponse {
-            login_name: it.login_name,
-            logins: it.entries.into_iter().map(entry).collect(),
-            missing_servers: it.missing_servers,
+        Ok(recent.map(|recent| ListLoginsResponse {
+            login_name: recent.login_name,
+            logins: recent.entries.into_iter().map(entry).collect(),
+            missing_servers: recent.missing_servers,
         }))
     }
 
@@ -60,9 +60,9 @@ impl GrpcCall<'_> {
 
     async fn count_logins(self, _: CountLoginsRequest) -> GrpcResult<CountLoginsResponse> {
         let hourly = self.service.logins().hourly(self.caller, 24).await?;
-        Ok(hourly.map(|it| CountLoginsResponse {
-            hours: it.hours.into_iter().map(hour).collect(),
-            missing_servers: it.missing_servers,
+        Ok(hourly.map(|hourly| CountLoginsResponse {
+            hours: hourly.hours.into_iter().map(hour).collect(),
+            missing_servers: hourly.missing_servers,
         }))
     }
 }
@@ -72,7 +72,9 @@ fn entry(entry: LoginEntry) -> proto::LoginEntry {
         first_time: Some(timestamp(entry.first_time)),
         last_time: Some(timestamp(entry.time)),
         count: entry.count,
-        address: entry.address.map_or_else(String::new, |it| it.to_string()),
+        address: entry
+            .address
+            .map_or_else(String::new, |address| address.to_string()),
         way: entry.way.as_str().to_owned(),
         interface: entry.interface.as_str().to_owned(),
         app: entry.app.unwrap_or_default(),

@@ -34,7 +34,7 @@ impl GrpcCall<'_> {
         self,
         request: ListProvidersRequest,
     ) -> GrpcResult<ListProvidersResponse> {
-        let name = Some(request.name.as_str()).filter(|it| !it.is_empty());
+        let name = Some(request.name.as_str()).filter(|name| !name.is_empty());
         let listed = self.service.providers().list(self.caller, name).await?;
         Ok(listed.map(|all| ListProvidersResponse {
             providers: all.into_iter().map(provider).collect(),
@@ -42,28 +42,29 @@ impl GrpcCall<'_> {
     }
 
     async fn save_provider(self, request: SaveProviderRequest) -> GrpcResult<proto::Provider> {
-        let (secret, it) = (
+        let (secret, given) = (
             Zeroizing::new(request.client_secret),
             request.settings.unwrap_or_default(),
         );
-        let preset = Preset::parse(&it.preset).or(it.preset.is_empty().then_some(Preset::Oidc));
+        let preset =
+            Preset::parse(&given.preset).or(given.preset.is_empty().then_some(Preset::Oidc));
         let settings = Settings {
-            name: it.name,
-            label: it.label,
+            name: given.name,
+            label: given.label,
             preset: preset.ok_or_else(|| {
                 RequestError::Message(
                     "`preset` must be google, entra, gitlab, github, adfs, okta, keycloak or oidc"
                         .to_owned(),
                 )
             })?,
-            issuer: it.issuer,
-            client_id: it.client_id,
-            scopes: it.scopes,
-            admits: it.admits,
-            creates: it.creates,
-            links_by: it.links_by,
-            trusted_amr: it.trusted_amr,
-            keys: it.keys,
+            issuer: given.issuer,
+            client_id: given.client_id,
+            scopes: given.scopes,
+            admits: given.admits,
+            creates: given.creates,
+            links_by: given.links_by,
+            trusted_amr: given.trusted_amr,
+            keys: given.keys,
             quirks: Vec::new(),
         };
         Ok(self
@@ -140,11 +141,11 @@ fn provider(status: Status) -> proto::Provider {
 }
 
 fn links(links: Vec<ShownLink>) -> ListProviderLinksResponse {
-    let link = |it: ShownLink| proto::ProviderLink {
-        provider_id: it.provider.to_string(),
-        provider: it.provider_name,
-        label: it.label,
-        usable: it.is_usable,
+    let link = |link: ShownLink| proto::ProviderLink {
+        provider_id: link.provider.to_string(),
+        provider: link.provider_name,
+        label: link.label,
+        usable: link.is_usable,
     };
     ListProviderLinksResponse {
         links: links.into_iter().map(link).collect(),

@@ -55,7 +55,8 @@ impl GrpcCall<'_> {
                 .tokens()
                 .list(self.caller, purpose, of.as_ref(), after, size, consistency);
         Ok(page.await?.map(|mut page| {
-            page.items.retain(|it| it.token.is_ended_grant() == ended);
+            page.items
+                .retain(|item| item.token.is_ended_grant() == ended);
             ListTokensResponse {
                 tokens: page.items.iter().map(convert::token).collect(),
                 next_page_token: pages::TOKENS.token(page.next),

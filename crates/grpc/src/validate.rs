@@ -31,31 +31,39 @@ impl GrpcCall<'_> {
                 ids.into_iter().for_each(String::clear);
             }
         };
-        let account = |mut it: proto::Account| {
-            clear(&mut it.etag, [&mut it.name, &mut it.id]);
-            Validated::Account(it)
+        let account = |mut account: proto::Account| {
+            clear(&mut account.etag, [&mut account.name, &mut account.id]);
+            Validated::Account(account)
         };
-        let group = |mut it: proto::Group| {
-            clear(&mut it.etag, [&mut it.name, &mut it.id]);
-            Validated::Group(it)
+        let group = |mut group: proto::Group| {
+            clear(&mut group.etag, [&mut group.name, &mut group.id]);
+            Validated::Group(group)
         };
         let validated = match change {
-            Change::CreateAccount(it) => call.create_account(it).await?.map(account),
-            Change::UpdateAccount(it) => call.update_account(it).await?.map(account),
-            Change::DeleteAccount(it) => call.delete_account(it).await?.map(Validated::Deleted),
-            Change::CreateGroup(it) => call.create_group(it).await?.map(group),
-            Change::UpdateGroup(it) => call.update_group(it).await?.map(group),
-            Change::DeleteGroup(it) => call.delete_group(it).await?.map(Validated::Deleted),
-            Change::ChangeMembers(it) => call.change_members(it).await?.map(group),
-            Change::AddTimedMembers(it) => call.add_timed_members(it).await?.map(group),
-            Change::SendInvitations(it) => {
-                call.send_invitations(it).await?.map(Validated::Invitations)
+            Change::CreateAccount(request) => call.create_account(request).await?.map(account),
+            Change::UpdateAccount(request) => call.update_account(request).await?.map(account),
+            Change::DeleteAccount(request) => {
+                call.delete_account(request).await?.map(Validated::Deleted)
             }
-            Change::CancelInvitations(it) => call
-                .cancel_invitations(it)
+            Change::CreateGroup(request) => call.create_group(request).await?.map(group),
+            Change::UpdateGroup(request) => call.update_group(request).await?.map(group),
+            Change::DeleteGroup(request) => {
+                call.delete_group(request).await?.map(Validated::Deleted)
+            }
+            Change::ChangeMembers(request) => call.change_members(request).await?.map(group),
+            Change::AddTimedMembers(request) => call.add_timed_members(request).await?.map(group),
+            Change::SendInvitations(request) => call
+                .send_invitations(request)
                 .await?
                 .map(Validated::Invitations),
-            Change::ResetFactors(it) => call.reset_factors(it).await?.map(Validated::FactorsReset),
+            Change::CancelInvitations(request) => call
+                .cancel_invitations(request)
+                .await?
+                .map(Validated::Invitations),
+            Change::ResetFactors(request) => call
+                .reset_factors(request)
+                .await?
+                .map(Validated::FactorsReset),
         };
         Ok(validated.map(|result| ValidateResponse {
             result: Some(result),

@@ -155,7 +155,9 @@ fn lead(
         }
         let mut sorted = synced;
         sorted.sort_unstable();
-        while let Some((_, connection, records)) = waiting.pop_front_if(|it| it.0 <= sorted[1]) {
+        while let Some((_, connection, records)) =
+            waiting.pop_front_if(|waiter| waiter.0 <= sorted[1])
+        {
             // A client closes its connection when its time is over.
             let _ = clients[connection].write_all(&vec![0; records]);
         }

@@ -271,7 +271,10 @@ async fn work(session: impl LoadTestClient, plan: Arc<LoadTestPlan>, began: Inst
     // Login names of accounts that this client has created. Mixed lookups choose from them, too.
     let mut made: Vec<String> = Vec::new();
     let options = &plan.options;
-    while options.duration.is_none_or(|it| began.elapsed() < it) {
+    while options
+        .duration
+        .is_none_or(|duration| began.elapsed() < duration)
+    {
         let number = plan.pace.started.fetch_add(1, Ordering::Relaxed);
         if options.count.is_some_and(|count| number >= count) {
             break;

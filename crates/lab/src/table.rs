@@ -40,7 +40,9 @@ impl TextTable {
 
     /// Adds a row to the table. Control characters in the cells are escaped.
     pub fn row(&mut self, cells: impl IntoIterator<Item = impl AsRef<str>>) {
-        let cells = cells.into_iter().map(|it| escape(it.as_ref()).into_owned());
+        let cells = cells
+            .into_iter()
+            .map(|cell| escape(cell.as_ref()).into_owned());
         self.0.add_row(cells.collect::<Vec<_>>());
     }
 }

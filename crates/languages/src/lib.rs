@@ -44,7 +44,7 @@ impl Language {
             return Some(Self::PSEUDO);
         }
         let primary = tag.split('-').next()?;
-        Self::all().find(|it| it.tag().eq_ignore_ascii_case(primary))
+        Self::all().find(|language| language.tag().eq_ignore_ascii_case(primary))
     }
 
     /// Tag of RFC 5646, for the HTML attribute `lang`.

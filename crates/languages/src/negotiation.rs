@@ -89,6 +89,6 @@ mod tests {
         for header in ["en", "en-US", "en-XB", "en-XA-x-a"] {
             assert_eq!(chosen("", "", header), "en", "{header}");
         }
-        assert!(Language::all().all(|it| it.tag() != "en-XA"));
+        assert!(Language::all().all(|language| language.tag() != "en-XA"));
     }
 }

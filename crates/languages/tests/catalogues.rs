@@ -21,7 +21,7 @@ fn root() -> &'static Path {
 
 fn files(folder: &Path) -> Vec<PathBuf> {
     let entries = fs::read_dir(folder).expect("a folder");
-    let paths = entries.map(|it| it.expect("an entry").path());
+    let paths = entries.map(|entry| entry.expect("an entry").path());
     let below = |path: PathBuf| {
         if path.is_dir() {
             files(&path)
@@ -73,7 +73,11 @@ fn variables(pattern: &Pattern<&str>) -> BTreeSet<String> {
             PatternElement::Placeable { expression } => match expression {
                 Expression::Inline(inline) => inline,
                 Expression::Select { selector, variants } => {
-                    names.extend(variants.iter().flat_map(|it| variables(&it.value)));
+                    names.extend(
+                        variants
+                            .iter()
+                            .flat_map(|variant| variables(&variant.value)),
+                    );
                     selector
                 }
             },
@@ -94,9 +98,14 @@ fn source() -> String {
         "../outbound/src",
         "../frontend/src",
     ];
-    let files = folders.iter().flat_map(|it| files(&root().join(it)));
+    let files = folders
+        .iter()
+        .flat_map(|folder| files(&root().join(folder)));
     let mut source = String::new();
-    for file in files.filter(|it| it.extension().is_some_and(|it| it == "rs" || it == "html")) {
+    for file in files.filter(|file| {
+        file.extension()
+            .is_some_and(|extension| extension == "rs" || extension == "html")
+    }) {
         let text = read(&file);
         let code = text.split("#[cfg(test)]\nmod tests {").next();
         source.extend(code.unwrap_or_default().split_whitespace());
@@ -120,7 +129,7 @@ fn every_translation_has_the_english_ids_and_variables() {
 fn every_message_is_compiled_in_and_can_be_formatted() {
     for language in Language::all() {
         for (id, names) in messages(language) {
-            let values: Vec<_> = names.iter().map(|it| (it.as_str(), "value")).collect();
+            let values: Vec<_> = names.iter().map(|name| (name.as_str(), "value")).collect();
             let id: &'static str = id.leak();
             assert_ne!(language.plural(id, 2, &values), id, "{language:?}");
         }
@@ -155,15 +164,15 @@ fn every_id_in_the_source_has_a_message() {
 
     let (source, english) = (source(), messages(Language::ENGLISH));
     let topics = catalogue(Language::ENGLISH);
-    let topics: Vec<_> = topics.iter().map(|it| topic(it) + "-").collect();
+    let topics: Vec<_> = topics.iter().map(|name| topic(name) + "-").collect();
     let parts: Vec<_> = source.split('"').collect();
     let mut ids = BTreeSet::new();
     for pair in parts.windows(2) {
         let (before, literal) = (pair[0], pair[1]);
         let is_word = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '-';
-        let has_topic = topics.iter().any(|it| literal.starts_with(it));
+        let has_topic = topics.iter().any(|topic| literal.starts_with(topic));
         let methods = ["language.text(", "language.format(", "language.plural("];
-        let is_argument = methods.iter().any(|it| before.ends_with(it));
+        let is_argument = methods.iter().any(|method| before.ends_with(method));
         let is_attribute = before.ends_with("class=") || before.ends_with("id=");
         if is_argument || has_topic && literal.chars().all(is_word) && !is_attribute {
             ids.insert(literal);

@@ -49,7 +49,7 @@ impl LdapServerSession {
         for change in &asked.members {
             // Some programs make an empty group its own member.
             let members = named_members(tree, change)?.into_iter();
-            new.members.extend(members.filter(|it| *it != own));
+            new.members.extend(members.filter(|member| *member != own));
         }
         // A password in an LDAP add request for a group is ignored, although some schemas allow one
         // (RFC 2307, 2.2).
@@ -87,14 +87,17 @@ impl LdapServerSession {
             });
         };
         let schema = self.ldap.frontend.service.objects().schema();
-        let changes = asked.attributes.into_iter().map(|it| added(&schema, it));
+        let changes = asked
+            .attributes
+            .into_iter()
+            .map(|attribute| added(&schema, attribute));
         let (names, mut changes): (Vec<_>, Vec<_>) = changes
             .collect::<Result<Vec<_>, _>>()?
             .into_iter()
-            .partition(|it| it.name == own.attribute);
-        let names = names.into_iter().flat_map(|it| it.values);
+            .partition(|change| change.name == own.attribute);
+        let names = names.into_iter().flat_map(|change| change.values);
         let (mut values, others): (Vec<_>, Vec<_>) =
-            names.partition(|it| eq_normalized(it, &own.value));
+            names.partition(|value| eq_normalized(value, &own.value));
         if values.is_empty() && !others.is_empty() {
             let why = format!("{} does not match the value in the DN", own.attribute);
             return Err(LdapError::new(LdapResultCode::NamingViolation, why));
@@ -170,9 +173,9 @@ impl LdapServerSession {
     ) -> Result<(LdapResult, Vec<LdapControl>), Failure> {
         let (unit, named) = self.object(&asked.dn)?;
         let schema = self.ldap.frontend.service.objects().schema();
-        let changes = asked.changes.into_iter().map(|it| {
-            let action = it.operation.try_into()?;
-            added(&schema, it.modification)
+        let changes = asked.changes.into_iter().map(|modify| {
+            let action = modify.operation.try_into()?;
+            added(&schema, modify.modification)
                 .map(|change| LdapAttributeModification { action, ..change })
         });
         let changes = changes.collect::<Result<Vec<_>, _>>()?;
@@ -222,8 +225,8 @@ impl LdapServerSession {
             members = Some(draft.apply_all(tree, &asked.members).await?);
         }
         // Adding and deleting single members needs no version, so that such requests do not wait for each other.
-        let replaces = |it: &LdapAttributeModification| {
-            it.action == LdapModificationKind::Replace || it.values.is_empty()
+        let replaces = |change: &LdapAttributeModification| {
+            change.action == LdapModificationKind::Replace || change.values.is_empty()
         };
         let by_version = asked.depends_on_version || asked.members.iter().any(replaces);
         let group = asked.primary_group.take();
@@ -359,7 +362,7 @@ impl LdapServerSession {
         let (unit, named) = self.object(dn)?;
         if unit != OrgUnit::Groups {
             let found = self.reading().await?.find(&named)?;
-            if found.is_some_and(|it| it.kind != unit.kind()) {
+            if found.is_some_and(|object| object.kind != unit.kind()) {
                 let above = self.ldap.settings.tree.unit(unit);
                 return Err(LdapError::no_such_object(above).into());
             }

@@ -44,8 +44,8 @@ fn posix(kind: ObjectKind) -> &'static [&'static str] {
 pub(super) fn asks_for_number(kind: ObjectKind, changes: &[LdapAttributeModification]) -> bool {
     let added = changes
         .iter()
-        .filter(|it| it.action != LdapModificationKind::Delete);
-    let mut classes = added.flat_map(|it| &it.values);
+        .filter(|change| change.action != LdapModificationKind::Delete);
+    let mut classes = added.flat_map(|change| &change.values);
     classes.any(|class| eq_normalized(class, posix(kind)[0]))
 }
 
@@ -58,7 +58,8 @@ pub(super) fn check_changes(
     changes: &[LdapAttributeModification],
     is_permissive: bool,
 ) -> Result<(), LdapError> {
-    let has = |classes: &[&str], class: &str| classes.iter().any(|it| eq_normalized(it, class));
+    let has =
+        |classes: &[&str], class: &str| classes.iter().any(|other| eq_normalized(other, class));
     let (had, will_have) = (of(schema, before), of(schema, after));
     let possible = with(before.kind, true, true);
     let violation = |why| Err(LdapError::new(LdapResultCode::ObjectClassViolation, why));
@@ -68,16 +69,16 @@ pub(super) fn check_changes(
         let values: Vec<_> = values.iter().map(String::as_str).collect();
         match action {
             LdapModificationKind::Add => {
-                if !is_permissive && values.iter().any(|it| has(&wanted, it)) {
+                if !is_permissive && values.iter().any(|value| has(&wanted, value)) {
                     return Err(LdapError::value_exists("objectClass"));
                 }
                 wanted.extend(values);
             }
             LdapModificationKind::Delete if !values.is_empty() => {
-                if !is_permissive && !values.iter().all(|it| has(&wanted, it)) {
+                if !is_permissive && !values.iter().all(|value| has(&wanted, value)) {
                     return Err(LdapError::no_such_value("objectClass"));
                 }
-                wanted.retain(|it| !has(&values, it));
+                wanted.retain(|class| !has(&values, class));
                 dropped.extend(values);
             }
             LdapModificationKind::Delete | LdapModificationKind::Replace => {
@@ -89,7 +90,7 @@ pub(super) fn check_changes(
     }
     if let Some(class) = wanted
         .iter()
-        .find(|it| !has(&possible, it) && !eq_normalized(it, "extensibleObject"))
+        .find(|class| !has(&possible, class) && !eq_normalized(class, "extensibleObject"))
     {
         let possible = possible.join(", ");
         return violation(format!(

@@ -199,7 +199,7 @@ impl LdapRequestControls {
             .assertion
             .iter()
             .chain(&request_controls.values);
-        let derefs = request_controls.derefs.iter().map(|it| &it.wanted);
+        let derefs = request_controls.derefs.iter().map(|deref| &deref.wanted);
         let mut wanted = derefs
             .chain(&request_controls.before)
             .chain(&request_controls.after);
@@ -266,7 +266,7 @@ impl LdapRequestControls {
                 let derefs = value??
                     .expect_constructed()?
                     .into_iter()
-                    .map(|it| LdapDereferenceSpec::read(schema, it));
+                    .map(|spec| LdapDereferenceSpec::read(schema, spec));
                 self.derefs = derefs.collect::<Option<_>>()?;
                 self.needs_derefs = control.is_critical;
             }

@@ -58,9 +58,9 @@ impl AttributeSelection {
     pub(super) fn new(schema: &Schema, asked: &[String], only_types: bool) -> Self {
         let names: Vec<_> = asked
             .iter()
-            .map(|it| resolve(schema, it).to_owned())
+            .map(|name| resolve(schema, name).to_owned())
             .collect();
-        let has = |name: &str| names.iter().any(|it| it == name);
+        let has = |name: &str| names.iter().any(|other| other == name);
         Self {
             all: asked.is_empty() || has("*"),
             operational: has("+"),
@@ -102,7 +102,11 @@ impl AttributeSelection {
         } else {
             self.all
         };
-        in_general || self.names.iter().any(|it| it.eq_ignore_ascii_case(name))
+        in_general
+            || self
+                .names
+                .iter()
+                .any(|other| other.eq_ignore_ascii_case(name))
     }
 }
 
@@ -192,7 +196,10 @@ impl<'a> LdapEntryBuilder<'a> {
             return Ok(());
         };
         self.user(name, || {
-            Ok(few.iter().map(|it| member_value(tree, name, it)).collect())
+            Ok(few
+                .iter()
+                .map(|member| member_value(tree, name, member))
+                .collect())
         })
     }
 
@@ -200,7 +207,9 @@ impl<'a> LdapEntryBuilder<'a> {
         if !self.wanted.only_types {
             // Attributes whose values were all filtered out by the LDAP matched values control are
             // removed last. Removed earlier, they would count as missing and get a computed value.
-            self.entry.attributes.retain(|it| !it.vals.is_empty());
+            self.entry
+                .attributes
+                .retain(|attribute| !attribute.vals.is_empty());
         }
         self.entry
     }
@@ -228,7 +237,9 @@ impl MemberList {
         members: &mut GroupMemberCursor,
     ) -> Result<Vec<String>, ServiceError> {
         let next = reading.next_members(members, AT_ONCE)?.into_iter();
-        let mut next: Vec<_> = next.map(|it| member_value(tree, self.name, &it)).collect();
+        let mut next: Vec<_> = next
+            .map(|member| member_value(tree, self.name, &member))
+            .collect();
         next.retain(|value| wanted.shows(self.name, value));
         Ok(next)
     }

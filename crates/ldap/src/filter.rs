@@ -74,20 +74,23 @@ impl LdapFilterConverter<'_> {
 
     pub(super) fn condition(&self, filter: &LdapFilter) -> Result<SearchFilter, ServiceError> {
         let all = |filters: &[LdapFilter]| -> Result<Vec<SearchFilter>, ServiceError> {
-            filters.iter().map(|it| self.condition(it)).collect()
+            filters
+                .iter()
+                .map(|filter| self.condition(filter))
+                .collect()
         };
         Ok(match filter {
             LdapFilter::And(filters) => {
                 // In LDAP, `cn` is the group name of a group, but the real name of a person. A condition for
                 // `objectClass` in the same filter decides which one is meant.
-                let kinds = filters.iter().find_map(|it| {
-                    let LdapFilter::Equality(name, class) = it else {
+                let kinds = filters.iter().find_map(|filter| {
+                    let LdapFilter::Equality(name, class) = filter else {
                         return None;
                     };
                     kinds_of(name, class)
                 });
                 let narrowed = self.of(kinds.unwrap_or(self.kinds));
-                let filters = filters.iter().map(|it| narrowed.condition(it));
+                let filters = filters.iter().map(|filter| narrowed.condition(filter));
                 SearchFilter::And(filters.collect::<Result<_, _>>()?)
             }
             LdapFilter::Or(filters) => SearchFilter::Or(all(filters)?),
@@ -260,7 +263,7 @@ impl LdapFilterConverter<'_> {
             },
             ("entrydn", Comparison::Equal) => self
                 .object(value)?
-                .map_or(match_none(), |it| match_id(it.id)),
+                .map_or(match_none(), |object| match_id(object.id)),
             ("memberof", Comparison::Equal) => self.member_of(value)?,
             ("pwdaccountlockedtime", Comparison::Equal) => match value {
                 LOCKED_FOR_GOOD => self.record_denied_login(),
@@ -417,7 +420,7 @@ impl LdapFilterConverter<'_> {
     fn member_of(&self, group: &str) -> Result<SearchFilter, ServiceError> {
         let group = self
             .object(group)?
-            .filter(|it| it.kind == ObjectKind::Group);
+            .filter(|object| object.kind == ObjectKind::Group);
         Ok(group.map_or(match_none(), |group| SearchFilter::MemberOf {
             group: group.id,
             at_any_depth: true,

@@ -33,7 +33,7 @@ fn cost(filter: &LdapFilter) -> usize {
         LdapFilter::Equality(name, _)
             if !REFERENCES
                 .iter()
-                .any(|it| it.eq_ignore_ascii_case(usual_attribute_name(name))) =>
+                .any(|attribute| attribute.eq_ignore_ascii_case(usual_attribute_name(name))) =>
         {
             1
         }
@@ -61,7 +61,7 @@ pub(super) fn factor(filter: &mut LdapFilter) {
     };
     let is_shared = |condition: &&LdapFilter| {
         let mut others = others.iter();
-        others.all(|it| matches!(it, LdapFilter::And(all) if all.contains(condition)))
+        others.all(|other| matches!(other, LdapFilter::And(all) if all.contains(condition)))
     };
     let shared = first.iter().take(SHARED_MAX).filter(is_shared);
     let mut shared: Vec<_> = shared.cloned().collect();

@@ -70,7 +70,10 @@ fn look_at(tree: &LdapTreeLayout, op: &LdapOp) {
         }
         LdapOp::AddRequest(asked) => asked.attributes.iter().cloned().for_each(change),
         LdapOp::ModifyRequest(asked) => {
-            let attributes = asked.changes.iter().map(|it| it.modification.clone());
+            let attributes = asked
+                .changes
+                .iter()
+                .map(|change| change.modification.clone());
             attributes.for_each(change);
         }
         LdapOp::ExtendedRequest(asked) => drop(LdapPasswordModifyRequest::try_from(asked)),

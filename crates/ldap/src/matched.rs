@@ -81,7 +81,7 @@ mod tests {
             let conditions: Vec<_> = filters.iter().map(filter).collect();
             let shown = mails
                 .iter()
-                .filter(|it| shows(Schema::builtin(), &conditions, "mail", it));
+                .filter(|email| shows(Schema::builtin(), &conditions, "mail", email));
             assert!(shown.eq(expected), "{filters:?}");
         }
     }

@@ -44,7 +44,11 @@ pub(super) fn named_members(
     change: &LdapAttributeModification,
 ) -> Result<Vec<ObjectSelector>, LdapError> {
     let mut members = Vec::new();
-    for value in change.values.iter().filter(|it| !it.trim().is_empty()) {
+    for value in change
+        .values
+        .iter()
+        .filter(|value| !value.trim().is_empty())
+    {
         if change.name == BY_NAME {
             let name = LoginName::parse(value).map_err(|error| invalid("memberUid", &error))?;
             members.push(ObjectSelector::LoginName(name));
@@ -53,7 +57,7 @@ pub(super) fn named_members(
         let dn = parse(value)?;
         let entry = tree.entry_kind(&dn);
         let is_placeholder = matches!(entry, DnTarget::Nowhere { .. })
-            && matches!(dn.parts(), [only] if only.attribute == "cn" && PLACEHOLDERS.iter().any(|it| only.value.eq_ignore_ascii_case(it)));
+            && matches!(dn.parts(), [only] if only.attribute == "cn" && PLACEHOLDERS.iter().any(|placeholder| only.value.eq_ignore_ascii_case(placeholder)));
         if !is_placeholder {
             members.push(tree.object(entry)?.1);
         }
@@ -106,11 +110,11 @@ impl<'a> LdapMembersDraft<'a> {
         changes: &'a [LdapAttributeModification],
     ) -> Result<GroupMemberEdits, LdapError> {
         // A request that also has DNs may remove a nested group by them.
-        let keeps_groups = changes.iter().all(|it| it.name == BY_NAME);
+        let keeps_groups = changes.iter().all(|change| change.name == BY_NAME);
         for change in changes {
             let members = named_members(tree, change)?
                 .into_iter()
-                .map(|it| self.as_stored(it));
+                .map(|member| self.as_stored(member));
             let (name, members) = (
                 change.name.as_str(),
                 members.collect::<Result<Vec<_>, _>>()?,
@@ -132,7 +136,8 @@ impl<'a> LdapMembersDraft<'a> {
         }
         let (add, remove): (Vec<_>, Vec<_>) =
             self.direct.into_iter().partition(|(_, is_in)| *is_in);
-        let [add, remove] = [add, remove].map(|all| all.into_iter().map(|(it, _)| it).collect());
+        let [add, remove] =
+            [add, remove].map(|all| all.into_iter().map(|(member, _)| member).collect());
         Ok(GroupMemberEdits { add, remove })
     }
 
@@ -142,7 +147,8 @@ impl<'a> LdapMembersDraft<'a> {
             return Ok(member);
         }
         let group = self.reading.find(&member)?;
-        let stored = group.and_then(|it| selector(it.kind, it.text(GROUP_NAME).to_owned()));
+        let stored =
+            group.and_then(|group| selector(group.kind, group.text(GROUP_NAME).to_owned()));
         Ok(stored.unwrap_or(member))
     }
 
@@ -193,16 +199,17 @@ impl<'a> LdapMembersDraft<'a> {
         self.replaced.insert(name);
         self.shown.retain(|(other, _), _| *other != name);
         self.shown
-            .extend(missing.iter().map(|it| ((name, it.clone()), true)));
+            .extend(missing.iter().map(|member| ((name, member.clone()), true)));
         let by_name = name == BY_NAME;
         // A listed account must become a direct member if the request has added it by its DN, or removes a nested group
         // that it may be in.
         let removes_group = self
             .direct
             .iter()
-            .any(|(it, is_in)| it.kind() == ObjectKind::Group && !is_in);
-        let is_direct =
-            |it: &&ObjectSelector| by_name && (removes_group || self.direct.get(it) == Some(&true));
+            .any(|(member, is_in)| member.kind() == ObjectKind::Group && !is_in);
+        let is_direct = |member: &&ObjectSelector| {
+            by_name && (removes_group || self.direct.get(member) == Some(&true))
+        };
         let direct: Vec<_> = missing.iter().filter(is_direct).cloned().collect();
         // Earlier changes of this request are replaced too. `memberUid` says nothing about groups.
         self.direct
@@ -214,7 +221,8 @@ impl<'a> LdapMembersDraft<'a> {
         };
         while !stored.have_ended() {
             for (kind, name) in self.reading.next_members(&mut stored, AT_ONCE)? {
-                let Some(member) = selector(kind, name).filter(|it| !missing.remove(it)) else {
+                let Some(member) = selector(kind, name).filter(|member| !missing.remove(member))
+                else {
                     continue;
                 };
                 if by_name
@@ -227,8 +235,12 @@ impl<'a> LdapMembersDraft<'a> {
             }
             self.reading.wait_for_turn().await;
         }
-        self.direct
-            .extend(missing.into_iter().chain(direct).map(|it| (it, true)));
+        self.direct.extend(
+            missing
+                .into_iter()
+                .chain(direct)
+                .map(|member| (member, true)),
+        );
         Ok(())
     }
 
@@ -252,7 +264,7 @@ impl<'a> LdapMembersDraft<'a> {
             return Ok(*is_nested);
         }
         let parents = self.reading.memberships(&group)?;
-        let is_nested = parents.iter().any(|it| it.id == self.group);
+        let is_nested = parents.iter().any(|parent| parent.id == self.group);
         self.nested.insert(group, is_nested);
         Ok(is_nested)
     }

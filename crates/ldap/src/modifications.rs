@@ -161,7 +161,7 @@ impl<'a> LdapEntryDraft<'a> {
         let row = attribute.row;
         let mut given = Vec::new();
         // Keycloak sends a space for an attribute that has no value.
-        for text in texts.iter().filter(|it| !it.trim().is_empty()) {
+        for text in texts.iter().filter(|text| !text.trim().is_empty()) {
             match self.parse(row, text) {
                 Ok(value) => given.push(value),
                 Err(why)
@@ -174,13 +174,13 @@ impl<'a> LdapEntryDraft<'a> {
         }
         let is_blank = given.is_empty() && !texts.is_empty();
         let position = |values: &[AttributeValue], value: &AttributeValue| {
-            let same = |it: &AttributeValue| {
-                it.to_string().to_lowercase() == value.to_string().to_lowercase()
+            let same = |other: &AttributeValue| {
+                other.to_string().to_lowercase() == value.to_string().to_lowercase()
             };
             let is_exact = [AttributeSyntax::Path, AttributeSyntax::SshKey].contains(&row.syntax);
             values
                 .iter()
-                .position(|it| it == value || !is_exact && same(it))
+                .position(|other| other == value || !is_exact && same(other))
         };
         if given.len() > row.values_max
             && self.before.is_none()
@@ -233,7 +233,11 @@ impl<'a> LdapEntryDraft<'a> {
 
     /// Removes an attribute from the draft in order to change it. It has the stored values at first.
     fn take(&mut self, name: &str) -> Result<DraftAttribute<'a>, LdapError> {
-        if let Some(at) = self.attributes.iter().position(|it| it.name == name) {
+        if let Some(at) = self
+            .attributes
+            .iter()
+            .position(|attribute| attribute.name == name)
+        {
             return Ok(self.attributes.remove(at));
         }
         let mut rows = self.reading.schema().by_ldap_name(name);
@@ -247,7 +251,7 @@ impl<'a> LdapEntryDraft<'a> {
             let why = format!("{name} is read-only, because the servers maintain it");
             return Err(LdapError::new(LdapResultCode::ConstraintViolation, why));
         }
-        let default = self.before.and_then(|it| default_value(it, name));
+        let default = self.before.and_then(|object| default_value(object, name));
         Ok(DraftAttribute {
             name: name.to_owned(),
             row,
@@ -257,7 +261,7 @@ impl<'a> LdapEntryDraft<'a> {
     }
 
     fn stored_values(&self, attribute: AttributeNumber) -> &'a [AttributeValue] {
-        self.before.map_or(&[], |it| it.values(attribute))
+        self.before.map_or(&[], |object| object.values(attribute))
     }
 
     /// Parses a value. A reference to an existing account becomes its id, as it is stored.
@@ -282,24 +286,25 @@ impl<'a> LdapEntryDraft<'a> {
     /// Checks the rules for the whole entry, and computes the edits.
     fn finish(mut self) -> Result<LdapEntryChanges, LdapError> {
         self.check_name()?;
-        if let Some(it) = self
+        if let Some(attribute) = self
             .attributes
             .iter()
-            .find(|it| it.values.len() > it.row.values_max)
+            .find(|attribute| attribute.values.len() > attribute.row.values_max)
         {
-            return Err(too_many(&it.name, it.row));
+            return Err(too_many(&attribute.name, attribute.row));
         }
-        let is_group_number =
-            |it: &DraftAttribute<'_>| self.kind.is_account() && it.name == "gidnumber";
+        let is_group_number = |attribute: &DraftAttribute<'_>| {
+            self.kind.is_account() && attribute.name == "gidnumber"
+        };
         let group_number = self.attributes.iter().position(is_group_number);
         let group_number = group_number.map(|at| self.attributes.remove(at).values);
         // If a request uses two names of an attribute, the later change counts, unless it is empty or changes nothing.
         let mut values: BTreeMap<_, Vec<_>> = BTreeMap::new();
-        for it in &self.attributes {
-            let says_nothing =
-                it.values.is_empty() || it.values == self.stored_values(it.row.number);
-            if !says_nothing || !values.contains_key(&it.row.number) {
-                values.insert(it.row.number, it.values.clone());
+        for attribute in &self.attributes {
+            let says_nothing = attribute.values.is_empty()
+                || attribute.values == self.stored_values(attribute.row.number);
+            if !says_nothing || !values.contains_key(&attribute.row.number) {
+                values.insert(attribute.row.number, attribute.values.clone());
             }
         }
         self.complete_names(&mut values);
@@ -340,7 +345,7 @@ impl<'a> LdapEntryDraft<'a> {
             },
         });
         let is_new = self.before.is_none();
-        let edits = edits.filter(|it| !is_new || it.action != EditAction::Clear);
+        let edits = edits.filter(|edit| !is_new || edit.action != EditAction::Clear);
         self.changes.edits = edits
             .chain(assigns.then(AttributeEdit::assign_posix_number))
             .collect();
@@ -350,15 +355,17 @@ impl<'a> LdapEntryDraft<'a> {
     /// Refuses modifications that remove the value which the entry's DN has (RFC 4511, 4.6).
     fn check_name(&self) -> Result<(), LdapError> {
         let by = OrgUnit::of(self.kind).named_by();
-        let Some(DraftAttribute { row, values, .. }) =
-            self.attributes.iter().find(|it| it.name == by)
+        let Some(DraftAttribute { row, values, .. }) = self
+            .attributes
+            .iter()
+            .find(|attribute| attribute.name == by)
         else {
             return Ok(());
         };
         let stays = |name| {
             values
                 .iter()
-                .any(|it| row.syntax.key(it) == row.syntax.key(name))
+                .any(|value| row.syntax.key(value) == row.syntax.key(name))
         };
         if self.stored_values(row.number).iter().all(stays) {
             return Ok(());
@@ -383,7 +390,8 @@ impl<'a> LdapEntryDraft<'a> {
                 (REAL_NAME, joined.or_else(|| text(LOGIN_NAME)))
             }
             Some(before) if text(FAMILY_NAME).is_some() && !values.contains_key(&GIVEN_NAME) => {
-                let keeps_name = text(REAL_NAME).is_none_or(|it| it == before.text(REAL_NAME));
+                let keeps_name =
+                    text(REAL_NAME).is_none_or(|real_name| real_name == before.text(REAL_NAME));
                 if !keeps_name {
                     return;
                 }

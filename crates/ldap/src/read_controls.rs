@@ -46,7 +46,7 @@ impl LdapServerSession {
         request_controls: &LdapRequestControls,
     ) -> Result<ReadControlState, Failure> {
         let wanted = [&request_controls.before, &request_controls.after];
-        if request_controls.assertion.is_none() && wanted.iter().all(|it| it.is_none()) {
+        if request_controls.assertion.is_none() && wanted.iter().all(|control| control.is_none()) {
             return Ok(ReadControlState::default());
         }
         let reading = self.reading().await?;

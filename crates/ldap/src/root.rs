@@ -99,8 +99,9 @@ pub(super) fn units(
 pub(super) fn entry_matches(entry: &LdapSearchResultEntry, filter: &LdapFilter) -> Option<bool> {
     let values = |name: &str| {
         let (own, name) = (entry.attributes.iter(), usual_attribute_name(name));
-        let mut own = own.filter(|it| it.atype.eq_ignore_ascii_case(name));
-        own.next().map_or(&[][..], |it| it.vals.as_slice())
+        let mut own = own.filter(|attribute| attribute.atype.eq_ignore_ascii_case(name));
+        own.next()
+            .map_or(&[][..], |attribute| attribute.vals.as_slice())
     };
     let is_known = |name: &str| is_known(name) || !values(name).is_empty();
     let any = |name: &str, fits: &dyn Fn(&str) -> bool| {

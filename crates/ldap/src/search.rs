@@ -149,7 +149,7 @@ impl LdapServerSession {
             }
             DnTarget::Base | DnTarget::Unit(_) => {
                 let mut units = root::units(&reading, tree, root::UNITS, &wanted)?.into_iter();
-                (units.find(|it| same_dn(&it.dn, &asked.dn)), false)
+                (units.find(|unit| same_dn(&unit.dn, &asked.dn)), false)
             }
             DnTarget::Root => (
                 Some(root::root(tree, &wanted, reading.revision().0)?),
@@ -168,11 +168,14 @@ impl LdapServerSession {
             // The server searches a large group for the compared member instead of loading all members.
             let condition = LdapFilter::Equality(asked.atype, text);
             target_matches(&reading, tree, &place, condition).await?
-        } else if let Some(attribute) = found.as_ref().and_then(|it| it.attributes.first()) {
-            let mut values = attribute.vals.iter().map(|it| String::from_utf8_lossy(it));
-            values.any(|it| {
-                is_equal(reading.schema(), &attribute.atype, &it, &text)
-                    || it.ends_with(tree.base()) && same_dn(&it, &text)
+        } else if let Some(attribute) = found.as_ref().and_then(|entry| entry.attributes.first()) {
+            let mut values = attribute
+                .vals
+                .iter()
+                .map(|value| String::from_utf8_lossy(value));
+            values.any(|value| {
+                is_equal(reading.schema(), &attribute.atype, &value, &text)
+                    || value.ends_with(tree.base()) && same_dn(&value, &text)
             })
         } else {
             let why = "the entry does not have this attribute";
@@ -199,7 +202,7 @@ impl LdapSearchResponder<'_> {
         // The base and the organizational units come first. A cookie of one byte counts those that were sent, and a
         // longer one is the id of the last object. At id zero the search is before the first object, so a page can
         // return a cookie even if it has no objects.
-        let (others_sent, after) = match page.as_ref().map(|it| it.cookie.as_slice()) {
+        let (others_sent, after) = match page.as_ref().map(|page| page.cookie.as_slice()) {
             None => (0, None),
             Some([]) => (0, Some([0; 16])),
             Some([count]) => (*count, Some([0; 16])),
@@ -318,7 +321,7 @@ impl LdapSearchResponder<'_> {
         most: usize,
     ) -> Result<Result<Vec<LdapControl>, LdapSortError>, Failure> {
         let limit = page.as_ref().map_or(most, |page| page.size.min(most));
-        let (others_sent, after) = match page.as_ref().map(|it| it.cookie.as_slice()) {
+        let (others_sent, after) = match page.as_ref().map(|page| page.cookie.as_slice()) {
             None | Some([]) => (0, None),
             Some([count]) => {
                 scope.objects = None;
@@ -448,7 +451,9 @@ pub(super) fn find_object(
     unit: OrgUnit,
     named: &ObjectSelector,
 ) -> Result<DirectoryObject, LdapError> {
-    let found = reading.find(named)?.filter(|it| it.kind == unit.kind());
+    let found = reading
+        .find(named)?
+        .filter(|object| object.kind == unit.kind());
     found.ok_or_else(|| LdapError::no_such_object(tree.unit(unit)))
 }
 
@@ -509,7 +514,11 @@ fn scope(
             objects: objects(ObjectKind::ALL)?,
         },
         (DnTarget::Unit(unit), scope) => {
-            let index = OrgUnit::ALL.iter().position(|it| it == unit).unwrap_or(0) + 1;
+            let index = OrgUnit::ALL
+                .iter()
+                .position(|other| other == unit)
+                .unwrap_or(0)
+                + 1;
             LdapEntriesInSearchScope {
                 others: match scope {
                     Base | Subtree => others(index..index + 1)?,

@@ -112,7 +112,7 @@ impl LdapSearchResponder<'_> {
             let (mut members, mut length) = (list.members.clone(), 0);
             while !members.have_ended() {
                 let next = list.next(&self.reading, self.tree, &self.wanted, &mut members)?;
-                length += next.iter().map(|it| HEAD + it.len()).sum::<usize>();
+                length += next.iter().map(|value| HEAD + value.len()).sum::<usize>();
                 self.check_deadline()?;
                 self.reading.wait_for_turn().await;
             }
@@ -178,7 +178,11 @@ impl LdapSearchResponder<'_> {
                 false,
             );
             let own = entry(&self.reading, self.tree, object, &only)?;
-            let names = own.entry.attributes.into_iter().flat_map(|it| it.vals);
+            let names = own
+                .entry
+                .attributes
+                .into_iter()
+                .flat_map(|attribute| attribute.vals);
             let names: Vec<_> = names.collect();
             if !own.lists.is_empty() || names.len() + values.len() > DEREFS_MAX {
                 return Ok(None);

@@ -228,7 +228,9 @@ impl LdapServerSession {
         let id = request.id;
         let schema = self.ldap.frontend.service.objects().schema();
         let request_controls = LdapRequestControls::new(&schema, &request.op, &request.controls);
-        let wants_policy = request_controls.as_ref().is_ok_and(|it| it.password_policy);
+        let wants_policy = request_controls
+            .as_ref()
+            .is_ok_and(|controls| controls.password_policy);
         let (frontend, remote) = (Arc::clone(&self.ldap.frontend), self.remote.clone());
         let envelope = RequestEnvelope {
             frontend: &frontend,
@@ -459,7 +461,7 @@ impl LdapServerSession {
     /// Whether the authorization identity of a SASL bind is empty or names this operator (RFC 4513, 5.2.1.8).
     fn names_operator(&self, identity: &[u8], operator: &CommonName) -> bool {
         let own_dn = self.ldap.settings.tree.operator(operator.as_str());
-        match str::from_utf8(identity).map(|it| it.split_once(':')) {
+        match str::from_utf8(identity).map(|text| text.split_once(':')) {
             Ok(Some(("u", name))) => name == operator.as_str(),
             Ok(Some(("dn", dn))) => {
                 parse(dn).is_ok_and(|dn| eq_normalized(&dn.to_string(), &own_dn))
@@ -519,7 +521,7 @@ impl LdapServerSession {
                     .reading()
                     .await?
                     .find(&ObjectSelector::AccountId(*account))?;
-                let account = account.map(|it| tree.entry(it.kind, it.login_name()));
+                let account = account.map(|account| tree.entry(account.kind, account.login_name()));
                 account.map_or_else(String::new, |dn| format!("dn:{dn}"))
             }
         })

@@ -138,7 +138,7 @@ impl LdapSortCursor {
         let mut cookie = self.id.as_bytes().to_vec();
         for text in &self.texts {
             let text = text.as_deref();
-            cookie.push(text.map_or(u8::MAX, |it| u8::try_from(it.len()).unwrap_or(0)));
+            cookie.push(text.map_or(u8::MAX, |text| u8::try_from(text.len()).unwrap_or(0)));
             cookie.extend(text.unwrap_or_default().bytes());
         }
         cookie
@@ -214,7 +214,7 @@ impl LdapSearchResponder<'_> {
         let text = |key: &LdapSortKey| {
             let name = resolve(self.reading.schema(), &key.attribute);
             let mut own = shown.attributes.iter();
-            let own = own.find(|it| it.atype.eq_ignore_ascii_case(name))?;
+            let own = own.find(|attribute| attribute.atype.eq_ignore_ascii_case(name))?;
             let texts = own.vals.iter().map(|value| sortable(name, value));
             texts.min()
         };
@@ -232,7 +232,10 @@ fn sortable(name: &str, value: &[u8]) -> String {
     // lower case.
     let mut text = text[..text.floor_char_boundary(TEXT_BYTES_MAX)].to_lowercase();
     text.truncate(text.floor_char_boundary(TEXT_BYTES_MAX));
-    if NUMBERS.iter().any(|it| it.eq_ignore_ascii_case(name)) {
+    if NUMBERS
+        .iter()
+        .any(|numeric| numeric.eq_ignore_ascii_case(name))
+    {
         format!("{text:0>20}")
     } else {
         text
@@ -257,7 +260,8 @@ mod tests {
             rule: None,
             is_reverse,
         };
-        let [none, lima, silva] = [None, Some("lima"), Some("silva")].map(|it| spot(&[it], 1));
+        let [none, lima, silva] =
+            [None, Some("lima"), Some("silva")].map(|value| spot(&[value], 1));
         for (is_reverse, expected) in [
             (false, [&lima, &silva, &none]),
             (true, [&none, &silva, &lima]),

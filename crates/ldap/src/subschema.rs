@@ -27,7 +27,9 @@ pub(super) fn resolve<'n>(schema: &Schema, name: &'n str) -> &'n str {
 /// Whether the LDAP schema has an attribute with this name. A filter condition for an unknown attribute is undefined.
 pub(super) fn is_known(name: &str) -> bool {
     static NAMES: LazyLock<Vec<&str>> = LazyLock::new(|| {
-        let rows = ATTRIBUTES.iter().filter_map(|it| oid_and_name(it));
+        let rows = ATTRIBUTES
+            .iter()
+            .filter_map(|attribute| oid_and_name(attribute));
         rows.map(|(_, name)| name).collect()
     });
     let name = usual_attribute_name(name);
@@ -58,11 +60,11 @@ pub(super) fn schema(
     entry.operational("objectClasses", || {
         Ok(CLASSES
             .iter()
-            .map(|it| with_own_attributes(it, schema))
+            .map(|class| with_own_attributes(class, schema))
             .collect())
     })?;
     entry.operational("attributeTypes", || {
-        let known = ATTRIBUTES.iter().map(|it| (*it).to_owned());
+        let known = ATTRIBUTES.iter().map(|attribute| (*attribute).to_owned());
         Ok(known.chain(own_attributes(schema)).collect())
     })?;
     Ok(entry.finish())
@@ -74,7 +76,7 @@ fn with_own_attributes(class: &str, schema: &Schema) -> String {
     let name = oid_and_name(class).map(|(_, name)| name);
     let kind = ObjectKind::ALL
         .iter()
-        .find(|it| Some(structural(**it)) == name);
+        .find(|kind| Some(structural(**kind)) == name);
     let (Some(kind), Some(open)) = (kind, class.strip_suffix(" ) )")) else {
         return class.to_owned();
     };
@@ -191,25 +193,30 @@ mod tests {
         for row in Schema::builtin().rows() {
             for name in row.ldap {
                 let described = format!("NAME '{name}'");
-                let described = ATTRIBUTES.iter().find(|it| it.contains(&described));
+                let described = ATTRIBUTES
+                    .iter()
+                    .find(|attribute| attribute.contains(&described));
                 let is_single = described.expect(name).contains("SINGLE-VALUE");
                 assert_eq!(is_single, row.values_max == 1, "{name}");
             }
         }
         let own: Vec<_> = own_attributes(Schema::builtin()).collect();
-        assert!(own.iter().any(|it| it.contains("NAME 'valid-from'")));
+        assert!(
+            own.iter()
+                .any(|definition| definition.contains("NAME 'valid-from'"))
+        );
     }
 
     #[test]
     fn every_syntax_and_matching_rule_of_an_attribute_is_described() {
-        let standard = ATTRIBUTES.iter().map(|it| (*it).to_owned());
+        let standard = ATTRIBUTES.iter().map(|attribute| (*attribute).to_owned());
         for attribute in standard.chain(own_attributes(Schema::builtin())) {
             let words: Vec<_> = attribute.split(' ').collect();
             for pair in words.windows(2) {
                 let is_described = match pair[0] {
                     "SYNTAX" => SYNTAXES.iter().any(|(oid, _)| *oid == pair[1]),
                     "EQUALITY" | "ORDERING" | "SUBSTR" => {
-                        MATCHING_RULES.iter().any(|it| it.1 == pair[1])
+                        MATCHING_RULES.iter().any(|rule| rule.1 == pair[1])
                     }
                     _ => true,
                 };

@@ -25,7 +25,7 @@ pub(super) fn format_value(
         LdapValueFormat::Account => match text.parse::<ObjectId>() {
             Ok(id) => {
                 let account = reading.find(&ObjectSelector::AccountId(id))?;
-                account.map(|it| tree.entry(it.kind, it.login_name()))
+                account.map(|account| tree.entry(account.kind, account.login_name()))
             }
             Err(_) => None,
         },

@@ -88,7 +88,7 @@ impl Remote {
     /// no more requests are answered.
     pub fn is_revoked(&self) -> bool {
         let certificate = self.certificate.as_ref();
-        certificate.is_some_and(|it| self.revoked.has(it))
+        certificate.is_some_and(|certificate| self.revoked.has(certificate))
     }
 
     /// Records that the client has flooded the connection with HTTP/2 frames. For some seconds,

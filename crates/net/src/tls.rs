@@ -151,7 +151,8 @@ pub fn issued(certificate: &CertificateDer<'_>) -> Option<Issuance> {
 
 /// Whether the validity of a certificate has ended before `now`.
 pub(crate) fn has_expired(certificate: &CertificateDer<'_>, now: UnixTime) -> bool {
-    let not_after = parse(certificate).map(|it| time_of(it.validity().not_after.timestamp()));
+    let not_after =
+        parse(certificate).map(|certificate| time_of(certificate.validity().not_after.timestamp()));
     not_after.is_some_and(|not_after| not_after.0 / 1_000 < now.as_secs())
 }
 
@@ -497,7 +498,7 @@ impl ClientCertVerifier for ClientCertificateVerifier {
         let verified = self
             .of_authority
             .verify_client_cert(end_entity, intermediates, now)?;
-        if issued(end_entity).is_some_and(|it| self.revoked.has(&it)) {
+        if issued(end_entity).is_some_and(|certificate| self.revoked.has(&certificate)) {
             return Err(rustls::CertificateError::Revoked.into());
         }
         if !self.servers_only {

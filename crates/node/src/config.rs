@@ -28,8 +28,10 @@ impl Timing {
     pub(super) fn advice(self, round_trip_ms: u64) -> Option<RaftTimingPreset> {
         use RaftTimingPreset::{Busy, Lan, Wan};
         // A heartbeat is not sent until the previous one is answered.
-        let suits = |it: Self| 4 * round_trip_ms <= 3 * it.heartbeat_ms;
-        let preset = [Lan, Busy].into_iter().find(|it| suits(it.timing()));
+        let suits = |timing: Self| 4 * round_trip_ms <= 3 * timing.heartbeat_ms;
+        let preset = [Lan, Busy]
+            .into_iter()
+            .find(|preset| suits(preset.timing()));
         let preset = preset.unwrap_or(Wan);
         (!suits(self) && preset.timing().heartbeat_ms > self.heartbeat_ms).then_some(preset)
     }

@@ -500,7 +500,7 @@ impl RaftNode {
             .inner
             .round_trips
             .longest()
-            .map(|it| it.as_millis() as u64);
+            .map(|duration| duration.as_millis() as u64);
         Ok(ServerStatus {
             role: RaftRole::of(metrics.state),
             term: metrics.current_term,
@@ -531,7 +531,7 @@ impl RaftNode {
             clock_ahead_ms: self.inner.own_clock.ahead_ms(),
             clock_is_wrong: self.inner.own_clock.is_wrong(),
             round_trip_ms,
-            advised_timing: round_trip_ms.and_then(|it| self.inner.config.timing.advice(it)),
+            advised_timing: round_trip_ms.and_then(|ms| self.inner.config.timing.advice(ms)),
             read_lease: self.inner.leases.length(),
             holds_read_lease: self.lease_floor().is_some(),
             disk: self.inner.own_room.found(),

@@ -188,7 +188,10 @@ impl StartingClusterNode {
             Duration::from_millis(config.timing.election_max_ms),
         );
         let known = gate.identity().known().clone();
-        let (has_identity, is_alone) = (known.is_some(), known.is_some_and(|it| it.is_alone()));
+        let (has_identity, is_alone) = (
+            known.is_some(),
+            known.is_some_and(|identity| identity.is_alone()),
+        );
         // The log and the state are opened in the thread pool. Reading a long log, or checking or compacting a large
         // state, may take so long that the service manager would consider a blocked main thread dead.
         let (disk, options) = (Arc::clone(&outside.disk), config.log.clone());

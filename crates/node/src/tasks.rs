@@ -110,7 +110,7 @@ pub(super) async fn note_members(
         });
         roll.note_members(&effective, &committed);
         let (member_as_of, members) = roll.to_remember();
-        let found = members.iter().find(|it| it.name == configured.name);
+        let found = members.iter().find(|member| member.name == configured.name);
         let found = found.map(NamedServer::from);
         if found != known {
             tell_of_own(found.as_ref(), &configured);

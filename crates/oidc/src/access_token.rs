@@ -94,7 +94,7 @@ pub struct Actor {
 impl Actor {
     /// This actor and all earlier ones.
     pub fn chain(&self) -> impl Iterator<Item = &Self> {
-        std::iter::successors(Some(self), |it| it.act.as_deref())
+        std::iter::successors(Some(self), |actor| actor.act.as_deref())
     }
 }
 
@@ -152,8 +152,8 @@ impl OauthAccessTokenClaims {
                 TokenOrigin::Grant(id) => ("grant_id", json!(id)),
                 TokenOrigin::Credential(id) => ("credential_id", json!(id)),
             },
-            ("rev", json!(api.map(|it| it.revision))),
-            ("act", json!(api.and_then(|it| it.actor.as_ref()))),
+            ("rev", json!(api.map(|api| api.revision))),
+            ("act", json!(api.and_then(|api| api.actor.as_ref()))),
             ("acr", json!(login.map(|login| &login.acr))),
             ("auth_time", json!(login.map(|login| login.time_ms / 1_000))),
             (

@@ -26,12 +26,12 @@ pub struct ApiRequest {
 impl ApiRequest {
     /// Creates a request from the values of `scope` and `resource`, which may be empty.
     pub fn new(scope: &str, resource: &str) -> Self {
-        let target = Some(resource.to_owned()).filter(|it| !it.is_empty());
+        let target = Some(resource.to_owned()).filter(|resource| !resource.is_empty());
         Self {
             targets: Ok(Vec::from_iter(target)),
             scopes: scope
                 .split(' ')
-                .filter(|it| !it.is_empty())
+                .filter(|scope| !scope.is_empty())
                 .map(str::to_owned)
                 .collect(),
         }

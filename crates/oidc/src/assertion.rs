@@ -53,8 +53,10 @@ impl ClientAssertion {
     /// Reads an assertion, and returns it with the client id that it claims.
     pub(crate) fn parse(text: SecretFromOauthClient) -> Result<(Self, String), OauthError> {
         let claims = Jwt::split(text.expose()).and_then(|jwt| jwt.claims());
-        let client_id = claims.as_ref().and_then(|it| it.get("sub")?.as_str());
-        let client_id = client_id.filter(|it| !it.is_empty()).ok_or_else(|| {
+        let client_id = claims
+            .as_ref()
+            .and_then(|claims| claims.get("sub")?.as_str());
+        let client_id = client_id.filter(|id| !id.is_empty()).ok_or_else(|| {
             refused("The client_assertion must be a JWT with the client id as its sub.")
         })?;
         Ok((Self(text), client_id.to_owned()))
@@ -105,7 +107,7 @@ impl SignedAssertion {
         let is_type = |typ: &str| {
             ["JWT", "client-authentication+jwt"]
                 .iter()
-                .any(|it| it.eq_ignore_ascii_case(typ))
+                .any(|known| known.eq_ignore_ascii_case(typ))
         };
         if !self.typ.as_deref().is_none_or(is_type) {
             return Err(refused(
@@ -140,7 +142,7 @@ impl SignedAssertion {
         let now_s = now_ms as f64 / 1_000.0;
         let is_future = |time: &Value| {
             time.as_f64()
-                .is_none_or(|it| it > now_s + CLOCK_AHEAD_MAX_S)
+                .is_none_or(|seconds| seconds > now_s + CLOCK_AHEAD_MAX_S)
         };
         if ["nbf", "iat"]
             .iter()
@@ -162,7 +164,7 @@ impl SignedAssertion {
         let id = claims
             .get("jti")
             .and_then(Value::as_str)
-            .filter(|it| !it.is_empty());
+            .filter(|jti| !jti.is_empty());
         let id = id.ok_or_else(|| refused("The client_assertion needs a jti."))?;
         Ok(VerifiedAssertion {
             id: id.to_owned(),

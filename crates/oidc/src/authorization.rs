@@ -190,7 +190,7 @@ impl AuthorizationRequest {
 
     /// Whether the app asks for a login with a second factor, and names no weaker one that it accepts too.
     pub fn wants_second_factor(&self) -> bool {
-        let names = |acr| self.acr_values.iter().any(|it| it == acr);
+        let names = |acr| self.acr_values.iter().any(|value| value == acr);
         names(SECOND_FACTOR_ACR) && !names(PASSWORD_ACR)
     }
 

@@ -16,7 +16,7 @@ use crate::{
 /// 8414, so it is complete at both paths. It lists only those signing algorithms for which there is a public key.
 pub fn discovery(issuer: &OidcIssuerUrl, keys: &[JwtVerificationKey]) -> Value {
     let has_key =
-        |algorithm: &JwtSigningAlgorithm| keys.iter().any(|it| it.algorithm() == *algorithm);
+        |algorithm: &JwtSigningAlgorithm| keys.iter().any(|key| key.algorithm() == *algorithm);
     let algorithms = JwtSigningAlgorithm::ALL.into_iter().filter(has_key);
     let algorithms: Vec<_> = algorithms.map(JwtSigningAlgorithm::as_str).collect();
     let confidential_methods = [

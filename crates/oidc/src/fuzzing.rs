@@ -102,7 +102,7 @@ fn signing_key(byte: u8) -> JwtSigningKey {
 /// Returns a JWT with a valid signature of [`KEY`]. Header and claims need not be JSON.
 pub(crate) fn sign(header: &str, claims: &str) -> String {
     let signed = [header, claims]
-        .map(|it| BASE64_URL_SAFE_NO_PAD.encode(it))
+        .map(|part| BASE64_URL_SAFE_NO_PAD.encode(part))
         .join(".");
     let signature = BASE64_URL_SAFE_NO_PAD.encode(KEY.signature(signed.as_bytes()));
     format!("{signed}.{signature}")
@@ -184,7 +184,7 @@ fn check_api(api: &ApiRequest, form: &[u8]) {
     }
     let sent = values(form, "scope").join(" ");
     for scope in &api.scopes {
-        assert!(!scope.is_empty() && sent.split(' ').any(|it| it == scope));
+        assert!(!scope.is_empty() && sent.split(' ').any(|word| word == scope));
     }
 }
 
@@ -209,7 +209,7 @@ fn check_token_request(header: Option<&str>, form: &[u8]) {
         assert!(
             values(form, "requested_token_type")
                 .iter()
-                .all(|it| it == issued_type)
+                .all(|value| value == issued_type)
         );
     }
 }
@@ -345,7 +345,9 @@ fn check_registration(body: &[u8]) {
     for uri in uris {
         let uri = uri.as_str().expect("a text");
         assert!(
-            REDIRECT_URIS.iter().any(|it| redirect_uri_matches(it, uri)),
+            REDIRECT_URIS
+                .iter()
+                .any(|registered| redirect_uri_matches(registered, uri)),
             "{uri}"
         );
     }
@@ -503,8 +505,10 @@ mod tests {
             };
             let is_accepted = match kind {
                 0 => OauthAuthorizationRequest::parse(form_urlencoded::parse(text.as_bytes()))
-                    .is_ok_and(|it| it.check(&app()).is_ok() && it.api().targets.is_ok()),
-                1 => request(Some(first).filter(|it| !it.is_empty()), second).is_ok(),
+                    .is_ok_and(|request| {
+                        request.check(&app()).is_ok() && request.api().targets.is_ok()
+                    }),
+                1 => request(Some(first).filter(|first| !first.is_empty()), second).is_ok(),
                 8 => {
                     let client = request(None, &assertion_form(&sign(first, second)))
                         .unwrap()

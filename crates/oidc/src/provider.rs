@@ -161,7 +161,7 @@ fn text<'a>(claims: &'a Claims, name: &str) -> &'a str {
 fn quoted(text: &str) -> String {
     let shown: String = text
         .chars()
-        .filter(|it| !it.is_control() && *it != '`')
+        .filter(|c| !c.is_control() && *c != '`')
         .take(QUOTED_CHARS_MAX)
         .collect();
     format!("`{shown}`")

@@ -45,7 +45,7 @@ impl RegistrationRequest {
         let has = |app: &OidcAppRegistration, sent| {
             app.redirect_uris
                 .iter()
-                .any(|it| redirect_uri_matches(it, sent))
+                .any(|registered| redirect_uri_matches(registered, sent))
         };
         let fits = |app: &&OidcAppRegistration| {
             app.is_public && self.redirect_uris.iter().all(|sent| has(app, sent))

@@ -89,7 +89,7 @@ impl OauthGrantToRedeem {
         let invalid = |text: &str| OauthError::new(OauthErrorCode::InvalidRequest, text);
         let token_type = |name, default| {
             let sent = form.get(name)?.or(default);
-            let known = ACCESS_TOKEN_URNS.into_iter().find(|it| Some(*it) == sent);
+            let known = ACCESS_TOKEN_URNS.into_iter().find(|urn| Some(*urn) == sent);
             known.ok_or_else(|| invalid(&format!("The {name} must be {}", ACCESS_TOKEN_URNS[0])))
         };
         if form.has("actor_token") {
@@ -284,7 +284,7 @@ impl OauthTokenResponse {
         body.insert("scope".to_owned(), json!(self.scope));
         body.extend(
             self.issued_type
-                .map(|it| ("issued_token_type".to_owned(), json!(it))),
+                .map(|urn| ("issued_token_type".to_owned(), json!(urn))),
         );
         for (name, token) in [
             ("refresh_token", &self.refresh_token),

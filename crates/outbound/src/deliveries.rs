@@ -125,7 +125,8 @@ impl Load {
                 ..Self::new()
             };
         }
-        self.burst_began.is_some_and(|it| it.elapsed() < BURST_MAX)
+        self.burst_began
+            .is_some_and(|began| began.elapsed() < BURST_MAX)
     }
 }
 
@@ -150,7 +151,7 @@ impl Dispatcher {
         term: &mut Option<Term>,
     ) -> Result<Duration, ServiceError> {
         let deliveries = service.deliveries();
-        if let Some(term) = term.as_ref().filter(|it| !it.tasks.is_empty()) {
+        if let Some(term) = term.as_ref().filter(|term| !term.tasks.is_empty()) {
             deliveries.wait_beyond(term.seen, LOOK).await?;
         }
         let Outlook {
@@ -160,8 +161,8 @@ impl Dispatcher {
             changes,
             urgent,
             asked,
-        } = deliveries.outlook(term.as_ref().map(|it| it.seen))?;
-        term.take_if(|it| it.number != number);
+        } = deliveries.outlook(term.as_ref().map(|term| term.seen))?;
+        term.take_if(|term| term.number != number);
         let term = term.get_or_insert_with(|| Term {
             number,
             seen,

@@ -17,7 +17,7 @@ const REASON_CHARS_MAX: usize = 200;
 
 /// Replaces all that a mail program or a terminal would show as a line break, or would obey.
 fn one_line(text: &str) -> String {
-    let is_break = |it: char| it.is_control() || matches!(it, '\u{2028}' | '\u{2029}');
+    let is_break = |c: char| c.is_control() || matches!(c, '\u{2028}' | '\u{2029}');
     text.replace(is_break, " ")
 }
 

@@ -137,7 +137,7 @@ impl LogoutNoticeSender {
             let Some(service) = self.service.upgrade() else {
                 break;
             };
-            progress.cursor = chunk.last().map(|it| it.session);
+            progress.cursor = chunk.last().map(|notice| notice.session);
             let started = Instant::now();
             let timeout = progress.timeout.limit(ANSWER_TIMEOUT);
             let (mut done, failure) = self.send_all(&service, chunk, timeout).await;
@@ -151,8 +151,11 @@ impl LogoutNoticeSender {
                 };
                 let old = failed
                     .iter()
-                    .filter(|it| it.since.after(GIVEN_UP_AFTER_MS) < service.time());
-                let given_up: Vec<_> = old.map(key).filter(|it| !done.contains(it)).collect();
+                    .filter(|notice| notice.since.after(GIVEN_UP_AFTER_MS) < service.time());
+                let given_up: Vec<_> = old
+                    .map(key)
+                    .filter(|notice| !done.contains(notice))
+                    .collect();
                 if progress.failures == 0 && !has_failed || !given_up.is_empty() {
                     warn_not_told(&notice, &error, given_up.len());
                 }
@@ -191,25 +194,25 @@ impl LogoutNoticeSender {
             Some((signed, sent))
         });
         let (mut done, mut failure) = (Vec::new(), None);
-        for (it, sent) in join_all(sending).await.into_iter().flatten() {
+        for (notice, sent) in join_all(sending).await.into_iter().flatten() {
             match sent {
                 Ok(()) => {
-                    let app = &it.client_id;
+                    let app = &notice.client_id;
                     info!(
                         event = "app_told",
                         app, "sent a back-channel logout to {app}"
                     );
-                    done.push(key(&it.notice));
+                    done.push(key(&notice.notice));
                 }
                 // The app rejects the notice, for example for an unknown session. One that has cached the former keys
                 // will accept it later.
                 Err(error @ Error::Refused(StatusCode::BAD_REQUEST))
                     if !service.sso().has_keys_younger_than(GIVEN_UP_AFTER_MS) =>
                 {
-                    warn_not_told(&it, &error, 1);
-                    done.push(key(&it.notice));
+                    warn_not_told(&notice, &error, 1);
+                    done.push(key(&notice.notice));
                 }
-                Err(error) => failure = Some((it, error)),
+                Err(error) => failure = Some((notice, error)),
             }
         }
         (done, failure)
@@ -285,7 +288,7 @@ mod tests {
         let mut stored: Vec<_> = (0..25_000).map(|session| notice(session, dead)).collect();
         stored.push(notice(30_000, alive));
         let read = |after| {
-            let rest = stored.iter().filter(|it| Some(key(it)) > after);
+            let rest = stored.iter().filter(|notice| Some(key(notice)) > after);
             Ok(rest.take(BATCH).cloned().collect())
         };
         let chosen = async |is_running| -> Vec<_> {

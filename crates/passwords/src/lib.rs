@@ -233,7 +233,7 @@ impl HashPool {
         asker: PasswordHashPriority,
         scope: Scope<'_>,
     ) -> Result<bool, PasswordHashingError> {
-        let verifier = verifier.filter(|it| self.has_memory_for(it));
+        let verifier = verifier.filter(|verifier| self.has_memory_for(verifier));
         let somebody = verifier.is_some();
         let nobody = self.dummy_hash.clone();
         let verifier = verifier.unwrap_or_else(|| nobody.clone());
@@ -270,7 +270,9 @@ impl HashPool {
     /// Returns true if the settings list the client address as one that many people share.
     #[must_use]
     pub fn shares(&self, source: SourceAddress) -> bool {
-        self.shared_networks.iter().any(|it| it.has(source))
+        self.shared_networks
+            .iter()
+            .any(|network| network.has(source))
     }
 
     /// Number of passwords that are being hashed or wait to be hashed.
@@ -367,7 +369,7 @@ impl HashPool {
 
 /// Memory that checking a password against a hash needs, in KiB. 0 for an invalid hash, whose check fails at once.
 fn memory_kib_of(verifier: &StoredHash) -> u32 {
-    ParsedPasswordHash::parse(verifier.as_str()).map_or(0, |it| it.memory_kib())
+    ParsedPasswordHash::parse(verifier.as_str()).map_or(0, |hash| hash.memory_kib())
 }
 
 fn salt(entropy: &dyn RandomByteSource) -> Salt {

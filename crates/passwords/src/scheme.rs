@@ -138,7 +138,7 @@ pub fn has_hash_scheme(text: &str) -> bool {
         "ssha",
         "unix",
     ];
-    let Some((scheme, _)) = text.strip_prefix('{').and_then(|it| it.split_once('}')) else {
+    let Some((scheme, _)) = text.strip_prefix('{').and_then(|rest| rest.split_once('}')) else {
         return false;
     };
     let is_known = |known: &&str| {
@@ -361,7 +361,7 @@ impl<'t> ParsedPasswordHash<'t> {
                 return plain(rest, function, salted);
             }
         }
-        let scheme = text.strip_prefix('$').and_then(|it| it.split_once('$'));
+        let scheme = text.strip_prefix('$').and_then(|rest| rest.split_once('$'));
         match scheme.unwrap_or_default() {
             ("2a" | "2b" | "2y", _) => bcrypt(&text[1..], BcryptKeyDerivation::Password),
             ("wp", rest) => bcrypt(rest, BcryptKeyDerivation::WordPress),
@@ -383,7 +383,7 @@ impl<'t> ParsedPasswordHash<'t> {
             return false;
         };
         let (phc, params) = argon2.as_ref();
-        let cost = |it: &Params| (it.m_cost(), it.t_cost(), it.p_cost());
+        let cost = |params: &Params| (params.m_cost(), params.t_cost(), params.p_cost());
         phc.algorithm == Algorithm::Argon2id.ident()
             && phc.version == Some(Version::V0x13.into())
             && cost(params) == cost(own)
@@ -573,7 +573,7 @@ fn sha_crypt(rest: &str, function: ShaVariant) -> Result<ParsedPasswordHash<'_>,
     scheme.bounded("number of rounds", rounds, SHA512_CRYPT_ROUNDS_MAX.into())?;
     let (salt, hash) = rest.split_once('$').ok_or_else(malformed)?;
     if salt.len() > 16
-        || !salt.bytes().all(|it| it.is_ascii_graphic())
+        || !salt.bytes().all(|byte| byte.is_ascii_graphic())
         || hash.len() != hash_chars
         || !is_crypt_base64(hash)
     {
@@ -604,14 +604,14 @@ fn sha_crypt_text(digest: &[u8], turn: usize) -> String {
 /// Whether a text has only characters of the base64 alphabet of crypt(3).
 fn is_crypt_base64(text: &str) -> bool {
     let mut bytes = text.bytes();
-    bytes.all(|it| it.is_ascii_alphanumeric() || b"./".contains(&it))
+    bytes.all(|byte| byte.is_ascii_alphanumeric() || b"./".contains(&byte))
 }
 
 fn yescrypt(rest: &str) -> Result<ParsedPasswordHash<'_>, UnsupportedHash> {
     let malformed = || YESCRYPT.malformed();
     let parts: Vec<_> = rest.split('$').collect();
     // Three characters encode the flavour, `N` and `r`, as libxcrypt writes them. Further ones could ask for any time.
-    let (&[cost, salt, hash], Some(3)) = (parts.as_slice(), parts.first().map(|it| it.len()))
+    let (&[cost, salt, hash], Some(3)) = (parts.as_slice(), parts.first().map(|part| part.len()))
     else {
         return Err(malformed());
     };
@@ -666,7 +666,9 @@ fn scrypt(rest: &str) -> Result<ParsedPasswordHash<'_>, UnsupportedHash> {
     let [cost, salt, hash] = parts.as_slice() else {
         return Err(malformed());
     };
-    let cost = cost.strip_prefix("ln=").and_then(|it| it.split_once(",r="));
+    let cost = cost
+        .strip_prefix("ln=")
+        .and_then(|rest| rest.split_once(",r="));
     let (ln, cost) = cost.ok_or_else(malformed)?;
     let (r, p) = cost.split_once(",p=").ok_or_else(malformed)?;
     let (ln, r, p) = (

@@ -374,7 +374,8 @@ impl SsoAppPreset {
     ) -> Vec<&'static Self> {
         let is_registered = |uri: &&str| redirect_uris.contains(&uri.replace("{url}", url));
         // Other interfaces accept names that have a meaning in commands and configuration files.
-        let fits = |it: &&Self| is_plain_name(name) && it.redirect_uris.iter().all(is_registered);
+        let fits =
+            |preset: &&Self| is_plain_name(name) && preset.redirect_uris.iter().all(is_registered);
         match (Self::named(wanted.unwrap_or(name)).filter(fits), wanted) {
             (Some(preset), _) => vec![preset],
             (None, None) => PRESETS.iter().filter(fits).collect(),

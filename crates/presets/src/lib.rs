@@ -19,7 +19,7 @@ pub use self::{
 /// Whether the name of an app has no character with a meaning in URLs, commands and configuration files.
 #[must_use]
 pub fn is_plain_name(name: &str) -> bool {
-    let is_valid = |it: char| it.is_ascii_alphanumeric() || "._-".contains(it);
+    let is_valid = |c: char| c.is_ascii_alphanumeric() || "._-".contains(c);
     !name.is_empty() && name.chars().all(is_valid)
 }
 
@@ -27,7 +27,7 @@ pub fn is_plain_name(name: &str) -> bool {
 /// configuration files.
 #[must_use]
 pub fn plain_address(address: &str) -> Option<&str> {
-    let is_plain = |it: char| it.is_ascii_alphanumeric() || "-._~:/[]%".contains(it);
+    let is_plain = |c: char| c.is_ascii_alphanumeric() || "-._~:/[]%".contains(c);
     let is_plain = address.chars().all(is_plain);
     is_plain.then(|| address.trim_end_matches('/'))
 }

@@ -75,6 +75,6 @@ impl SamlPreset {
     /// Finds a preset by its name.
     #[must_use]
     pub fn named(name: &str) -> Option<&'static Self> {
-        SAML_PRESETS.iter().find(|it| it.name == name)
+        SAML_PRESETS.iter().find(|preset| preset.name == name)
     }
 }

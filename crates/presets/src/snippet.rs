@@ -50,7 +50,7 @@ impl Snippet {
         // The file's name stands in double quotes.
         let authorities = app.authorities.escape_debug().to_string();
         // Logout notices are addressed to the first alias. The name works for logins too, and needs no escaping.
-        let client_id = Some(app.client_id).filter(|it| !preset.is_proxy() && is_plain_name(it));
+        let client_id = Some(app.client_id).filter(|id| !preset.is_proxy() && is_plain_name(id));
         let placeholders = [
             ("{url}", app.url),
             ("{origin}", origin),

@@ -75,8 +75,9 @@ impl AtomicFileWriter {
         };
         let target = behind_links(path).map_err(failed)?;
         // Like a regular file, a block device has content that could be lost.
-        let has_content =
-            |it: fs::FileType| it.is_block_device() || (it.is_file() && target.is_some());
+        let has_content = |file_type: fs::FileType| {
+            file_type.is_block_device() || (file_type.is_file() && target.is_some())
+        };
         if !replace && found.is_some_and(has_content) {
             return Err(AtomicFileError::Exists(shown()));
         }
@@ -104,7 +105,8 @@ impl AtomicFileWriter {
             }
             // The process that held the lock before may have renamed this partial file before
             // releasing the lock. Then a new partial file is needed.
-            let named = fs::symlink_metadata(&partial).map(|it| (it.dev(), it.ino()));
+            let named =
+                fs::symlink_metadata(&partial).map(|metadata| (metadata.dev(), metadata.ino()));
             let opened = file.metadata().map_err(failed)?;
             if named.is_ok_and(|named| named == (opened.dev(), opened.ino())) {
                 break file;
@@ -347,7 +349,14 @@ mod tests {
         let _ = std::os::unix::fs::chown(&path, Some(12_345), Some(12_346));
         let access = || {
             fs::metadata(&path)
-                .map(|it| (it.uid(), it.gid(), it.mode(), it.len()))
+                .map(|metadata| {
+                    (
+                        metadata.uid(),
+                        metadata.gid(),
+                        metadata.mode(),
+                        metadata.len(),
+                    )
+                })
                 .expect("a file")
         };
         let (uid, gid, mode, _) = access();

@@ -181,7 +181,7 @@ impl Client {
         let timeout = timeout + Duration::from_secs(body.len() as u64 / UPLOAD_BYTES_PER_SECOND);
         let url = head.uri_ref().ok_or(Error::Address)?.clone();
         let request: Request<_> = head
-            .uri(url.path_and_query().map_or("/", |it| it.as_str()))
+            .uri(url.path_and_query().map_or("/", |path| path.as_str()))
             .header(
                 header::HOST,
                 url.authority().ok_or(Error::Address)?.as_str(),
@@ -265,7 +265,7 @@ impl Session {
             .filter(|(_, since)| since.elapsed() < IDLE_MAX);
         let (head, mut response) = self
             .client
-            .exchange(open.map(|(it, _)| it), head, body, timeout)
+            .exchange(open.map(|(connection, _)| connection), head, body, timeout)
             .await?;
         let body = response.read().await;
         self.idle = body.is_ok().then(|| (response.connection, Instant::now()));

@@ -20,7 +20,10 @@ impl SourceAddress {
     /// Parses a client address with its port. Returns none if the text is not an address.
     #[must_use]
     pub fn parse(address: &str) -> Option<Self> {
-        address.parse().ok().map(|it: SocketAddr| Self::of(it.ip()))
+        address
+            .parse()
+            .ok()
+            .map(|socket: SocketAddr| Self::of(socket.ip()))
     }
 
     /// Converts an IP address into the client address to which limits apply.
@@ -86,7 +89,7 @@ impl FromStr for IpNetwork {
                 .and_then(|bits| IpNet::new(first, bits).ok()),
             None => Some(first.into()),
         };
-        let network = network.filter(|it| it.network() == first);
+        let network = network.filter(|network| network.network() == first);
         network.map(Self).ok_or_else(invalid)
     }
 }

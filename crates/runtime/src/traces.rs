@@ -151,9 +151,9 @@ impl RequestTracer {
         };
         traced.then(|| {
             Arc::new(RequestTrace {
-                id: parent.map_or_else(|| random(&*self.entropy), |it| it.trace),
+                id: parent.map_or_else(|| random(&*self.entropy), |parent| parent.trace),
                 span: random(&*self.entropy),
-                parent: parent.map(|it| it.span),
+                parent: parent.map(|parent| parent.span),
                 method,
                 began_at: self.clock.now().0,
                 began: Instant::now(),

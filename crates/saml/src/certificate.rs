@@ -43,7 +43,7 @@ impl Certificate {
 
     /// The text of a PEM file.
     pub fn to_pem(&self) -> String {
-        let lines = Vec::from_iter(self.0.chunks(48).map(|it| BASE64_STANDARD.encode(it)));
+        let lines = Vec::from_iter(self.0.chunks(48).map(|chunk| BASE64_STANDARD.encode(chunk)));
         format!(
             "-----BEGIN CERTIFICATE-----\n{}\n-----END CERTIFICATE-----\n",
             lines.join("\n")

@@ -68,8 +68,13 @@ pub fn check(data: &[u8]) {
     );
     if let Some(xml) = response(&text) {
         let document = roxmltree::Document::parse(&xml).expect("a response is XML");
-        let name = document.descendants().find(|it| it.has_tag_name("NameID"));
-        assert_eq!(name.map(|it| it.text().unwrap_or_default()), Some(&*text));
+        let name = document
+            .descendants()
+            .find(|node| node.has_tag_name("NameID"));
+        assert_eq!(
+            name.map(|node| node.text().unwrap_or_default()),
+            Some(&*text)
+        );
         assert_eq!(
             document.root_element().attribute("Destination"),
             Some(&*text)

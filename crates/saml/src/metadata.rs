@@ -60,7 +60,7 @@ impl ServiceProvider {
         let all = Vec::from_iter(
             document
                 .descendants()
-                .filter(|it| it.has_tag_name((METADATA, "SPSSODescriptor"))),
+                .filter(|node| node.has_tag_name((METADATA, "SPSSODescriptor"))),
         );
         let provider = match all[..] {
             [only] => only,
@@ -71,11 +71,19 @@ impl ServiceProvider {
             }
             _ => return Err(Error::Content("it describes several service providers")),
         };
-        let entity_id = provider.parent().and_then(|it| it.attribute("entityID"));
+        let entity_id = provider
+            .parent()
+            .and_then(|node| node.attribute("entityID"));
         let consumers = children(provider, (METADATA, "AssertionConsumerService"));
-        let mut consumers =
-            Vec::from_iter(consumers.filter(|it| it.attribute("Binding") == Some(POST_BINDING)));
-        consumers.sort_by_key(|it| (!flag(*it, "isDefault"), it.has_attribute("isDefault")));
+        let mut consumers = Vec::from_iter(
+            consumers.filter(|consumer| consumer.attribute("Binding") == Some(POST_BINDING)),
+        );
+        consumers.sort_by_key(|consumer| {
+            (
+                !flag(*consumer, "isDefault"),
+                consumer.has_attribute("isDefault"),
+            )
+        });
         let indexes = Vec::from_iter(consumers.iter().filter_map(|consumer| {
             let index = consumer.attribute("index")?.trim().parse().ok()?;
             Some((index, consumer.attribute("Location")?.trim().to_owned()))
@@ -98,7 +106,7 @@ impl ServiceProvider {
         let consumers = Vec::from_iter(
             consumers
                 .iter()
-                .filter_map(|it| Some(it.attribute("Location")?.trim().to_owned())),
+                .filter_map(|consumer| Some(consumer.attribute("Location")?.trim().to_owned())),
         );
         if consumers.is_empty() {
             return Err(Error::Content(
@@ -169,10 +177,10 @@ pub fn identity_provider(
         .into_iter()
         .filter(|format| app.is_none_or(|app| app.format == *format));
     let md = |name| Element::new(MD, name);
-    let key = |it: &&Certificate| {
+    let key = |certificate: &&Certificate| {
         md("KeyDescriptor")
             .attribute("use", "signing")
-            .child(it.key_info())
+            .child(certificate.key_info())
     };
     let services = |name, path| {
         [REDIRECT_BINDING, POST_BINDING].map(|binding| {
@@ -193,7 +201,7 @@ pub fn identity_provider(
         .children(extensions)
         .children(certificates.iter().map(key))
         .children(services("SingleLogoutService", LOGOUT_PATH))
-        .children(formats.map(|it| md("NameIDFormat").text(it.uri())))
+        .children(formats.map(|format| md("NameIDFormat").text(format.uri())))
         .children(services("SingleSignOnService", LOGIN_PATH));
     md("EntityDescriptor")
         .attribute("entityID", &format!("{origin}{METADATA_PATH}"))

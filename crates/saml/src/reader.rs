@@ -87,7 +87,9 @@ pub(crate) fn children<'a, 'i>(
     parent: Node<'a, 'i>,
     name: (&'static str, &'static str),
 ) -> impl Iterator<Item = Node<'a, 'i>> {
-    parent.children().filter(move |it| it.has_tag_name(name))
+    parent
+        .children()
+        .filter(move |child| child.has_tag_name(name))
 }
 
 /// All text of an element. A comment within it does not end it.
@@ -95,7 +97,7 @@ pub(crate) fn text(element: Node<'_, '_>) -> String {
     let parts = element
         .children()
         .filter(Node::is_text)
-        .filter_map(|it| it.text());
+        .filter_map(|child| child.text());
     parts.collect::<String>().trim().to_owned()
 }
 

@@ -59,7 +59,7 @@ impl AuthnRequest {
         }
         if request
             .attribute("ProtocolBinding")
-            .is_some_and(|it| it != POST_BINDING)
+            .is_some_and(|binding| binding != POST_BINDING)
         {
             return Err(Error::Content(
                 "it requests a response binding other than HTTP-POST",
@@ -132,7 +132,7 @@ pub(crate) fn identify(request: Node<'_, '_>) -> Result<(String, String), Error>
         !id.is_empty()
             && id
                 .bytes()
-                .all(|it| it.is_ascii_alphanumeric() || b"_-.".contains(&it))
+                .all(|byte| byte.is_ascii_alphanumeric() || b"_-.".contains(&byte))
     };
     let id = request
         .attribute("ID")
@@ -193,7 +193,7 @@ mod tests {
 
     #[test]
     fn bad_requests_are_refused_with_their_cause() {
-        let attributes: String = (0..2_000).map(|it| format!(" a{it}=''")).collect();
+        let attributes: String = (0..2_000).map(|i| format!(" a{i}=''")).collect();
         for (xml, cause) in [
             (
                 format!("<!DOCTYPE a [<!ENTITY b SYSTEM 'c'>]>{REQUEST}"),

@@ -168,12 +168,16 @@ impl Assertion<'_> {
                     "NameFormat",
                     &format!("urn:oasis:names:tc:SAML:2.0:attrname-format:{format}"),
                 )
-                .children(values.iter().map(|it| saml("AttributeValue").text(it)))
+                .children(
+                    values
+                        .iter()
+                        .map(|value| saml("AttributeValue").text(value)),
+                )
         });
         // The schema allows no empty statement.
         statements.extend(
             Some(saml("AttributeStatement").children(attributes))
-                .filter(|it| !it.children.is_empty()),
+                .filter(|statement| !statement.children.is_empty()),
         );
         statements
     }

@@ -48,7 +48,7 @@ impl Element {
 
     pub(crate) fn optional(mut self, name: &'static str, value: Option<&str>) -> Self {
         self.attributes
-            .extend(value.map(|it| (name, it.to_owned())));
+            .extend(value.map(|value| (name, value.to_owned())));
         self
     }
 

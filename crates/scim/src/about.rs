@@ -15,7 +15,7 @@ const DOCUMENTATION: &str = "https://github.com/quorid/quorid/blob/main/docs/ref
 
 /// Creates the SCIM service provider configuration, which lists the supported features.
 pub(super) fn config(base: &str) -> Json {
-    let supported = |it: bool| json!({"supported": it});
+    let supported = |is_supported: bool| json!({"supported": is_supported});
     json!({
         "schemas": ["urn:ietf:params:scim:schemas:core:2.0:ServiceProviderConfig"],
         "documentationUri": DOCUMENTATION,
@@ -137,8 +137,8 @@ fn attributes(schema: &Schema, of: ScimResourceType, id: &str) -> Vec<Json> {
         let part = describe_attribute(row, &place, sub);
         let whole = attributes
             .iter_mut()
-            .find(|it| it["name"] == place.attribute);
-        match whole.and_then(|it| it["subAttributes"].as_array_mut()) {
+            .find(|attribute| attribute["name"] == place.attribute);
+        match whole.and_then(|whole| whole["subAttributes"].as_array_mut()) {
             Some(parts) => parts.push(part),
             None => attributes.push(complex(place.attribute, false, "readWrite", &[part])),
         }

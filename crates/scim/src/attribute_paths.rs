@@ -155,7 +155,7 @@ impl<'r> ScimAttributePath<'r> {
         row.values_max > 1
             && ScimResourceType::ALL
                 .iter()
-                .any(|it| it.core() == self.schema)
+                .any(|resource_type| resource_type.core() == self.schema)
     }
 }
 
@@ -164,7 +164,7 @@ impl fmt::Display for ScimAttributePath<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         if !ScimResourceType::ALL
             .iter()
-            .any(|it| it.core() == self.schema)
+            .any(|resource_type| resource_type.core() == self.schema)
         {
             write!(f, "{}:", self.schema)?;
         }
@@ -315,8 +315,9 @@ impl<'s> SelectedScimAttribute<'s> {
             }
         }
         let standard = core || path.is_of(ENTERPRISE, of.core());
-        let not_kept =
-            standard && of == ScimResourceType::User && NOT_KEPT.iter().any(|it| same(it, &name));
+        let not_kept = standard
+            && of == ScimResourceType::User
+            && NOT_KEPT.iter().any(|unsupported| same(unsupported, &name));
         not_kept.then_some(Self::NotStored)
     }
 }

@@ -51,7 +51,9 @@ pub(super) enum UpdateBody {
 impl UpdateBody {
     /// Parses the body of a SCIM PATCH request.
     pub(super) fn operations(mut body: Map<String, Json>) -> Result<Self, ScimError> {
-        let name = body.keys().find(|it| it.eq_ignore_ascii_case("operations"));
+        let name = body
+            .keys()
+            .find(|key| key.eq_ignore_ascii_case("operations"));
         let operations = name.cloned().and_then(|name| body.remove(&name));
         match operations {
             Some(Json::Array(operations)) if !operations.is_empty() => {
@@ -70,9 +72,9 @@ impl UpdateBody {
                 draft.apply_resource(PatchKind::Replace, resource)?;
                 draft.check_required()
             }
-            Self::Operations(operations) => {
-                operations.iter().try_for_each(|it| operation(draft, it))
-            }
+            Self::Operations(operations) => operations
+                .iter()
+                .try_for_each(|value| operation(draft, value)),
         }
     }
 }
@@ -351,15 +353,15 @@ pub(super) fn find_resource(
     id: ObjectId,
 ) -> Result<DirectoryObject, ScimError> {
     let found = reading.find(&of.selector(id))?;
-    let found = found.filter(|it| of.kinds().contains(&it.kind));
+    let found = found.filter(|object| of.kinds().contains(&object.kind));
     found.ok_or_else(|| ScimError::not_found(&format!("{} {id}", of.name().to_lowercase())))
 }
 
 /// Checks the `If-Match` header of a SCIM request. Fails if the object has another version.
 fn check(headers: &HeaderMap, object: &DirectoryObject) -> Result<(), ScimError> {
     let known = headers.get(header::IF_MATCH);
-    let known = known.is_none_or(|it| {
-        let text = it.to_str().unwrap_or_default();
+    let known = known.is_none_or(|header| {
+        let text = header.to_str().unwrap_or_default();
         names_version(text, object.version)
     });
     known.then_some(()).ok_or_else(ScimError::version_mismatch)

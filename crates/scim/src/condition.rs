@@ -29,7 +29,9 @@ pub(super) struct ScimFilterConverter<'a> {
 impl ScimFilterConverter<'_> {
     /// Creates a filter for SCIM resources of one type that meet the condition.
     pub(super) fn of_type(&self, condition: Option<&Condition>) -> Result<SearchFilter, ScimError> {
-        let condition = condition.map(|it| self.condition(it)).transpose()?;
+        let condition = condition
+            .map(|condition| self.condition(condition))
+            .transpose()?;
         let kinds = SearchFilter::Kinds(self.of.kinds());
         Ok(SearchFilter::And(
             [kinds].into_iter().chain(condition).collect(),
@@ -38,7 +40,10 @@ impl ScimFilterConverter<'_> {
 
     fn condition(&self, condition: &Condition) -> Result<SearchFilter, ScimError> {
         let all = |conditions: &[Condition]| -> Result<Vec<SearchFilter>, ScimError> {
-            conditions.iter().map(|it| self.condition(it)).collect()
+            conditions
+                .iter()
+                .map(|condition| self.condition(condition))
+                .collect()
         };
         match condition {
             Condition::And(conditions) => Ok(SearchFilter::And(all(conditions)?)),
@@ -197,7 +202,10 @@ impl ScimFilterConverter<'_> {
         condition: &Condition,
     ) -> Result<SearchFilter, ScimError> {
         let all = |conditions: &[Condition]| -> Result<Vec<SearchFilter>, ScimError> {
-            conditions.iter().map(|it| self.within(row, it)).collect()
+            conditions
+                .iter()
+                .map(|condition| self.within(row, condition))
+                .collect()
         };
         let as_part = |part: &AttributePath| AttributePath {
             sub: Some(part.attribute.clone()),

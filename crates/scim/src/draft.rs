@@ -69,14 +69,14 @@ impl ScimDraftChanges {
         for row in
             rows.filter(|row| row.syntax == AttributeSyntax::Reference && row.is_descriptive())
         {
-            let edit = self.edits.iter().find(|it| it.attribute == row.number);
-            if let Some([value]) = edit.map(|it| it.action.values())
+            let edit = self.edits.iter().find(|edit| edit.attribute == row.number);
+            if let Some([value]) = edit.map(|edit| edit.action.values())
                 && reading.resolve_reference(value)?.is_none()
             {
                 let place = ScimAttributePath::of(row, of);
                 self.left_out
                     .push(format!("{place}: no account has that username or id"));
-                self.edits.retain(|it| it.attribute != row.number);
+                self.edits.retain(|edit| edit.attribute != row.number);
             }
         }
         Ok(self)
@@ -143,7 +143,7 @@ impl<'a> ScimResourceDraft<'a> {
         value: Option<&Json>,
         named: bool,
     ) -> Result<(), ScimError> {
-        let value = value.filter(|it| !it.is_null());
+        let value = value.filter(|value| !value.is_null());
         let Some(target) = SelectedScimAttribute::of(self.schema, self.of, path) else {
             return if named {
                 Err(ScimError::invalid_path(format!(
@@ -221,7 +221,7 @@ impl<'a> ScimResourceDraft<'a> {
         let is_active = self.values.get(&DISABLED).map(Vec::is_empty);
         let values = self.values.into_iter();
         let edits = values.filter_map(|(attribute, values)| {
-            let own = before.map_or(&[][..], |it| it.values(attribute));
+            let own = before.map_or(&[][..], |object| object.values(attribute));
             if own == values {
                 return None;
             }
@@ -245,8 +245,9 @@ impl<'a> ScimResourceDraft<'a> {
     fn is_open(&self, row: &SchemaAttribute) -> bool {
         let is_derived = |before: &DirectoryObject| {
             let derived = derived_real_name(|attribute| before.values(attribute));
-            derived
-                .is_some_and(|it| row.syntax.parse(&it).ok().as_slice() == before.values(REAL_NAME))
+            derived.is_some_and(|name| {
+                row.syntax.parse(&name).ok().as_slice() == before.values(REAL_NAME)
+            })
         };
         self.values_of(row).is_empty()
             || row.number == REAL_NAME
@@ -267,7 +268,7 @@ impl<'a> ScimResourceDraft<'a> {
             derived_real_name(
                 |attribute| match (self.values.get(&attribute), self.before) {
                     (Some(values), _) => values,
-                    (None, before) => before.map_or(&[], |it| it.values(attribute)),
+                    (None, before) => before.map_or(&[], |object| object.values(attribute)),
                 },
             );
         if let Some(name) = name {
@@ -302,7 +303,9 @@ impl<'a> ScimResourceDraft<'a> {
     }
 
     fn parse(&self, row: &SchemaAttribute, text: &str) -> Result<AttributeValue, ValueError> {
-        let stored = self.before.map_or(&[][..], |it| it.values(row.number));
+        let stored = self
+            .before
+            .map_or(&[][..], |object| object.values(row.number));
         row.syntax
             .parse(text)
             .or_else(|error| error.unless_among(stored, text))
@@ -436,13 +439,13 @@ impl<'a> ScimResourceDraft<'a> {
             match (action, value) {
                 (PatchKind::Remove, None) | (PatchKind::Replace, _) => own.clear(),
                 (PatchKind::Remove, Some(_)) => {
-                    own.retain(|value| !given.iter().any(|(it, _)| key(it) == key(value)));
+                    own.retain(|value| !given.iter().any(|(other, _)| key(other) == key(value)));
                 }
                 (PatchKind::Add, _) => {}
             }
             if action != PatchKind::Remove {
                 for (value, is_first) in given {
-                    let there = own.iter().position(|it| key(it) == key(&value));
+                    let there = own.iter().position(|other| key(other) == key(&value));
                     match (there, is_first) {
                         (Some(at), true) => own[..=at].rotate_right(1),
                         (Some(_), false) => {}
@@ -512,7 +515,7 @@ impl<'a> ScimResourceDraft<'a> {
             .map(|(at, _)| at)
             .collect();
         if path.is_sub("primary") {
-            let is_first = value.is_some_and(|it| text(it).eq_ignore_ascii_case("true"));
+            let is_first = value.is_some_and(|value| text(value).eq_ignore_ascii_case("true"));
             if let (Some(&at), true) = (meant.first(), is_first) {
                 own[..=at].rotate_right(1);
             }

@@ -68,8 +68,8 @@ impl ListEntry<'_> {
     /// Whether the list entry meets the condition of a SCIM path such as `emails[type eq "work"]`.
     pub(super) fn matches(&self, condition: &Condition) -> bool {
         match condition {
-            Condition::And(all) => all.iter().all(|it| self.matches(it)),
-            Condition::Or(any) => any.iter().any(|it| self.matches(it)),
+            Condition::And(all) => all.iter().all(|condition| self.matches(condition)),
+            Condition::Or(any) => any.iter().any(|condition| self.matches(condition)),
             Condition::Not(condition) => !self.matches(condition),
             Condition::Present(path) => self.has(&path.attribute).is_some(),
             Condition::Compared { path, by, value } => {
@@ -112,7 +112,7 @@ pub(super) fn is_kept(entry: &Json) -> bool {
     is_primary(entry)
         || ["", FIRST, FURTHER]
             .iter()
-            .any(|it| it.eq_ignore_ascii_case(&kind))
+            .any(|known| known.eq_ignore_ascii_case(&kind))
 }
 
 /// Whether a list entry in a SCIM request is marked as primary.
@@ -120,7 +120,7 @@ pub(super) fn is_primary(entry: &Json) -> bool {
     let Json::Object(parts) = entry else {
         return false;
     };
-    part(parts, "primary").is_some_and(|it| text(it).eq_ignore_ascii_case("true"))
+    part(parts, "primary").is_some_and(|value| text(value).eq_ignore_ascii_case("true"))
 }
 
 /// Whether a condition concerns the type of list entries, as in `emails[type eq "work"]`.

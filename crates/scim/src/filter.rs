@@ -236,7 +236,7 @@ impl<'t> ScimFilterParser<'t> {
         let rest = self.rest();
         let is_it = rest
             .get(..word.len())
-            .is_some_and(|it| it.eq_ignore_ascii_case(word))
+            .is_some_and(|start| start.eq_ignore_ascii_case(word))
             && rest[word.len()..]
                 .chars()
                 .next()

@@ -75,7 +75,7 @@ fn changed(of: ScimResourceType, change: &UpdateBody) {
         for edit in changes.edits {
             let row = schema.by_number(edit.attribute).expect("an attribute");
             assert!(
-                row.kinds.iter().any(|it| of.kinds().contains(it)),
+                row.kinds.iter().any(|kind| of.kinds().contains(kind)),
                 "{edit:?}"
             );
             for value in edit.action.values() {
@@ -137,7 +137,7 @@ pub fn seeds() -> Vec<Vec<u8>> {
         "emails":[{"value":"a@example.org","type":"work","primary":true}],"externalId":"00u1",
         "urn:ietf:params:scim:schemas:extension:enterprise:2.0:User":{"manager":{"value":"ben"}}}"#;
     let searches = (0..2).flat_map(|of| searches.map(|text| (of, text.to_owned())));
-    let changes = operations.map(|it| format!(r#"{{"Operations":[{it}]}}"#));
+    let changes = operations.map(|operation| format!(r#"{{"Operations":[{operation}]}}"#));
     let changes = (2..4).flat_map(|of| changes.clone().map(|text| (of, text)));
     let whole = (6..8).map(|of| (of, whole.to_owned()));
     let all = searches.chain(changes).chain(whole);

@@ -245,7 +245,7 @@ async fn dispatch(
     let (parts, body) = request.into_parts();
     let host = parts.headers.get(header::HOST);
     let host = host.and_then(|host| host.to_str().ok());
-    let host = host.or(parts.uri.authority().map(|it| it.as_str()));
+    let host = host.or(parts.uri.authority().map(|authority| authority.as_str()));
     // The host from the request is part of the URL of every SCIM resource and member, so a long host would enlarge the
     // response.
     let host = host.filter(|host| host.len() <= HOST_BYTES_MAX);
@@ -341,7 +341,7 @@ fn about(
     if id.is_empty() {
         return Ok(json(StatusCode::OK, &about::list(&all)));
     }
-    let one = all.iter().find(|it| it["id"] == *id);
+    let one = all.iter().find(|resource| resource["id"] == *id);
     let one = one.ok_or_else(|| ScimError::not_found("such endpoint"))?;
     Ok(json(StatusCode::OK, one))
 }
@@ -399,7 +399,7 @@ impl ScimRequest {
         let etag = response.headers().get(header::ETAG);
         let known = self.headers.get(header::IF_NONE_MATCH);
         let is_known = known.zip(etag).is_some_and(|(known, etag)| {
-            let text = |it: &HeaderValue| it.to_str().unwrap_or_default().to_owned();
+            let text = |value: &HeaderValue| value.to_str().unwrap_or_default().to_owned();
             names_etag(&text(known), &text(etag))
         });
         if is_known {
@@ -464,17 +464,19 @@ impl ScimRequest {
         // This check of the media type prevents cross-site requests: another web page can make a browser send forms or
         // text with an operator's certificate, but not JSON.
         let kind = self.headers.get(header::CONTENT_TYPE);
-        let kind = kind.and_then(|it| it.to_str().ok()).unwrap_or_default();
+        let kind = kind
+            .and_then(|value| value.to_str().ok())
+            .unwrap_or_default();
         let kind = kind.split(';').next().unwrap_or_default().trim();
         if ![SCIM_JSON, "application/json"]
             .iter()
-            .any(|it| it.eq_ignore_ascii_case(kind))
+            .any(|known| known.eq_ignore_ascii_case(kind))
         {
             let why = format!("the Content-Type header must be {SCIM_JSON}");
             return Err(ScimError::new(StatusCode::UNSUPPORTED_MEDIA_TYPE, why));
         }
         let length = self.headers.get(header::CONTENT_LENGTH);
-        let length = length.and_then(|it| it.to_str().ok()?.parse().ok());
+        let length = length.and_then(|value| value.to_str().ok()?.parse().ok());
         let is_short = length.is_some_and(|length: usize| length <= UNAUTHENTICATED_BYTES_MAX);
         let is_known = !is_short && {
             // Clients without read access get an authentication error instead of an error about the size of the request

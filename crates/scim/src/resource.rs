@@ -106,9 +106,12 @@ impl ScimResourceBuilder<'_> {
                     });
                     Some(entries.collect())
                 }
-                _ if row.values_max > 1 => {
-                    Some(values.iter().map(|it| shown(row, it, self.base)).collect())
-                }
+                _ if row.values_max > 1 => Some(
+                    values
+                        .iter()
+                        .map(|value| shown(row, value, self.base))
+                        .collect(),
+                ),
                 _ => values.first().map(|value| shown(row, value, self.base)),
             };
             let Some(value) = value else {

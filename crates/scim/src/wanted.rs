@@ -20,7 +20,10 @@ impl ScimAttributeSelection {
     /// Parses the SCIM parameters `attributes` and `excludedAttributes`, which are lists separated by commas.
     pub(super) fn new(of: ScimResourceType, only: &str, without: &str) -> Self {
         let read = |list: &str| {
-            let names = list.split(',').map(str::trim).filter(|it| !it.is_empty());
+            let names = list
+                .split(',')
+                .map(str::trim)
+                .filter(|name| !name.is_empty());
             names
                 .map(|name| steps(of, AttributePath::plain(name)))
                 .collect()
@@ -35,7 +38,10 @@ impl ScimAttributeSelection {
     pub(super) fn has(&self, attribute: &str) -> bool {
         let is_it = |steps: &Vec<String>| steps[0].eq_ignore_ascii_case(attribute);
         if self.only.is_empty() {
-            !self.without.iter().any(|it| it.len() == 1 && is_it(it))
+            !self
+                .without
+                .iter()
+                .any(|path| path.len() == 1 && is_it(path))
         } else {
             self.only.iter().any(is_it)
         }
@@ -64,8 +70,10 @@ impl ScimAttributeSelection {
 /// Converts a SCIM attribute path to the JSON keys that lead to the attribute. A schema extension is a JSON object
 /// under the name of its schema.
 fn steps(of: ScimResourceType, path: AttributePath) -> Vec<String> {
-    let schema = path.schema.filter(|it| !it.eq_ignore_ascii_case(of.core()));
-    let attribute = Some(path.attribute).filter(|it| !it.is_empty());
+    let schema = path
+        .schema
+        .filter(|schema| !schema.eq_ignore_ascii_case(of.core()));
+    let attribute = Some(path.attribute).filter(|attribute| !attribute.is_empty());
     let mut steps: Vec<_> = schema
         .into_iter()
         .chain(attribute)

@@ -81,11 +81,13 @@ pub fn check(path: &Path) -> Result<DataDirectoryCheckReport, DataDirError> {
     directory.evict();
     // The server's identity file was already read when the data directory was opened, so `identity()` cannot fail.
     let identity = directory.identity().unwrap_or_default();
-    let is_alone = identity.as_ref().is_some_and(|it| it.is_alone());
+    let is_alone = identity
+        .as_ref()
+        .is_some_and(|identity| identity.is_alone());
     // The first problem has the advice. This one may say that the directory is the only copy of some changes.
     let refusal = identity
         .iter()
-        .find_map(|it| StartRefusal::check_identity(it).err());
+        .find_map(|identity| StartRefusal::check_identity(identity).err());
     let mut problems = Vec::from_iter(refusal.map(DataDirectoryProblem::at_start));
     let log = directory.log().map_err(|error| {
         let what = format!("reading the log: {error}");
@@ -108,7 +110,7 @@ pub fn check(path: &Path) -> Result<DataDirectoryCheckReport, DataDirError> {
     problems.extend(secrets::check(
         path,
         &*directory,
-        summary.and_then(|it| it.secret),
+        summary.and_then(|summary| summary.secret),
     ));
     Ok(DataDirectoryCheckReport {
         identity,

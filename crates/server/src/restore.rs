@@ -320,7 +320,7 @@ fn make(
         unreachable: Vec::new(),
         has_sso: secret.is_some(),
         lacks_secret: secret
-            .is_some_and(|it| secrets::find(secret_candidates(directory), it).is_none()),
+            .is_some_and(|secret| secrets::find(secret_candidates(directory), secret).is_none()),
         level,
     })
 }

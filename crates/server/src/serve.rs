@@ -181,9 +181,9 @@ pub fn hint(error: &anyhow::Error) -> Option<String> {
 /// or an address to listen on was not available.
 #[must_use]
 pub fn may_restart(error: &anyhow::Error) -> bool {
-    let lacks_address = |it: &io::Error| {
+    let lacks_address = |error: &io::Error| {
         matches!(
-            it.kind(),
+            error.kind(),
             ErrorKind::AddrInUse | ErrorKind::AddrNotAvailable
         )
     };

@@ -30,10 +30,10 @@ const INTERFACES: [&str; 5] = ["frontend", "grpc", "ldap", "scim", "web"];
 /// Returns the names of the crates with this dependency.
 fn dependents(dependency: &str) -> Vec<String> {
     let folders = fs::read_dir(crates()).expect("a folder");
-    let names = folders.map(|it| it.expect("an entry").file_name().display().to_string());
+    let names = folders.map(|entry| entry.expect("an entry").file_name().display().to_string());
     let depends = |name: &String| {
         let all = dependencies(&crates().join(name).join("Cargo.toml"));
-        all.iter().any(|it| it == dependency)
+        all.iter().any(|name| name == dependency)
     };
     names.filter(depends).collect()
 }
@@ -71,10 +71,13 @@ fn no_crate_bypasses_a_layer() {
 #[test]
 fn the_ban_on_clocks_covers_every_crate_of_the_server() {
     let parts = dependencies(&crates().join("server/Cargo.toml"));
-    let parts = parts.iter().filter_map(|it| it.strip_prefix("quorid-"));
-    for name in parts.filter(|it| !["api", "storage"].contains(it)) {
+    let parts = parts.iter().filter_map(|part| part.strip_prefix("quorid-"));
+    for name in parts.filter(|part| !["api", "storage"].contains(part)) {
         let rules = fs::read_to_string(crates().join(name).join("clippy.toml"));
-        assert!(rules.is_ok_and(|it| it.contains("SystemTime")), "{name}");
+        assert!(
+            rules.is_ok_and(|text| text.contains("SystemTime")),
+            "{name}"
+        );
     }
 }
 
@@ -284,7 +287,7 @@ fn the_path_of_a_request_opens_no_files() {
     ];
     let all = names.concat().into_iter().flat_map(sources).chain(ports());
     // The client library reads certificates and keys.
-    for source in all.filter(|it| it.path != "pem.rs") {
+    for source in all.filter(|source| source.path != "pem.rs") {
         for module in FILES {
             assert!(!source.names(module), "{} names {module}", source.path);
         }
@@ -378,9 +381,12 @@ fn console_and_single_sign_on_meet_only_in_shared_modules() {
         ("login", &["crate::console", "crate::sso"]),
         ("html", &["crate::console", "crate::sso", "crate::login"]),
     ] {
-        assert!(sources.iter().any(|it| is_in(&it.path, module)), "{module}");
-        for source in sources.iter().filter(|it| is_in(&it.path, module)) {
-            let named = forbidden.iter().find(|it| source.names(it));
+        assert!(
+            sources.iter().any(|source| is_in(&source.path, module)),
+            "{module}"
+        );
+        for source in sources.iter().filter(|source| is_in(&source.path, module)) {
+            let named = forbidden.iter().find(|name| source.names(name));
             assert_eq!(named, None, "{}", source.path);
         }
     }
@@ -397,7 +403,7 @@ fn no_interface_has_a_planted_bug() {
 fn every_log_event_is_in_the_table_of_the_documentation() {
     let mut source = String::new();
     let logging = dependents("tracing");
-    for name in logging.iter().filter(|it| *it != "cli") {
+    for name in logging.iter().filter(|name| *name != "cli") {
         for path in files(crates().join(name).join("src")) {
             source += &fs::read_to_string(path).expect("a file of source");
         }

@@ -109,7 +109,7 @@ impl ServiceError {
     /// Whether the request failed because the scope of the client's token does not allow the
     /// action. Then the request fails even if unauthenticated clients could execute the action.
     pub(super) fn is_out_of_scope(&self) -> bool {
-        let of_scope = |it: &Rejection| matches!(it, Rejection::OutOfScope { .. });
+        let of_scope = |rejection: &Rejection| matches!(rejection, Rejection::OutOfScope { .. });
         matches!(self, Self::Rejected { rejection, .. } if of_scope(rejection))
     }
 

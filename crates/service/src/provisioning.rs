@@ -79,13 +79,13 @@ pub fn webhook_key(secret: &str) -> Option<Zeroizing<Vec<u8>>> {
     let key = BASE64
         .decode(secret.strip_prefix(WEBHOOK_PREFIX)?.as_bytes())
         .ok()?;
-    Some(Zeroizing::new(key)).filter(|it| (24..=64).contains(&it.len()))
+    Some(Zeroizing::new(key)).filter(|key| (24..=64).contains(&key.len()))
 }
 
 /// Checks the form of a receiver's secret. The error does not contain it.
 pub fn check_secret(protocol: Protocol, secret: &str) -> Result<(), Error> {
     let is_token = (1..=SECRET_BYTES_MAX).contains(&secret.len())
-        && secret.bytes().all(|it| it.is_ascii_graphic());
+        && secret.bytes().all(|byte| byte.is_ascii_graphic());
     let why = match protocol {
         Protocol::Scim if !is_token => {
             "the token must be one word of up to 4,096 ASCII characters, without `Bearer`"

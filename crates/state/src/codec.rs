@@ -72,7 +72,7 @@ macro_rules! stored_struct {
 
         $($crate::codec::stored! {
             $Type as Option<proto::$Message>:
-                |it| Some(it.store()), |field| Self::load(field.ok_or_else(|| $crate::field::missing($what))?);
+                |value| Some(value.store()), |field| Self::load(field.ok_or_else(|| $crate::field::missing($what))?);
         })?
     };
 }
@@ -112,8 +112,8 @@ macro_rules! stored_oneof {
         }
 
         $($crate::codec::stored! {
-            $Type as proto::$Message: |it| proto::$Message { $oneof: it.store() }, |field| Self::load(field.$oneof);
-            $Type as Option<proto::$Message>: |it| Some(it.store()), |field| Self::load(field.unwrap_or_default());
+            $Type as proto::$Message: |value| proto::$Message { $oneof: value.store() }, |field| Self::load(field.$oneof);
+            $Type as Option<proto::$Message>: |value| Some(value.store()), |field| Self::load(field.unwrap_or_default());
         })?
     };
 }
@@ -167,37 +167,37 @@ impl<T: ProtobufFieldCodec<F>, F> ProtobufFieldCodec<Option<F>> for Option<T> {
 }
 
 stored! {
-    bool as bool: |it| *it, |field| Ok(field);
-    u32 as u32: |it| *it, |field| Ok(field);
-    u64 as u64: |it| *it, |field| Ok(field);
-    String as String: |it| it.clone(), |field| Ok(field);
-    Vec<u8> as Vec<u8>: |it| it.clone(), |field| Ok(field);
-    usize as u32: |it| u32::try_from(*it).unwrap_or(u32::MAX), |field| Ok(field as usize);
-    usize as u64: |it| *it as u64, |field| Ok(usize::try_from(field).unwrap_or(usize::MAX));
+    bool as bool: |value| *value, |field| Ok(field);
+    u32 as u32: |value| *value, |field| Ok(field);
+    u64 as u64: |value| *value, |field| Ok(field);
+    String as String: |value| value.clone(), |field| Ok(field);
+    Vec<u8> as Vec<u8>: |value| value.clone(), |field| Ok(field);
+    usize as u32: |value| u32::try_from(*value).unwrap_or(u32::MAX), |field| Ok(field as usize);
+    usize as u64: |value| *value as u64, |field| Ok(usize::try_from(field).unwrap_or(usize::MAX));
 
-    Time as u64: |it| it.0, |field| Ok(Self(field));
-    FeatureLevel as u32: |it| it.0, |field| Ok(Self(field));
-    AttributeNumber as u32: |it| it.0, |field| Ok(Self(field));
-    Revision as u64: |it| it.0, |field| Ok(Self(field));
+    Time as u64: |time| time.0, |field| Ok(Self(field));
+    FeatureLevel as u32: |level| level.0, |field| Ok(Self(field));
+    AttributeNumber as u32: |number| number.0, |field| Ok(Self(field));
+    Revision as u64: |revision| revision.0, |field| Ok(Self(field));
     // An optional revision is stored as a number, with 0 for `None`.
-    Option<Revision> as u64: |it| it.map_or(0, |it| it.0), |field| Ok((field != 0).then_some(Revision(field)));
-    ObjectId as Vec<u8>: |it| it.as_bytes().to_vec(), |field| object_id(&field);
-    RequestId as Vec<u8>: |it| it.as_bytes().to_vec(), |field| request_id(&field);
+    Option<Revision> as u64: |value| value.map_or(0, |revision| revision.0), |field| Ok((field != 0).then_some(Revision(field)));
+    ObjectId as Vec<u8>: |id| id.as_bytes().to_vec(), |field| object_id(&field);
+    RequestId as Vec<u8>: |id| id.as_bytes().to_vec(), |field| request_id(&field);
 
-    CommonName as String: |it| it.as_str().to_owned(), |field| Ok(Self::of_certificate(&field));
+    CommonName as String: |name| name.as_str().to_owned(), |field| Ok(Self::of_certificate(&field));
     LoginName as String:
-        |it| it.as_str().to_owned(), |field| Self::from_stored(field).or_fault("reading a stored \
+        |name| name.as_str().to_owned(), |field| Self::from_stored(field).or_fault("reading a stored \
             username");
     GroupName as String:
-        |it| it.as_str().to_owned(), |field| Self::from_stored(field).or_fault("reading a stored \
+        |name| name.as_str().to_owned(), |field| Self::from_stored(field).or_fault("reading a stored \
             group name");
     ClientAddress as String:
-        |it| it.as_str().to_owned(), |field| Self::parse(&field).or_fault("reading a stored client address");
+        |address| address.as_str().to_owned(), |field| Self::parse(&field).or_fault("reading a stored client address");
     StoredHash as String:
-        |it| it.as_str().to_owned(), |field| Self::parse(&field).or_fault("reading a stored verifier");
+        |hash| hash.as_str().to_owned(), |field| Self::parse(&field).or_fault("reading a stored verifier");
     // A missing password hash is stored as an empty text.
     Option<StoredHash> as String:
-        |it| it.as_ref().map_or_else(String::new, StoredHash::store),
+        |hash| hash.as_ref().map_or_else(String::new, StoredHash::store),
         |field| (!field.is_empty()).then(|| load(field)).transpose();
 }
 

@@ -32,11 +32,11 @@ stored_oneof! {
         }),
     }
     load {
-        Stored::LogIn(it) => Self::LogIn {
-            link: load(it.link)?,
-            account: load(it.account)?,
-            session: load(it.session.ok_or_else(|| missing("provider.session"))?)?,
-            login: ProviderLogin { is_fresh: it.is_fresh, is_trusted: it.is_trusted },
+        Stored::LogIn(stored) => Self::LogIn {
+            link: load(stored.link)?,
+            account: load(stored.account)?,
+            session: load(stored.session.ok_or_else(|| missing("provider.session"))?)?,
+            login: ProviderLogin { is_fresh: stored.is_fresh, is_trusted: stored.is_trusted },
         },
     }
 }
@@ -56,10 +56,10 @@ stored_oneof! {
 }
 
 stored! {
-    Link as String: |it| it.to_string(), |field| Self::parse(&field).ok_or_else(|| missing("provider.link"));
-    Refusal as proto::ProviderRefusal: |it| proto::ProviderRefusal { reason: it.store() }, |field| load(field.reason);
+    Link as String: |link| link.to_string(), |field| Self::parse(&field).ok_or_else(|| missing("provider.link"));
+    Refusal as proto::ProviderRefusal: |refusal| proto::ProviderRefusal { reason: refusal.store() }, |field| load(field.reason);
     Box<Step> as proto::ProviderStep:
-        |it| proto::ProviderStep { step: (**it).store() },
+        |boxed| proto::ProviderStep { step: (**boxed).store() },
         |field| {
             let step = load(field.step)?;
             if matches!(&step, Step::SetSecret { secret, .. } if secret.len() > FactorCredential::VERIFIER_BYTES_MAX) {

@@ -89,7 +89,7 @@ impl ReadView {
             group: Some(ObjectId::from_bytes([0xff; 16])),
         });
         let copied = items(self.rows(), since, last, limit)?;
-        let mut ids: Vec<_> = copied.iter().map(|it| it.object).collect();
+        let mut ids: Vec<_> = copied.iter().map(|item| item.object).collect();
         if with_others {
             let after = after.as_ref().map(|id| id.as_bytes().as_slice());
             let others = first_rows(self.rows(), &object::TABLE, after, limit, |key, _| {
@@ -163,7 +163,10 @@ pub(super) fn set_copy(
     copy: Option<&RemoteCopy>,
 ) -> Result<(), Fault> {
     let key = copy_key(since, None, item);
-    if let Some(due) = batch.get(&COPIES, &key, decode_copy)?.and_then(|it| it.due) {
+    if let Some(due) = batch
+        .get(&COPIES, &key, decode_copy)?
+        .and_then(|copy| copy.due)
+    {
         batch.remove(&DUE, &copy_key(since, Some(due), item))?;
     }
     let Some(copy) = copy else {
@@ -178,16 +181,16 @@ pub(super) fn set_copy(
 /// The key in `COPIES`, or with a time in `DUE`.
 fn copy_key(since: Revision, due: Option<Time>, item: &Item) -> Vec<u8> {
     let mut key = since.0.to_be_bytes().to_vec();
-    key.extend(due.into_iter().flat_map(|it| it.0.to_be_bytes()));
+    key.extend(due.into_iter().flat_map(|time| time.0.to_be_bytes()));
     key.extend(item.object.as_bytes());
-    key.extend(item.group.map_or([0; 16], |it| *it.as_bytes()));
+    key.extend(item.group.map_or([0; 16], |group| *group.as_bytes()));
     key
 }
 
 fn item_in(key: &[u8], start: usize) -> Result<Item, Fault> {
     let (object, group) = key
         .get(start..)
-        .and_then(|it| it.split_at_checked(16))
+        .and_then(|rest| rest.split_at_checked(16))
         .unwrap_or_default();
     Ok(Item {
         object: object_id(object)?,
@@ -199,7 +202,7 @@ fn check_due(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<()
     item_in(key, 16)?;
     let copy = batch.get(&COPIES, &[&key[..8], &key[16..]].concat(), decode_copy)?;
     if copy
-        .and_then(|it| it.due)
+        .and_then(|copy| copy.due)
         .is_none_or(|due| due.0.to_be_bytes() != key[8..16])
         || !value.is_empty()
     {
@@ -266,7 +269,7 @@ stored_struct! { ControlRequest as ControlReceiver { app, protocol, control } }
 
 stored! {
     Features as u32: |features| features.0, |field| Ok(Self(field));
-    Box<Report> as proto::DeliveryReport: |it| Report::store(it), |field| Ok(Self::new(load(field)?));
+    Box<Report> as proto::DeliveryReport: |report| Report::store(report), |field| Ok(Self::new(load(field)?));
 }
 
 stored_oneof! {

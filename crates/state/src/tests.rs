@@ -282,11 +282,11 @@ proptest! {
                 break;
             }
             let outcomes = store.write(|state| {
-                batch.iter().map(|(at, it)| state.command(*at, &encode_command(it))).collect()
+                batch.iter().map(|(at, command)| state.command(*at, &encode_command(command))).collect()
             });
             let outcomes: Vec<_> = outcomes.expect("written");
-            for ((at, it), outcome) in batch.iter().zip(outcomes) {
-                prop_assert_eq!(memory.execute(Revision(at.index), it), outcome);
+            for ((at, command), outcome) in batch.iter().zip(outcomes) {
+                prop_assert_eq!(memory.execute(Revision(at.index), command), outcome);
             }
         }
         let view = store.read().expect("a view");
@@ -493,8 +493,8 @@ fn a_search_for_a_prefix_reads_few_objects_and_finds_the_same_as_a_search_of_all
     ] {
         let filter = SearchFilter::parse(view.schema(), text).expect("a condition");
         let search = |source: &SearchCandidateSource| {
-            let page = view.objects(source, None, SearchPageLimits::ALL, |it| {
-                filter.matches(&view, it)
+            let page = view.objects(source, None, SearchPageLimits::ALL, |object| {
+                filter.matches(&view, object)
             });
             page.expect("read").0
         };
@@ -575,7 +575,8 @@ fn a_new_state_file_gets_its_name_when_it_is_complete() {
     let folder = TempDir::new().expect("folder");
     let disk = disk(&folder);
     drop(disk.open_state("state.redb", false).expect("a file"));
-    let inode = |name| fs::metadata(folder.path().join("data").join(name)).map(|it| it.ino());
+    let inode =
+        |name| fs::metadata(folder.path().join("data").join(name)).map(|metadata| metadata.ino());
     let empty = inode("state.redb").expect("a file");
     let store =
         DirectoryStore::open(Arc::clone(&disk), StateStoreOptions::default()).expect("a state");

@@ -263,7 +263,7 @@ impl<'t> TableWriteBatch<'t> {
     /// Moves the deferred rows that follow the cursor, up to a leaf of them, to their tables.
     fn merge_next(&mut self) -> Result<(), Fault> {
         for ((number, key), value) in self.deferred.take_next()?.iter() {
-            let table = self.tables.iter().find(|it| it.number == number);
+            let table = self.tables.iter().find(|table| table.number == number);
             let unknown = || Fault::new("merging deferred rows", format!("no table {number}"));
             self.store(table.ok_or_else(unknown)?, key, value)?;
         }

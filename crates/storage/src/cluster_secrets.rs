@@ -152,7 +152,7 @@ mod tests {
             damaged[bit / 8] ^= 1 << (bit % 8);
             assert!(decode(&damaged).is_err(), "{bit}");
             let found: Vec<_> = candidates(&damaged).collect();
-            assert!(secrets.iter().all(|it| found.contains(it)), "{bit}");
+            assert!(secrets.iter().all(|secret| found.contains(secret)), "{bit}");
         }
     }
 

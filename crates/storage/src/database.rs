@@ -365,7 +365,9 @@ mod tests {
                         .map(|row| row.expect("read"));
                     let values: Vec<u64> = rows.map(|(_, value)| value.value()).collect();
                     let first = values.first().copied();
-                    assert!(values.len() == 1000 && values.iter().all(|it| Some(*it) == first));
+                    assert!(
+                        values.len() == 1000 && values.iter().all(|value| Some(*value) == first)
+                    );
                     whole += 1;
                 }
                 Err(none) => assert!(matches!(none, redb::TableError::TableDoesNotExist(_))),

@@ -219,7 +219,7 @@ impl<'t> Writer<'t> {
         self.flush()?;
         for number in self.rows.first_unjoined..self.rows.next_record {
             let removed = self.journal()?.remove(number).or_fault(WRITING)?;
-            let Some(record) = removed.map(|it| decode(it.value())).transpose()? else {
+            let Some(record) = removed.map(|row| decode(row.value())).transpose()? else {
                 continue;
             };
             self.has_moved = true;

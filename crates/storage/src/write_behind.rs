@@ -209,21 +209,27 @@ impl OperationQueue {
 
     /// The size of the file after all queued operations, if one of them changes it.
     fn size(&self) -> Option<u64> {
-        self.operations.iter().rev().find_map(|it| match it {
-            FileOperation::Resize { to, .. } => Some(*to),
-            FileOperation::Write(_) | FileOperation::Sync => None,
-        })
+        self.operations
+            .iter()
+            .rev()
+            .find_map(|operation| match operation {
+                FileOperation::Resize { to, .. } => Some(*to),
+                FileOperation::Write(_) | FileOperation::Sync => None,
+            })
     }
 
     /// The content of a block after all queued operations, if one of them changes it.
     fn block(&self, offset: u64) -> Option<&[u8]> {
-        self.operations.iter().rev().find_map(|it| match it {
-            FileOperation::Write(blocks) => blocks.get(&offset).map(|block| &**block),
-            FileOperation::Resize { from, to } => {
-                (offset >= *from.min(to)).then_some(&[0; BLOCK][..])
-            }
-            FileOperation::Sync => None,
-        })
+        self.operations
+            .iter()
+            .rev()
+            .find_map(|operation| match operation {
+                FileOperation::Write(blocks) => blocks.get(&offset).map(|block| &**block),
+                FileOperation::Resize { from, to } => {
+                    (offset >= *from.min(to)).then_some(&[0; BLOCK][..])
+                }
+                FileOperation::Sync => None,
+            })
     }
 }
 
@@ -244,7 +250,7 @@ impl RandomAccessStateFile for WriteBehindFile {
                 .queue
                 .read()
                 .block(offset)
-                .map(|it| out.copy_from_slice(it));
+                .map(|block| out.copy_from_slice(block));
             if queued.is_none() {
                 self.0.file.read(offset, out)?;
             }
@@ -341,7 +347,11 @@ mod tests {
         assert_eq!(file.queued_bytes(), 4 * BLOCK);
 
         file.drain().expect("drained");
-        let synced: Vec<_> = disk.synced().iter().map(|it| blocks(it)).collect();
+        let synced: Vec<_> = disk
+            .synced()
+            .iter()
+            .map(|content| blocks(content))
+            .collect();
         assert_eq!(synced, [[9, 1, 9], [2, 1, 9]]);
         put(&file, 2, 5);
         assert_eq!(read(&disk), [2, 3, 5, 4]);
@@ -356,7 +366,7 @@ mod tests {
             file.sync_data().expect("queued");
         });
         file.drain().expect("drained");
-        let written = |content: &Vec<u8>| content.iter().filter(|it| **it == 1).count() / BLOCK;
+        let written = |content: &Vec<u8>| content.iter().filter(|byte| **byte == 1).count() / BLOCK;
         let synced: Vec<_> = disk.synced().iter().map(written).collect();
         assert_eq!(synced, [1, 2, 3].map(|slices| slices * SLICE_BLOCKS));
         assert_eq!(file.steps_done(), 4, "each slice and the sync are progress");

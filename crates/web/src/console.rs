@@ -421,7 +421,7 @@ async fn respond_unauthenticated(
         }
         (_, None) => {
             let next = parts.uri.path_and_query();
-            let next = next.map_or(CONSOLE, |it| it.as_str());
+            let next = next.map_or(CONSOLE, |next| next.as_str());
             Ok(Reply::To(login::path(next, false)))
         }
         (_, Some(_)) => {

@@ -30,15 +30,17 @@ impl Web {
         let browser = headers.get(header::ACCEPT_LANGUAGE);
         let preferences = Preferences {
             ui_locales,
-            account: account.map_or("", |it| it.text(LOCALE)),
-            browser: browser.and_then(|it| it.to_str().ok()).unwrap_or_default(),
+            account: account.map_or("", |account| account.text(LOCALE)),
+            browser: browser
+                .and_then(|value| value.to_str().ok())
+                .unwrap_or_default(),
         };
         preferences.choose().unwrap_or(self.default_language)
     }
 
     /// Like [`ui_locales`](Self::ui_locales), for a mailed password link, whose way back to the app is in a cookie.
     fn ui_locales_of_link(&self, headers: &HeaderMap) -> String {
-        let back = session::return_path(headers).and_then(|it| it.split_once('?'));
+        let back = session::return_path(headers).and_then(|path| path.split_once('?'));
         back.map_or_else(String::new, |(_, query)| {
             self.ui_locales(&FormValues::parse(query.as_bytes()))
         })

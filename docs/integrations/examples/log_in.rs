@@ -61,7 +61,9 @@ pub async fn log_in(name: &str, password: &str) -> anyhow::Result<Option<Vec<Str
         let found = ldap.search(below, Scope::OneLevel, &query, ["cn"]).await?;
         let (entries, _) = found.success()?;
         let names = entries.into_iter().map(SearchEntry::construct);
-        let mut names: Vec<_> = names.filter_map(|mut it| it.attrs.remove("cn")).collect();
+        let mut names: Vec<_> = names
+            .filter_map(|mut entry| entry.attrs.remove("cn"))
+            .collect();
         names.sort();
         return Ok(Some(names.concat()));
     }

@@ -66,13 +66,13 @@ pub fn check(
     }
     let not_given = followed
         .iter()
-        .filter_map(|it| replay.explains_followed(it).err());
+        .filter_map(|change| replay.explains_followed(change).err());
     checked.violations.extend(not_given);
     if let Some(listed) = listed {
         let expected: Vec<AccountOrGroupSeenByTestClient> = {
             let objects = replay.model.objects().values();
             objects
-                .filter(|it| it.kind.is_account())
+                .filter(|object| object.kind.is_account())
                 .map(shown)
                 .collect()
         };

@@ -60,16 +60,19 @@ impl App {
     /// The display names of the active users by their user names, and the user names of the group's members.
     pub(super) fn users(&self) -> (BTreeMap<String, String>, BTreeSet<String>) {
         let state = self.lock();
-        let active = state.resources.values().filter(|it| it["active"] == true);
+        let active = state
+            .resources
+            .values()
+            .filter(|resource| resource["active"] == true);
         let members = state
             .resources
             .values()
-            .filter(|it| state.members.contains(&text(&it["id"])));
+            .filter(|resource| state.members.contains(&text(&resource["id"])));
         (
             active
-                .map(|it| (text(&it["userName"]), text(&it["displayName"])))
+                .map(|user| (text(&user["userName"]), text(&user["displayName"])))
                 .collect(),
-            members.map(|it| text(&it["userName"])).collect(),
+            members.map(|member| text(&member["userName"])).collect(),
         )
     }
 
@@ -131,7 +134,7 @@ impl App {
         self.lock().delayed.push(user.to_owned());
         sleep(Duration::from_millis(ms)).await;
         let mut state = self.lock();
-        state.delayed.retain(|it| it != user);
+        state.delayed.retain(|other| other != user);
         if state.writes.get(user).copied() != writes {
             observer.count(OVERTAKEN);
         }
@@ -161,11 +164,11 @@ impl State {
             .resources
             .iter()
             .filter(|(at, _)| at.starts_with(path))
-            .map(|(_, it)| it);
+            .map(|(_, resource)| resource);
         match (method, self.resources.get(path).cloned()) {
             ("GET", None) if !query.is_empty() => {
-                let is_asked = |it: &&Value| {
-                    !query.contains("filter=") || query.contains(&text(&it["externalId"]))
+                let is_asked = |resource: &&Value| {
+                    !query.contains("filter=") || query.contains(&text(&resource["externalId"]))
                 };
                 let found: Vec<_> = of_kind.filter(is_asked).collect();
                 (
@@ -174,10 +177,14 @@ impl State {
                 )
             }
             ("GET", Some(mut resource)) => {
-                resource["members"] = self.members.iter().map(|it| json!({"value": it})).collect();
+                resource["members"] = self
+                    .members
+                    .iter()
+                    .map(|member| json!({"value": member}))
+                    .collect();
                 ("200 OK", resource)
             }
-            ("POST", _) if of_kind.any(|it| it["externalId"] == body["externalId"]) => {
+            ("POST", _) if of_kind.any(|resource| resource["externalId"] == body["externalId"]) => {
                 ("409 Conflict", json!({}))
             }
             ("POST", _) => {
@@ -207,7 +214,7 @@ impl State {
             self.members.remove(id);
         } else if let Some(members) = value.as_array() {
             self.members
-                .extend(members.iter().map(|it| text(&it["value"])));
+                .extend(members.iter().map(|member| text(&member["value"])));
         } else if let Some((outer, inner)) = path.split_once('.') {
             resource[outer][inner] = value.clone();
         } else {

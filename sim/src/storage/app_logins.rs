@@ -121,7 +121,7 @@ impl RandomSsoCommandGenerator {
         };
         let api = chance.percent(70).then(|| {
             let count = *chance.choose(&[0, 1, ApiAccess::SCOPES_MAX]);
-            let scopes = (0..count).map(|it| format!("billing:scope{it}")).collect();
+            let scopes = (0..count).map(|i| format!("billing:scope{i}")).collect();
             ApiAccess {
                 api: API,
                 scopes,

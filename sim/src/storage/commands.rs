@@ -141,7 +141,7 @@ impl RandomRaftLogEntryGenerator {
                 DirectorySetting::Tombstones,
                 DirectorySetting::ReservedNames,
             ];
-            return Operation::Configure(settings.map(|it| self.change_of(it)).to_vec());
+            return Operation::Configure(settings.map(|setting| self.change_of(setting)).to_vec());
         }
         match self.chance.in_range(0..=30) {
             30 => Operation::DeleteUnusedInvitation {

@@ -139,9 +139,14 @@ impl ExpectedDirectoryState {
                 let reply = self.directory.execute(Revision(at.index), &command);
                 let is_retry = reply.outcome.revision.0 != at.index;
                 let is_accepted = reply.outcome.result.is_ok();
-                let figure = if let Operation::UseAssertion(it) = &command.operation {
+                let figure = if let Operation::UseAssertion(assertion) = &command.operation {
                     let added = self.directory.assertions().count() > assertions_before;
-                    Some(assertions::figure_of(it, command.time, is_accepted, added))
+                    Some(assertions::figure_of(
+                        assertion,
+                        command.time,
+                        is_accepted,
+                        added,
+                    ))
                 } else {
                     figure_of(&command.operation).filter(|_| is_accepted)
                 };

@@ -121,10 +121,10 @@ impl SecondFactorCommandGenerator {
 
 impl SimPersonWithFactors {
     fn add(&mut self, kinds: &[SecondFactorKind], chance: &mut SeededRandomGenerator) -> Operation {
-        let factors: Vec<_> = kinds.iter().map(|it| new_factor(*it, chance)).collect();
-        self.factors.extend(factors.iter().map(|it| it.id));
-        let totp = factors.iter().find(|it| it.kind == Totp);
-        self.totp = totp.map(|it| it.id).or(self.totp);
+        let factors: Vec<_> = kinds.iter().map(|kind| new_factor(*kind, chance)).collect();
+        self.factors.extend(factors.iter().map(|factor| factor.id));
+        let totp = factors.iter().find(|factor| factor.kind == Totp);
+        self.totp = totp.map(|totp| totp.id).or(self.totp);
         Operation::AddFactors(factors)
     }
 
@@ -139,7 +139,7 @@ impl SimPersonWithFactors {
         let step = if chance.percent(80) { index.0 } else { 0 };
         let remembers = chance.percent(40);
         let device = remembers.then(|| browser_token(TokenPurpose::RememberedDevice, chance));
-        self.factors.extend(device.iter().map(|it| it.id));
+        self.factors.extend(device.iter().map(|device| device.id));
         Operation::LogIn(Box::new(SecondFactorLogin {
             account: self.id,
             proof: SecondFactorProof {

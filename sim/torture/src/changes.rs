@@ -269,14 +269,18 @@ fn lacks(
 ) -> Vec<String> {
     let given = followed.changes().map(|change| (change.revision, change));
     let given: BTreeMap<_, _> = given.collect();
-    let lacking = acknowledged.iter().filter(|it| {
-        let found = given.get(&it.revision);
+    let lacking = acknowledged.iter().filter(|change| {
+        let found = given.get(&change.revision);
         !found.is_some_and(|found| {
-            found.id == it.id && found.done() == it.done && found.display_name == it.login_name
+            found.id == change.id
+                && found.done() == change.done
+                && found.display_name == change.login_name
         })
     });
     let name = &followed.name;
     lacking
-        .map(|it| format!("acknowledged, but not received by the subscriber {name}: {it:?}"))
+        .map(|change| {
+            format!("acknowledged, but not received by the subscriber {name}: {change:?}")
+        })
         .collect()
 }

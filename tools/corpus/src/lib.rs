@@ -85,7 +85,7 @@ mod tests {
         let (mut source, mut paths) = (String::new(), vec![corpus().join("../../crates")]);
         while let Some(path) = paths.pop() {
             if let Ok(entries) = fs::read_dir(&path) {
-                paths.extend(entries.map(|it| it.unwrap().path()));
+                paths.extend(entries.map(|entry| entry.unwrap().path()));
             } else if path.extension().is_some_and(|end| end == "rs") {
                 source += &fs::read_to_string(path).unwrap();
             }

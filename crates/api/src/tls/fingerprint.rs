@@ -50,7 +50,7 @@ impl ServerCertVerifier for CertificateFingerprintVerifier {
     ) -> Result<ServerCertVerified, rustls::Error> {
         let known = |shown: &&CertificateDer<'_>| {
             let fingerprint = Sha256::digest(shown);
-            self.authorities.iter().any(|it| **it == *fingerprint)
+            self.authorities.iter().any(|ca| **ca == *fingerprint)
         };
         let authority = intermediates.iter().find(known);
         let authority = authority.ok_or(CertificateError::UnknownIssuer)?;

@@ -155,7 +155,7 @@ async fn a_request_with_an_outdated_revision_in_its_id_is_repeated_with_a_new_id
     client.create_account(ana()).await.unwrap();
 
     let calls = fake.calls();
-    let seen: Vec<_> = calls.iter().map(|it| seen_in(&it.request_id)).collect();
+    let seen: Vec<_> = calls.iter().map(|call| seen_in(&call.request_id)).collect();
     assert_eq!(seen, [1, 5_000_000]);
     assert_eq!(seen_in(&client.new_request_id().to_string()), 5_000_000);
 

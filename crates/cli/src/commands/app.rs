@@ -185,10 +185,12 @@ impl SsoAppSubcommand {
 
 /// Columns of `quorid app list`.
 const COLUMNS: &[TextColumn<SsoAppCliOutput>] = &[
-    ("name", |it| it.name.clone()),
-    ("display name", |it| if_empty(&it.display_name, "-").into()),
-    ("address", |it| {
-        if_empty(&it.address, if_empty(&it.api, "-")).into()
+    ("name", |app| app.name.clone()),
+    ("display name", |app| {
+        if_empty(&app.display_name, "-").into()
+    }),
+    ("address", |app| {
+        if_empty(&app.address, if_empty(&app.api, "-")).into()
     }),
     ("assigned to", SsoAppCliOutput::open_to),
 ];

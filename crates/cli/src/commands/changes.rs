@@ -234,11 +234,11 @@ impl<'a> DirectoryChangeJson<'a> {
             members: change
                 .members
                 .iter()
-                .map(|it| GroupMemberChangeJson {
-                    kind: kind(&it.name),
-                    id: &it.id,
-                    display_name: &it.display_name,
-                    added: it.added,
+                .map(|member| GroupMemberChangeJson {
+                    kind: kind(&member.name),
+                    id: &member.id,
+                    display_name: &member.display_name,
+                    added: member.added,
                 })
                 .collect(),
             groups_left: group_ids(&change.groups_left),
@@ -308,7 +308,9 @@ fn block(change: &Change) -> String {
         escape(&by(change))
     );
     let revision = format!("  revision {}", change.revision);
-    let details = details(change).into_iter().map(|it| format!("  {it}"));
+    let details = details(change)
+        .into_iter()
+        .map(|detail| format!("  {detail}"));
     let lines: Vec<String> = [head, revision].into_iter().chain(details).collect();
     lines.join("\n")
 }
@@ -337,11 +339,11 @@ pub(crate) fn what(change: &Change) -> String {
 /// characters are escaped, so the texts are safe on a terminal.
 fn details(change: &Change) -> Vec<String> {
     let of_settings = kind(&change.name) == "settings";
-    let attributes = change.attributes.iter().map(|it| {
+    let attributes = change.attributes.iter().map(|attribute| {
         if of_settings {
-            values(&in_its_unit(it))
+            values(&in_its_unit(attribute))
         } else {
-            values(it)
+            values(attribute)
         }
     });
     let mut details: Vec<String> = attributes.collect();
@@ -359,7 +361,7 @@ fn details(change: &Change) -> Vec<String> {
         let name = escape(if_empty(&end.display_name, &end.id));
         if end.after.is_some() {
             details.push(format!("{name} until {}", time(end.after)));
-        } else if change.members.iter().all(|it| it.id != end.id) {
+        } else if change.members.iter().all(|member| member.id != end.id) {
             details.push(format!("{name} permanently"));
         }
     }

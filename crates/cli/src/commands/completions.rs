@@ -46,7 +46,10 @@ fn script(shell: Shell, mut cli: Command) -> Vec<u8> {
 fn with_files(script: &str, cli: &Command) -> String {
     let mut commands = Vec::new();
     commands_with_file("", cli, &mut commands);
-    let patterns: Vec<_> = commands.iter().map(|it| format!("*\"{it} \"*")).collect();
+    let patterns: Vec<_> = commands
+        .iter()
+        .map(|command| format!("*\"{command} \"*"))
+        .collect();
     let function = format!(
         r#"
 _quorid_or_files() {{

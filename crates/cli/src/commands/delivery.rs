@@ -233,16 +233,16 @@ impl Selection {
     /// Reads the selected receivers. There is one at least.
     async fn receivers(&self, context: &Context) -> CommandResult<Vec<Receiver>> {
         let mut receivers = context.client.receivers(Some(&self.app.name())).await?;
-        receivers.retain(|it| {
+        receivers.retain(|target| {
             self.protocol
                 .as_ref()
-                .is_none_or(|wanted| *wanted == it.protocol)
+                .is_none_or(|wanted| *wanted == target.protocol)
         });
         if receivers.is_empty() {
             let kind = self
                 .protocol
                 .as_ref()
-                .map_or(String::new(), |it| format!("{it} "));
+                .map_or(String::new(), |protocol| format!("{protocol} "));
             let message = format!("{} has no {kind}endpoint", self.app.app);
             return Err(CommandFailure::not_found(Cause::NoReceiver, message)
                 .hint("quorid provisioning list"));
@@ -328,7 +328,7 @@ async fn remove(selection: Selection, context: &Context) -> CommandResult {
     let mut change = UpdateAccount::of(selection.app.name());
     for protocol in receivers
         .iter()
-        .filter_map(|it| Protocol::parse(&it.protocol))
+        .filter_map(|target| Protocol::parse(&target.protocol))
     {
         change
             .edits

@@ -111,7 +111,7 @@ impl ExportFileCliOptions {
     ) -> Result<AccountFileFormat, CommandFailure> {
         let out = self.out.as_deref();
         if self.format.is_none()
-            && let Some(out) = out.filter(|it| is_spreadsheet(it))
+            && let Some(out) = out.filter(|path| is_spreadsheet(path))
         {
             let why = format!("`{}` would not be a valid spreadsheet", out.display());
             let csv = out.with_extension("csv");
@@ -136,10 +136,10 @@ impl ExportFileCliOptions {
 
     fn is_toml(&self) -> bool {
         let extension = self.out.as_deref().and_then(Path::extension);
-        self.format
-            .map_or(extension.is_some_and(|it| it == "toml"), |it| {
-                it == ExportFormat::Toml
-            })
+        self.format.map_or(
+            extension.is_some_and(|extension| extension == "toml"),
+            |format| format == ExportFormat::Toml,
+        )
     }
 }
 
@@ -147,7 +147,7 @@ fn is_spreadsheet(file: &Path) -> bool {
     let extension = file.extension().unwrap_or_default();
     ["xlsx", "xls", "ods"]
         .iter()
-        .any(|it| extension.eq_ignore_ascii_case(it))
+        .any(|known| extension.eq_ignore_ascii_case(known))
 }
 
 pub(crate) async fn run(args: ExportAccountsArgs, context: &Context) -> Result<(), CommandFailure> {
@@ -223,7 +223,7 @@ pub(crate) async fn run(args: ExportAccountsArgs, context: &Context) -> Result<(
         to.add(&csv_line(&columns))?;
     }
     while let Some((cells, mut account)) = accounts.try_next().await? {
-        let is_exported = |it: &Attribute| !is_read_only_attribute(schema, &it.name);
+        let is_exported = |attribute: &Attribute| !is_read_only_attribute(schema, &attribute.name);
         account.attributes.retain(is_exported);
         let record = AccountCliOutput::from(account);
         to.add(&match format {

@@ -160,15 +160,20 @@ fn factors_text(listed: &ListFactorsResponse) -> String {
     let mut row = |kind: &str, label: &str, created, used| {
         table.row([kind, label, &time(created), if_empty(&time(used), "never")]);
     };
-    for it in &listed.factors {
-        row(&it.kind, &it.label, it.create_time, it.last_use_time);
+    for factor in &listed.factors {
+        row(
+            &factor.kind,
+            &factor.label,
+            factor.create_time,
+            factor.last_use_time,
+        );
     }
-    for it in &listed.devices {
+    for device in &listed.devices {
         row(
             "remembered device",
-            &it.label,
-            it.create_time,
-            it.last_use_time,
+            &device.label,
+            device.create_time,
+            device.last_use_time,
         );
     }
     format!("{}\n\n{table}", rows.to_text())

@@ -82,7 +82,14 @@ pub(crate) async fn run(args: ListObjectsArgs, context: &Context) -> CommandResu
     let read = args.read.read(context)?;
     let filter = args.filter.as_deref().unwrap_or_default();
     let accounts = |kinds| context.client.accounts_of(kinds, filter, read);
-    let login_names = |kinds| fields(accounts(kinds), context, |it| it.login_name, "login_name");
+    let login_names = |kinds| {
+        fields(
+            accounts(kinds),
+            context,
+            |account| account.login_name,
+            "login_name",
+        )
+    };
     let all = || accounts(AccountKinds::Unspecified);
     match args.what {
         ListedObjectKind::Groups | ListedObjectKind::Deleted | ListedObjectKind::Reserved
@@ -97,7 +104,7 @@ pub(crate) async fn run(args: ListObjectsArgs, context: &Context) -> CommandResu
         ListedObjectKind::Reserved => deleted::list_reserved(read, context).await,
         ListedObjectKind::Users => login_names(AccountKinds::Persons).await,
         ListedObjectKind::Services => login_names(AccountKinds::Services).await,
-        ListedObjectKind::Uuids => fields(all(), context, |it| it.id, "id").await,
+        ListedObjectKind::Uuids => fields(all(), context, |object| object.id, "id").await,
         ListedObjectKind::All => records(all(), context).await,
     }
 }

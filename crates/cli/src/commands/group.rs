@@ -217,9 +217,9 @@ pub(crate) struct AddMembersArgs {
 fn seconds(text: &str) -> Result<u32, String> {
     let seconds = humantime::parse_duration(text)
         .ok()
-        .and_then(|it| u32::try_from(it.as_secs()).ok());
+        .and_then(|duration| u32::try_from(duration.as_secs()).ok());
     seconds
-        .filter(|it| *it > 0)
+        .filter(|seconds| *seconds > 0)
         .ok_or_else(|| format!("`{text}` is not a duration: use a value such as 90m, 2h or 30d"))
 }
 
@@ -283,8 +283,8 @@ async fn modify(args: ModifyGroupArgs, context: &Context) -> CommandResult {
 
 impl MembershipArgs {
     fn members(&self) -> Vec<MemberName> {
-        let accounts = self.accounts.iter().map(|it| AccountName::meant_by(it));
-        let groups = self.groups.iter().map(|it| GroupName::meant_by(it));
+        let accounts = self.accounts.iter().map(|name| AccountName::meant_by(name));
+        let groups = self.groups.iter().map(|name| GroupName::meant_by(name));
         let accounts = accounts.map(MemberName::Account);
         accounts.chain(groups.map(MemberName::Group)).collect()
     }
@@ -307,7 +307,8 @@ async fn create(args: CreateGroupArgs, context: &Context) -> CommandResult {
         request_id: None,
     };
     let edits = new.attributes.iter();
-    let edits = edits.map(|it| AttributeEdit::replace(&it.name, it.values.clone()));
+    let edits =
+        edits.map(|assignment| AttributeEdit::replace(&assignment.name, assignment.values.clone()));
     let initial = context.members(args.members).await?;
     let members = MemberChanges {
         add: initial.clone(),

@@ -252,10 +252,12 @@ pub(crate) async fn import_lines(
         Some(path) => Some(CliOutputDestination::open(Some(path), true).await?),
         None => None,
     };
-    if let Some((line, text)) = lines.others.as_ref().and_then(|it| it.warning) {
+    if let Some((line, text)) = lines.others.as_ref().and_then(|others| others.warning) {
         context.out.warn(&format!("line {line}: {text}"));
     }
-    columns.warnings().for_each(|it| context.out.warn(&it));
+    columns
+        .warnings()
+        .for_each(|warning| context.out.warn(&warning));
     let import = Import {
         client: context.client(how.dry_run),
         schema: columns.schema.clone(),

@@ -122,12 +122,12 @@ async fn list(args: ListArgs, context: &Context) -> CommandResult {
     let printed = context.out.table(
         invitations,
         &[
-            ("username", |it| it.login_name.clone()),
-            ("email", |it| it.mail_address.clone()),
-            ("state", |it| it.state.clone()),
-            ("since", |it| time(it.update_time)),
-            ("expires", |it| time(it.expire_time)),
-            ("reason", |it| it.reason.clone()),
+            ("username", |invitation| invitation.login_name.clone()),
+            ("email", |invitation| invitation.mail_address.clone()),
+            ("state", |invitation| invitation.state.clone()),
+            ("since", |invitation| time(invitation.update_time)),
+            ("expires", |invitation| time(invitation.expire_time)),
+            ("reason", |invitation| invitation.reason.clone()),
         ],
     );
     printed.await?;

@@ -170,7 +170,7 @@ async fn join_as_server(
             "server": name,
             "config": file,
             "member": started.is_some(),
-            "process": started.and_then(|it| it.process()),
+            "process": started.and_then(|started| started.process()),
         }));
     }
     out.line(match started {

@@ -124,14 +124,15 @@ fn show_hours(counted: &CountLoginsResponse, context: &Context) -> CommandResult
     warn_of_missing(&counted.missing_servers, context);
     let mut table = TextTable::new(&["hour", "succeeded", "failed"]);
     let mut hours = Vec::new();
-    for it in &counted.hours {
-        let start = time(it.start_time);
+    for hour in &counted.hours {
+        let start = time(hour.start_time);
         table.row([
             start.as_str(),
-            &it.succeeded.to_string(),
-            &it.failed.to_string(),
+            &hour.succeeded.to_string(),
+            &hour.failed.to_string(),
         ]);
-        hours.push(json!({"start_time": start, "succeeded": it.succeeded, "failed": it.failed}));
+        hours
+            .push(json!({"start_time": start, "succeeded": hour.succeeded, "failed": hour.failed}));
     }
     let json = json!({"hours": hours, "missing_servers": counted.missing_servers});
     context.out.result(&json, table.to_string())

@@ -199,7 +199,7 @@ async fn test(args: TestMailArgs, context: &Context) -> CommandResult {
     let (client, servers) = (&context.client, context.client.cluster().await?.servers);
     let sending = servers
         .iter()
-        .map(|it| client.send_test_mail(&it.client_address, &args.address));
+        .map(|server| client.send_test_mail(&server.client_address, &args.address));
     let mut failed = Vec::new();
     let mut hints = BTreeSet::new();
     for (server, answer) in servers.iter().zip(join_all(sending).await) {

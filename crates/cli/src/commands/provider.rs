@@ -180,11 +180,11 @@ async fn unlink(UnlinkArgs { provider, person }: UnlinkArgs, context: &Context) 
         .client
         .provider_links(&account, Read::Linearizable)
         .await?;
-    let link = links.iter().find(|it| {
+    let link = links.iter().find(|link| {
         !provider.is_empty()
-            && [&it.provider, &it.provider_id]
+            && [&link.provider, &link.provider_id]
                 .iter()
-                .any(|it| it.eq_ignore_ascii_case(&provider))
+                .any(|key| key.eq_ignore_ascii_case(&provider))
     });
     let Some(link) = link else {
         let failure = CommandFailure::not_found(

@@ -156,7 +156,7 @@ fn confirm(is_alone: bool) -> CommandResult {
     let confirms = |answer: String| {
         [words, CONFIRMATION]
             .iter()
-            .any(|it| answer.eq_ignore_ascii_case(it))
+            .any(|expected| answer.eq_ignore_ascii_case(expected))
     };
     let prompt = format!("To continue, type `{words}`: ");
     let is_confirmed = io::stdin().is_terminal() && read_answer(&prompt).is_some_and(confirms);

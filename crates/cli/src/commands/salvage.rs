@@ -152,7 +152,7 @@ async fn compare(copy: &DirectoryCopy, client: &Client) -> CommandResult<History
     loop {
         for theirs in &page.changes {
             let mut is_common = false;
-            while let Some(change) = own.take_if(|it| it.revision <= theirs.revision) {
+            while let Some(change) = own.take_if(|own| own.revision <= theirs.revision) {
                 own = own_after(change.revision)?;
                 is_common = is_same(&change, theirs);
                 if !is_common {
@@ -200,10 +200,10 @@ impl HistoryDifference {
         let attributes = change.attributes.iter();
         later
             .attributes
-            .extend(attributes.map(|it| it.attribute.clone()));
+            .extend(attributes.map(|attribute| attribute.attribute.clone()));
         let members = change.members.iter();
         later
             .members
-            .extend(members.map(|it| (it.id.clone(), it.added)));
+            .extend(members.map(|member| (member.id.clone(), member.added)));
     }
 }

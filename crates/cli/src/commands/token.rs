@@ -131,16 +131,18 @@ async fn create(args: CreateTokenArgs, context: &Context) -> CommandResult {
 
 /// Columns of `quorid token list`. They show only the day of each time.
 pub(crate) const COLUMNS: &[TextColumn<AccessTokenCliOutput>] = &[
-    ("id", |it| it.id.clone()),
-    ("account", |it| it.login_name.clone()),
-    ("scope", |it| it.scope.clone()),
-    ("label", |it| it.label.clone()),
-    ("created", |it| if_empty(day(&it.create_time), "-").into()),
-    ("expires", |it| {
-        if_empty(day(&it.expire_time), "never").into()
+    ("id", |token| token.id.clone()),
+    ("account", |token| token.login_name.clone()),
+    ("scope", |token| token.scope.clone()),
+    ("label", |token| token.label.clone()),
+    ("created", |token| {
+        if_empty(day(&token.create_time), "-").into()
     }),
-    ("last used", |it| {
-        if_empty(day(&it.last_use_day), "never").into()
+    ("expires", |token| {
+        if_empty(day(&token.expire_time), "never").into()
+    }),
+    ("last used", |token| {
+        if_empty(day(&token.last_use_day), "never").into()
     }),
 ];
 

@@ -114,7 +114,9 @@ fn certificate(request: &InvitedRequest) {
     // Servers identify each other by DNS names under `.server.quorid`, so the certificate must
     // contain only the invited server's name in that domain.
     let peers = facts.hosts.iter();
-    let peers: Vec<_> = peers.filter(|it| it.ends_with(".server.quorid")).collect();
+    let peers: Vec<_> = peers
+        .filter(|peer| peer.ends_with(".server.quorid"))
+        .collect();
     assert_eq!(peers, ["s4.server.quorid"]);
 }
 

@@ -96,7 +96,7 @@ pub fn seeds() -> Vec<Vec<u8>> {
     ];
     let list = Value::from(realms.to_vec());
     let all = realms.iter().chain([&list]);
-    all.map(|it| it.to_string().into_bytes()).collect()
+    all.map(|export| export.to_string().into_bytes()).collect()
 }
 
 fn groups_and_roles() -> Value {

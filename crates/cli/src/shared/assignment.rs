@@ -39,8 +39,8 @@ pub(crate) fn attribute_name(text: &str) -> Result<String, String> {
 pub(crate) fn looks_like_assignment(text: &str) -> bool {
     let name = text.split_once('=').map_or("", |(name, _)| name);
     let is_of_name =
-        |it: char| it.is_ascii_lowercase() || it.is_ascii_digit() || matches!(it, '_' | '-');
-    name.starts_with(|it: char| it.is_ascii_lowercase()) && name.chars().all(is_of_name)
+        |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || matches!(c, '_' | '-');
+    name.starts_with(|c: char| c.is_ascii_lowercase()) && name.chars().all(is_of_name)
 }
 
 /// Options that set attributes of a new account or group.
@@ -98,9 +98,11 @@ impl AttributeChangeCliOptions {
             .into_iter()
             .map(|(name, values)| AttributeEdit::replace(&name, values));
         let add = self.add.into_iter();
-        let add = add.map(|it| AttributeEdit::add(&it.attribute, [it.value]));
+        let add =
+            add.map(|assignment| AttributeEdit::add(&assignment.attribute, [assignment.value]));
         let remove = self.remove.into_iter();
-        let remove = remove.map(|it| AttributeEdit::remove(&it.attribute, [it.value]));
+        let remove = remove
+            .map(|assignment| AttributeEdit::remove(&assignment.attribute, [assignment.value]));
         let posix = self.posix.then(|| AttributeEdit::assign("posix_number"));
         let edits = clear.chain(set).chain(add).chain(remove);
         edits.chain(posix).collect()

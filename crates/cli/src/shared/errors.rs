@@ -302,7 +302,10 @@ impl From<Unavailable> for CommandFailure {
             failure = failure.hint(hints::LOOK);
         }
         failure = failure.hints(hints::of_unavailable(unavailable.obstacle).iter().copied());
-        let tried = unavailable.tries.iter().map(|it| it.server.as_str());
+        let tried = unavailable
+            .tries
+            .iter()
+            .map(|attempt| attempt.server.as_str());
         let tried = tried.collect::<Vec<_>>().join(",");
         failure.metadata.insert("tried".to_owned(), tried);
         failure

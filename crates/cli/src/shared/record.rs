@@ -172,7 +172,9 @@ impl AccountCliOutput {
 /// Converts a list of attributes to a map from the name of each attribute to its values.
 pub(crate) fn by_name(attributes: Vec<Attribute>) -> BTreeMap<String, Vec<String>> {
     let attributes = attributes.into_iter();
-    attributes.map(|it| (it.name, it.values)).collect()
+    attributes
+        .map(|attribute| (attribute.name, attribute.values))
+        .collect()
 }
 
 /// Formats a timestamp of the API. Empty if there is no timestamp.
@@ -245,8 +247,8 @@ impl Fields {
     /// address. Servers leave out details that the client has no right to see.
     pub(crate) fn stamps(&mut self, stamps: [[&String; 3]; 2], actors: &[ReferencedAccount]) {
         for (name, [time, actor, address]) in ["created", "changed"].iter().zip(stamps) {
-            let account = actors.iter().find(|it| actor.ends_with(&it.id));
-            let actor = author(actor, account.map_or("", |it| &it.login_name));
+            let account = actors.iter().find(|account| actor.ends_with(&account.id));
+            let actor = author(actor, account.map_or("", |account| &account.login_name));
             let told = [("by", &actor), ("from", address)];
             let told = told.iter().filter(|(_, text)| !text.is_empty());
             let rest: String = told.map(|(word, text)| format!(" {word} {text}")).collect();
@@ -272,7 +274,8 @@ impl Fields {
         for (name, values) in sorted {
             for value in values {
                 let mut accounts = referenced.iter();
-                let account = accounts.find(|it| it.attribute == *name && it.id == *value);
+                let account =
+                    accounts.find(|account| account.attribute == *name && account.id == *value);
                 let shown = account.map_or(value, |account| &account.login_name);
                 self.push(&name.replace('_', " "), shown);
             }
@@ -374,7 +377,7 @@ pub(crate) mod tests {
         let text = anstream::adapter::strip_str(&record.to_text()).to_string();
         let lines: Vec<_> = text
             .lines()
-            .filter(|it| it.starts_with("manager"))
+            .filter(|line| line.starts_with("manager"))
             .collect();
         assert_eq!(lines, ["manager     ben", "manager     0300"]);
         let json = serde_json::to_value(&record).expect("JSON");

@@ -180,7 +180,7 @@ fn user_before_certificate(
     env: &EnvironmentVariables<'_>,
     file: &ClientConfigFile,
 ) -> CommandResult<Option<Ordering>> {
-    let first = |given: [bool; 3]| given.iter().position(|it| *it);
+    let first = |given: [bool; 3]| given.iter().position(|is_given| *is_given);
     let user = first([
         options.user.is_some(),
         env.text("QUORID_USER")?.is_some(),
@@ -191,7 +191,9 @@ fn user_before_certificate(
         env.path("QUORID_CERT").is_some(),
         file.cert.is_some(),
     ]);
-    Ok(user.zip(certificate).map(|(user, it)| user.cmp(&it)))
+    Ok(user
+        .zip(certificate)
+        .map(|(user, certificate)| user.cmp(&certificate)))
 }
 
 /// Output format for errors that occur before the client's settings are known.

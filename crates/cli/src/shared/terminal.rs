@@ -191,7 +191,7 @@ pub(crate) fn read_answer(prompt: &str) -> Option<String> {
 /// Asks a question on the terminal. Returns true only if the answer is `y` or `yes`.
 pub(crate) fn ask_yes_no(question: &str) -> bool {
     let answer = read_answer(&format!("{} [y/N] ", escape(question)));
-    answer.is_some_and(|it| ["y", "yes"].contains(&it.to_lowercase().as_str()))
+    answer.is_some_and(|answer| ["y", "yes"].contains(&answer.to_lowercase().as_str()))
 }
 
 /// Like [`ask_yes_no`], but waits for the answer on another thread, so that Ctrl-C still ends the command.

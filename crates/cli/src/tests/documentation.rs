@@ -124,10 +124,10 @@ fn runs(code: &str, at: usize) -> bool {
     // After an option or a file mode, `quorid` is the owner of a file: `install -o quorid`, `create 0640 quorid`.
     let last = before.split_whitespace().next_back().unwrap_or_default();
     let is_owner =
-        last.starts_with('-') || last.chars().all(|it| it.is_ascii_digit()) && !last.is_empty();
+        last.starts_with('-') || last.chars().all(|c| c.is_ascii_digit()) && !last.is_empty();
     let next = code[at + "quorid ".len()..].split_whitespace().next();
     let is_command =
-        |it: &str| it != "quorid" && it.starts_with(|first: char| first.is_ascii_lowercase());
+        |word: &str| word != "quorid" && word.starts_with(|first: char| first.is_ascii_lowercase());
     is_word && !is_owner && next.is_some_and(is_command)
 }
 
@@ -138,14 +138,14 @@ fn check(cli: &mut clap::Command, command: &str) -> Result<(), String> {
         word.len() > 1
             && word
                 .chars()
-                .all(|it| it.is_ascii_uppercase() || it == '_' || it == ':')
+                .all(|c| c.is_ascii_uppercase() || c == '_' || c == ':')
     };
     if command.contains(['[', '$', '…'])
         || command.contains("..")
         || command
             .split('<')
             .skip(1)
-            .any(|it| it.starts_with(char::is_alphabetic))
+            .any(|rest| rest.starts_with(char::is_alphabetic))
         || command.split_whitespace().any(is_placeholder)
     {
         return check_names(cli, command);
@@ -182,7 +182,7 @@ fn check_names(cli: &clap::Command, command: &str) -> Result<(), String> {
         {
             return Err(format!("there is no command {word}"));
         } else if let Some(option) = word.strip_prefix("--") {
-            let is_there = |it: &clap::Arg| it.get_long() == Some(option);
+            let is_there = |arg: &clap::Arg| arg.get_long() == Some(option);
             if !option.is_empty() && !found.get_arguments().any(is_there) {
                 return Err(format!("there is no option {word}"));
             }

@@ -52,8 +52,8 @@ fn import(site: &CliTestCluster, names: impl IntoIterator<Item = impl AsRef<str>
 fn states(site: &CliTestCluster) -> Vec<String> {
     let listed = succeed(site, "invitation list --output json");
     let state = |line| {
-        let it: Value = serde_json::from_str(line).expect("JSON");
-        format!("{} {}", it["login_name"], it["state"]).replace('"', "")
+        let result: Value = serde_json::from_str(line).expect("JSON");
+        format!("{} {}", result["login_name"], result["state"]).replace('"', "")
     };
     let mut states: Vec<_> = listed.lines().map(state).collect();
     states.sort();
@@ -209,7 +209,7 @@ async fn persons_are_selected_by_filter_and_group_and_a_cancellation_ends_the_li
 #[tokio::test(flavor = "multi_thread")]
 async fn a_mail_server_that_is_down_holds_the_queue_and_a_restore_empties_it() {
     let (mut site, mail) = start(1).await;
-    import(&site, (0..40).map(|it| format!("p{it}")));
+    import(&site, (0..40).map(|i| format!("p{i}")));
     mail.greet("554 5.3.2 closed for today");
     let (code, out, errors) = run(&site, "invitation send --all --timeout 3s");
     assert_eq!(

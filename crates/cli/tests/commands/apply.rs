@@ -106,9 +106,9 @@ impl CliTestCluster {
 }
 
 fn names(differences: &[Value]) -> Vec<String> {
-    let name = |it: &Value| {
+    let name = |step: &Value| {
         ["action", "kind", "name"]
-            .map(|key| it[key].as_str().expect("text"))
+            .map(|key| step[key].as_str().expect("text"))
             .join(" ")
     };
     differences.iter().map(name).collect()

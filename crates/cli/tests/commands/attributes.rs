@@ -45,7 +45,7 @@ impl TestAccountIdsByLoginName {
 pub(crate) fn samples(attribute: &SchemaAttribute) -> Vec<String> {
     let key: String = CLIENT_KEY
         .lines()
-        .filter(|it| !it.starts_with("--"))
+        .filter(|line| !line.starts_with("--"))
         .collect();
     let samples = match attribute.syntax {
         AttributeSyntax::LoginName => ["ana", "ana"],
@@ -174,7 +174,9 @@ async fn every_attribute_of_the_schema_works_in_every_interface() {
         }
         let account = directory.lookup("ana");
         let samples = samples(attribute).into_iter();
-        let expected: Vec<_> = samples.map(|it| bosses.id_of(attribute, &it)).collect();
+        let expected: Vec<_> = samples
+            .map(|sample| bosses.id_of(attribute, &sample))
+            .collect();
         let expected = Value::from(expected);
         assert_eq!(shown(&account, attribute), expected, "{}", attribute.name);
     }
@@ -247,7 +249,9 @@ async fn a_service_is_an_account_without_what_only_persons_have() {
     let shown = directory.succeed(&["group", "show", "bots", "--output", "json"]);
     let shown: Value = serde_json::from_str(&shown).expect("JSON");
     let names = shown["members"].as_array().expect("members").iter();
-    let names: Vec<_> = names.map(|it| it["login_name"].as_str()).collect();
+    let names: Vec<_> = names
+        .map(|account| account["login_name"].as_str())
+        .collect();
     assert_eq!(names, [Some("ana"), Some("gitea")]);
 
     for (words, reason) in [
@@ -310,9 +314,9 @@ async fn export_and_import_service(omitted: &[&str]) {
         create.extend(
             samples
                 .iter()
-                .map(|it| format!("--set={}={it}", attribute.name)),
+                .map(|sample| format!("--set={}={sample}", attribute.name)),
         );
-        let values = samples.iter().map(|it| bosses.id_of(attribute, it));
+        let values = samples.iter().map(|sample| bosses.id_of(attribute, sample));
         expected.insert(attribute.name.to_string(), values.collect());
     }
     assert!(expected.contains_key("client_key"));
@@ -373,7 +377,9 @@ async fn groups_have_attributes_of_the_site_and_files_of_groups_too() {
     let before = show();
     for attribute in of_site() {
         let samples = samples(attribute).into_iter();
-        let expected: Vec<_> = samples.map(|it| bosses.id_of(attribute, &it)).collect();
+        let expected: Vec<_> = samples
+            .map(|sample| bosses.id_of(attribute, &sample))
+            .collect();
         assert_eq!(
             before[&*attribute.name],
             Value::from(expected),
@@ -531,7 +537,10 @@ async fn edits_replace_add_and_remove_and_a_new_account_may_have_attributes() {
         ),
     ] {
         directory.succeed(&[&["modify", "ana"], options.as_slice()].concat());
-        let expected: Vec<_> = mails.iter().map(|it| format!("{it}@example.org")).collect();
+        let expected: Vec<_> = mails
+            .iter()
+            .map(|name| format!("{name}@example.org"))
+            .collect();
         assert_eq!(
             directory.lookup("ana")["attributes"]["mail"],
             Value::from(expected)
@@ -546,7 +555,10 @@ async fn bad_input_is_refused_by_its_own_reason_and_changes_nothing() {
     directory.succeed(&["create", "ben", "Ben"]);
     let before = directory.lookup("ben");
     let many: Vec<_> = (10..27).map(|n| format!("phone={n}")).collect();
-    let many: Vec<_> = many.iter().flat_map(|it| ["--add", it.as_str()]).collect();
+    let many: Vec<_> = many
+        .iter()
+        .flat_map(|value| ["--add", value.as_str()])
+        .collect();
     for (options, exit, reason) in [
         (
             vec!["--set", "title=x", "--set", "mail=ana"],

@@ -400,11 +400,15 @@ async fn a_command_that_is_killed_leaves_nothing_half_done() {
                 .success()
                 .then(|| json(&String::from_utf8_lossy(&found.stdout)));
             let identity = found.as_ref().map(|found| &found["identity"]);
-            let is_new = identity.is_some_and(|it| !it.is_null() && *it != before["identity"]);
+            let is_new = identity
+                .is_some_and(|identity| !identity.is_null() && *identity != before["identity"]);
             if !is_new {
                 // The killed command has changed nothing: the data directory is empty, or has all data of the old
                 // server.
-                assert_eq!(identity.is_some_and(|it| !it.is_null()), from.is_some());
+                assert_eq!(
+                    identity.is_some_and(|identity| !identity.is_null()),
+                    from.is_some()
+                );
                 directory.succeed(command);
             }
             let found = directory.checked("s1");
@@ -502,7 +506,10 @@ fn backups(folder: &Path) -> Vec<PathBuf> {
     };
     let paths = entries.map(|entry| entry.expect("an entry").path());
     let mut backups: Vec<_> = paths
-        .filter(|path| path.extension().is_some_and(|it| it == "backup"))
+        .filter(|path| {
+            path.extension()
+                .is_some_and(|extension| extension == "backup")
+        })
         .collect();
     backups.sort();
     backups

@@ -29,7 +29,10 @@ async fn both_compared_kinds_of_requests_are_made() {
     }
 
     let groups = directory.succeed(&["get", "groups"]);
-    let large: Vec<_> = groups.lines().filter(|it| it.ends_with("-group")).collect();
+    let large: Vec<_> = groups
+        .lines()
+        .filter(|line| line.ends_with("-group"))
+        .collect();
     assert_eq!((groups.lines().count(), large.len()), (1_001, 1));
     let json = directory.succeed(&["group", "show", large[0], "--output", "json"]);
     let large: Value = serde_json::from_str(&json).expect("JSON");
@@ -51,7 +54,7 @@ async fn a_prefix_may_have_53_characters() {
         directory.succeed(&["bench", "create", "--count", "20", "--prefix", &prefix]);
     }
     let users = directory.succeed(&["get", "users", "--where", "mail=*"]);
-    let created = users.lines().filter(|it| it.starts_with(&prefix));
+    let created = users.lines().filter(|line| line.starts_with(&prefix));
     assert_eq!(created.count(), 40);
 }
 

@@ -67,7 +67,7 @@ impl CliTestCluster {
     }
 
     async fn told(&self, since: SystemTime, server: usize, event: &str) -> ParsedServerLogLine {
-        let wanted = |it: &ParsedServerLogLine| it.server == server && it.is(event);
+        let wanted = |line: &ParsedServerLogLine| line.server == server && line.is(event);
         let told = self.cluster.wait_event(since, PATIENCE, wanted);
         told.await.expect(event)
     }

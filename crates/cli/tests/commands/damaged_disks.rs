@@ -58,7 +58,7 @@ impl Killed {
         let mut content = fs::read(&path).expect("a file");
         let at = content
             .windows(text.len())
-            .position(|it| it == text.as_bytes());
+            .position(|window| window == text.as_bytes());
         change(&mut content[at.expect("the text")..]);
         fs::write(path, content).expect("written");
     }

@@ -96,7 +96,7 @@ async fn a_dry_run_of_groups_has_the_result_of_the_import() {
     assert!(description().contains("New"));
     let (_, text, _) = import(&["--output", "json"]);
     let summary: Value = serde_json::from_str(&text).expect("JSON");
-    let counts = ["created", "already_there", "rejected"].map(|it| summary[it].clone());
+    let counts = ["created", "already_there", "rejected"].map(|key| summary[key].clone());
     assert_eq!(counts, [0, 3, 3].map(Value::from));
 }
 

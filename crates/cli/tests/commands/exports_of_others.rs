@@ -49,7 +49,7 @@ impl CliTestCluster {
         let summary = stdout
             .lines()
             .last()
-            .and_then(|it| serde_json::from_str(it).ok());
+            .and_then(|line| serde_json::from_str(line).ok());
         let stderr = String::from_utf8_lossy(&ended.stderr).into_owned();
         (
             ended.status.code().expect("an exit code"),
@@ -120,11 +120,11 @@ async fn columns_that_say_who_is_active_are_read_and_never_ignored_unnoticed() {
             (0, [2, 0, 0, 0]),
             "{name}: {stderr}"
         );
-        let disabled = ["a@x.org", "b@x.org"].map(|it| directory.attribute(it, "disabled"));
+        let disabled = ["a@x.org", "b@x.org"].map(|name| directory.attribute(name, "disabled"));
         assert_eq!(disabled, ["false", "true"], "{name}");
         ["a@x.org", "b@x.org"]
             .iter()
-            .for_each(|it| directory.erase(it));
+            .for_each(|name| directory.erase(name));
     }
     for (column, options, part) in [
         (
@@ -272,8 +272,8 @@ async fn a_file_of_accounts_names_their_groups() {
         "{stderr}"
     );
     assert_eq!(counts(&summary["groups"]), [1, 1, 0, 0]);
-    let groups =
-        ["ana", "ben", "cleo"].map(|it| directory.lookup(it)["groups"].as_array().map(Vec::len));
+    let groups = ["ana", "ben", "cleo"]
+        .map(|name| directory.lookup(name)["groups"].as_array().map(Vec::len));
     assert_eq!(groups, [Some(2), Some(1), Some(0)]);
 }
 
@@ -294,7 +294,7 @@ async fn an_update_changes_a_real_name_that_consists_of_the_names() {
         0
     );
     assert_eq!(
-        ["ana", "ben"].map(|it| directory.lookup(it)["real_name"].clone()),
+        ["ana", "ben"].map(|name| directory.lookup(name)["real_name"].clone()),
         ["Ana Ro", "Dr. Okri"]
     );
 }

@@ -140,7 +140,7 @@ async fn a_failed_mail_is_logged_with_account_and_reason() {
         .lines()
         .filter_map(|line| serde_json::from_str::<Value>(line).ok());
     let failed = events
-        .find(|it| it["event"] == "mail_failed")
+        .find(|event| event["event"] == "mail_failed")
         .expect("logged");
     let message = failed["message"].as_str().expect("a message");
     assert!(
@@ -165,7 +165,7 @@ async fn logins_are_listed_and_counted() {
     );
     let counted = json_of(&directory, &["logins"]);
     let hours = counted["hours"].as_array().expect("a list").iter();
-    assert_eq!(hours.filter(|it| it["succeeded"] == 1).count(), 1);
+    assert_eq!(hours.filter(|hour| hour["succeeded"] == 1).count(), 1);
     let missing = directory.refuse(&["logins", "nobody"]);
     assert_eq!(missing, (Some(3), "ACCOUNT_NOT_FOUND".to_owned()));
 }

@@ -28,7 +28,7 @@ async fn an_htpasswd_file_keeps_its_hashes_and_no_message_prints_one() {
     assert!(errors.contains("invite this user"), "{errors}");
     assert_eq!(directory.lookup("ana")["real_name"], "ana");
     assert_eq!(
-        ["ana", "ben", "cleo", "dora"].map(|it| directory.accepts_password(it)),
+        ["ana", "ben", "cleo", "dora"].map(|name| directory.accepts_password(name)),
         [true, true, false, false]
     );
     let (_, summary, _) = directory.import_text(".htpasswd", &text.replace('\n', ""), &[]);
@@ -59,7 +59,7 @@ async fn authelias_users_keep_their_passwords_and_groups_and_stay_disabled() {
     assert_eq!(directory.lookup("ana")["real_name"], "Ana Lima");
     assert_eq!(directory.groups_of("ana"), ["admins", "no"]);
     assert_eq!(
-        ["ana", "007"].map(|it| directory.accepts_password(it)),
+        ["ana", "007"].map(|name| directory.accepts_password(name)),
         [true, false]
     );
 }

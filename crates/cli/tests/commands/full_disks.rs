@@ -32,7 +32,9 @@ impl CliTestCluster {
         let until = Instant::now() + PATIENCE;
         loop {
             let statuses = self.cluster.statuses().await;
-            if statuses.len() == self.cluster.len() && statuses.iter().all(|(_, it)| is_so(it)) {
+            if statuses.len() == self.cluster.len()
+                && statuses.iter().all(|(_, status)| is_so(status))
+            {
                 return;
             }
             assert!(Instant::now() < until, "not all {what}: {statuses:?}");

@@ -71,10 +71,10 @@ async fn a_group_is_created_and_changed_together_with_its_members_or_not_at_all(
     directory.succeed(&[&["group", "create", "staff"][..], &members].concat());
     let names = |group: &Value| {
         let members = group["members"].as_array().expect("members").iter();
-        let name = |it: &Value| {
-            it["login_name"]
+        let name = |member: &Value| {
+            member["login_name"]
                 .as_str()
-                .or(it["group_name"].as_str())
+                .or(member["group_name"].as_str())
                 .map(str::to_owned)
         };
         members.filter_map(name).collect::<Vec<_>>()
@@ -169,7 +169,7 @@ async fn groups_come_back_from_a_file_with_all_of_their_members() {
         let names = |group: &Value| {
             let members = group["members"].as_array().expect("members").iter();
             members
-                .map(|it| [it["login_name"].clone(), it["group_name"].clone()])
+                .map(|member| [member["login_name"].clone(), member["group_name"].clone()])
                 .collect::<Vec<_>>()
         };
         for before in before {
@@ -193,7 +193,10 @@ async fn an_import_assigns_numbers_to_groups_once() {
         ["old", "new"].map(|name| directory.succeed(&["group", "show", name]))
     };
     let shown = import();
-    assert!(shown.iter().all(|it| it.contains("number")), "{shown:?}");
+    assert!(
+        shown.iter().all(|text| text.contains("number")),
+        "{shown:?}"
+    );
     assert_eq!(import(), shown);
 }
 
@@ -293,7 +296,7 @@ async fn only_operators_change_groups_and_a_setting_shows_them_to_everybody() {
 #[tokio::test(flavor = "multi_thread")]
 async fn too_many_members_for_one_request_are_refused_with_a_hint() {
     let directory = directory(&["staff"]).await;
-    let names: Vec<_> = (0..10_000).map(|it| format!("person{it}")).collect();
+    let names: Vec<_> = (0..10_000).map(|i| format!("person{i}")).collect();
     let mut command = directory.operator(&["group", "add", "staff"]);
     let output = command.args(names).output().expect("the command runs");
     let errors = String::from_utf8_lossy(&output.stderr);

@@ -221,7 +221,9 @@ async fn only_the_first_machine_with_a_token_gets_a_certificate_as_often_as_it_a
     let requests = keys.map(request);
     let answers = tokio::join!(guest.ask(&requests[0]), guest.ask(&requests[1]));
     let answers = [answers.0, answers.1];
-    let refused = answers.iter().position(|it| it.refusal() == Refusal::Over);
+    let refused = answers
+        .iter()
+        .position(|answer| answer.refusal() == Refusal::Over);
     let refused = refused.expect("one comes too late");
     assert_eq!(answers[refused].why, "it was already used from 127.0.0.1");
     assert_eq!(answers[refused].certificate, "");

@@ -44,7 +44,8 @@ impl CliTestCluster {
         let mut command = self.operator(&["migrate", "keycloak", "--output", "json"]);
         let ended = command.arg(self.file(name)).args(options).output();
         let ended = ended.expect("the command runs");
-        let [stdout, stderr] = [&ended.stdout, &ended.stderr].map(|it| String::from_utf8_lossy(it));
+        let [stdout, stderr] =
+            [&ended.stdout, &ended.stderr].map(|output| String::from_utf8_lossy(output));
         let last = stdout.lines().last().unwrap_or_default();
         Ended {
             exit: ended.status.code().expect("an exit code"),
@@ -116,7 +117,7 @@ async fn the_report_names_all_that_is_left_out_and_a_dry_run_changes_nothing() {
     let position = |part: &str| {
         changes
             .lines()
-            .position(|it| it.contains(part) && it.contains("\"ana\""))
+            .position(|line| line.contains(part) && line.contains("\"ana\""))
     };
     let (joined, completed) = (
         position("needs a second factor"),
@@ -169,7 +170,7 @@ async fn a_second_run_takes_what_has_changed_there_and_keeps_what_has_changed_he
         third.text
     );
     assert!(!directory.password_suffices("cleo").await);
-    let [ana, ben] = ["ana.lima", "ben"].map(|it| directory.lookup(it));
+    let [ana, ben] = ["ana.lima", "ben"].map(|name| directory.lookup(name));
     assert_eq!((&ana["id"], &ana["groups"]), (&id, &json!([])));
     assert_eq!(ben["attributes"]["family_name"], json!(["Okri"]));
     assert_eq!(ben["attributes"]["disabled"], json!(["true"]));
@@ -192,7 +193,7 @@ async fn a_bad_export_is_refused_before_the_first_change() {
         format!("{realm:#}")
     };
     let whole = with(&|_| ());
-    let other = with(&|it| it["realm"] = json!("shop"));
+    let other = with(&|export| export["realm"] = json!("shop"));
     for (text, parts) in [
         (
             whole[..whole.len() - 200].to_owned(),
@@ -204,7 +205,7 @@ async fn a_bad_export_is_refused_before_the_first_change() {
         directory.write_file("realm.json", &text);
         let Ended { exit, text, .. } = directory.migrate_path("realm.json", &[]);
         assert!(
-            exit == 2 && parts.iter().all(|it| text.contains(it)),
+            exit == 2 && parts.iter().all(|part| text.contains(part)),
             "{parts:?}: {exit} {text}"
         );
     }

@@ -119,8 +119,8 @@ async fn the_third_start_that_cannot_apply_the_log_warns_with_the_remedy() {
         serve.arg("serve").arg("--config").arg(&config);
         let output = timeout(PATIENCE, serve.kill_on_drop(true).output()).await;
         let log = errors(&output.expect("it ends").expect("it runs"));
-        let warning = log.lines().find(|it| it.contains("replay_repeated"));
-        let has_remedy = warning.map(|it| it.contains("quorid recover"));
+        let warning = log.lines().find(|line| line.contains("replay_repeated"));
+        let has_remedy = warning.map(|warning| warning.contains("quorid recover"));
         assert_eq!(has_remedy, (start == 3).then_some(true), "{start}: {log}");
     }
 }

@@ -40,10 +40,11 @@ fn memory(process: u32) -> Vec<u8> {
     let (memory, pages) = (file("mem"), file("pagemap"));
     let maps = fs::read_to_string(format!("/proc/{process}/maps")).expect("its parts");
     let mut written = Vec::new();
-    for part in maps.lines().filter(|it| it.contains(" rw")) {
+    for part in maps.lines().filter(|line| line.contains(" rw")) {
         let (range, _) = part.split_once(' ').expect("a range");
         let (start, end) = range.split_once('-').expect("two ends");
-        let [start, end] = [start, end].map(|it| u64::from_str_radix(it, 16).expect("an address"));
+        let [start, end] =
+            [start, end].map(|hex| u64::from_str_radix(hex, 16).expect("an address"));
         for page in start / PAGE_BYTES..end / PAGE_BYTES {
             let mut entry = [0; 8];
             // Some pages of the process's memory cannot be read, and others no longer exist.

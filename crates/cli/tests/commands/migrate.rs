@@ -64,7 +64,7 @@ impl MigrationTestClusters {
         let (exit, summary) = self.run(options);
         assert_eq!(exit, Some(0), "{summary}");
         let count = |counts: &Value, name| counts[name].as_u64().unwrap_or_default();
-        let of = |counts: &Value| ["created", "updated", "unchanged"].map(|it| count(counts, it));
+        let of = |counts: &Value| ["created", "updated", "unchanged"].map(|key| count(counts, key));
         let [created, updated, unchanged] = of(&summary);
         let deleted = count(&summary, "deleted");
         (

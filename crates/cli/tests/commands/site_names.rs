@@ -14,8 +14,8 @@ fn take_names(directory: &CliTestCluster) -> Vec<&'static str> {
     let rows = Schema::builtin()
         .rows()
         .iter()
-        .filter(|it| it.number.yields_name());
-    let names: Vec<_> = rows.map(|it| &*it.name).collect();
+        .filter(|row| row.number.yields_name());
+    let names: Vec<_> = rows.map(|row| &*row.name).collect();
     for name in &names {
         let output = directory.run(&["schema", "create", name, "--of", "accounts,groups"]);
         let errors = String::from_utf8_lossy(&output.stderr);
@@ -36,12 +36,15 @@ async fn attributes_of_the_site_keep_their_names_in_searches_and_files() {
         directory.succeed(&["schema", "create", name]);
         names.push(name);
     }
-    let values: String = names.iter().map(|it| format!(" --set {it}=ours")).collect();
+    let values: String = names
+        .iter()
+        .map(|name| format!(" --set {name}=ours"))
+        .collect();
     run(&directory, &format!("create ana Ana{values}"));
     // A filter has a limited number of conditions.
     let filters: Vec<_> = names
         .chunks(16)
-        .map(|it| it.join("=ours and ") + "=ours")
+        .map(|chunk| chunk.join("=ours and ") + "=ours")
         .collect();
     for format in ["csv", "jsonl", "ldif"] {
         let exported = directory.succeed(&["export", "--format", format]);
@@ -67,7 +70,10 @@ async fn attributes_of_the_site_keep_their_names_in_searches_and_files() {
 async fn commands_for_apps_and_factors_use_the_built_in_attributes() {
     let directory = CliTestCluster::start().await;
     let names = take_names(&directory);
-    let values: String = names.iter().map(|it| format!(" --set {it}=true")).collect();
+    let values: String = names
+        .iter()
+        .map(|name| format!(" --set {name}=true"))
+        .collect();
     let add = "app create git --preset gitea --url https://git.example.org --group staff";
     for command in [
         "sso init https://id.example.org",
@@ -91,7 +97,7 @@ async fn commands_for_apps_and_factors_use_the_built_in_attributes() {
     );
     let stored = &directory.lookup("git")["attributes"];
     assert_eq!(stored["quorid_needs_second_factor"], json!(["true"]));
-    assert!(names.iter().all(|it| stored[it].is_null()), "{stored}");
+    assert!(names.iter().all(|name| stored[name].is_null()), "{stored}");
 
     run(&directory, &format!("modify git{values}"));
     assert_eq!(json(add)["outcome"], "unchanged");

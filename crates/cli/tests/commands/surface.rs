@@ -111,7 +111,7 @@ async fn the_json_of_commands_stays() {
         let words = command.split(' ');
         let forms = words
             .clone()
-            .filter(|it| ["--dry-run", "--revoke"].contains(it));
+            .filter(|word| ["--dry-run", "--revoke"].contains(word));
         let name = words.take(2).chain(forms).collect::<Vec<_>>().join(" ");
         // Both commands print the same JSON.
         let name = name.replace("app modify", "app create");

@@ -64,7 +64,9 @@ async fn tokens_end_no_later_than_a_membership_that_they_rely_on() {
     for tokens in [&tokens, &renewed, &of_machine().await] {
         assert!(lifetime(tokens, "access_token") <= 200, "{tokens}");
         assert!(
-            tokens["expires_in"].as_u64().is_some_and(|it| it <= 200),
+            tokens["expires_in"]
+                .as_u64()
+                .is_some_and(|seconds| seconds <= 200),
             "{tokens}"
         );
     }
@@ -83,7 +85,7 @@ async fn tokens_end_no_later_than_a_membership_that_they_rely_on() {
     ));
     let has_ended = lines
         .map_while(Result::ok)
-        .any(|it| it.contains("the time is over"));
+        .any(|line| line.contains("the time is over"));
     follower
         .kill()
         .and_then(|()| follower.wait())

@@ -52,17 +52,17 @@ async fn a_program_logs_in_by_its_token_until_that_is_revoked() {
 
     let tokens = listed(&directory, &["gitea"]);
     assert_eq!(tokens, listed(&directory, &[]));
-    let told = tokens.iter().map(|it| {
-        let ends = it["expire_time"] != "";
+    let told = tokens.iter().map(|token| {
+        let ends = token["expire_time"] != "";
         (
-            it["id"].as_str().expect("an id"),
-            it["label"].clone(),
-            it["scope"].clone(),
+            token["id"].as_str().expect("an id"),
+            token["label"].clone(),
+            token["scope"].clone(),
             ends,
         )
     });
     let mut told: Vec<_> = told.collect();
-    told.sort_by_key(|it| it.3);
+    told.sort_by_key(|token| token.3);
     let expected = [
         (first.as_str(), "web1".into(), "read".into(), false),
         (second.as_str(), "".into(), "write".into(), true),

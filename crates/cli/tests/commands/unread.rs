@@ -73,7 +73,7 @@ fn memory(process: u32) -> u64 {
     let status = fs::read_to_string(format!("/proc/{process}/status")).expect("it runs");
     let resident = status.lines().find_map(|line| line.strip_prefix("VmRSS:"));
     let kib = resident
-        .and_then(|it| it.trim().strip_suffix("kB"))
+        .and_then(|line| line.trim().strip_suffix("kB"))
         .expect("its size");
     kib.trim().parse::<u64>().expect("a number") / 1024
 }

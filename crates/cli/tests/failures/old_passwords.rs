@@ -81,12 +81,12 @@ async fn tries(
                 action: Action::Replace.into(),
                 values: vec![value.to_owned()],
             };
-            change(&operator, |it| it.edits.push(disabled("true"))).await;
+            change(&operator, |change| change.edits.push(disabled("true"))).await;
             assert_eq!(opens(servers, &old).await, [false; 3], "try {number}");
-            change(&operator, |it| it.edits.push(disabled("false"))).await;
+            change(&operator, |change| change.edits.push(disabled("false"))).await;
         } else {
             let set = PasswordChange::Set(new.as_str().into());
-            change(&operator, |it| it.password = set).await;
+            change(&operator, |change| change.password = set).await;
             assert_eq!(opens(servers, &old).await, [false; 3], "try {number}");
             old = new;
         }
@@ -157,7 +157,8 @@ async fn start() -> Testbed {
 /// Replaces passwords while leaders are killed. `QUORID_TEST_OLD_PASSWORDS` is the number of account changes.
 async fn replace_passwords(mut cluster: Testbed) {
     let often = number("QUORID_TEST_OLD_PASSWORDS", 14);
-    let servers = (0..cluster.len()).map(|it| cluster.ldap_address(it).expect("it speaks LDAP"));
+    let servers =
+        (0..cluster.len()).map(|server| cluster.ldap_address(server).expect("it speaks LDAP"));
     let servers: Vec<_> = servers.map(str::to_owned).collect();
     let operator = cluster
         .operator()

@@ -188,7 +188,10 @@ async fn calm<'a>(
 ) -> RwLockWriteGuard<'a, ()> {
     let paused = workload.pause().await;
     let statuses = cluster.statuses().await;
-    let newest = statuses.iter().map(|(_, it)| it.applied_index).max();
+    let newest = statuses
+        .iter()
+        .map(|(_, status)| status.applied_index)
+        .max();
     for server in cluster.running() {
         let applied = cluster.wait_applied(server, newest.expect("a status"), PATIENCE);
         applied.await.expect("it catches up");
@@ -221,7 +224,7 @@ impl ClusterUpgradeTest {
             LogIn(leader) => {
                 self.lead(leader).await;
                 let _calm = calm(&self.workload, &self.cluster).await;
-                let [first, second] = self.route(leader).map(|it| Server(&self.cluster, it));
+                let [first, second] = self.route(leader).map(|index| Server(&self.cluster, index));
                 self.people.log_in([first, second]).await;
                 self.people.log_in([second, first]).await;
                 self.people.log_out(second).await;
@@ -236,7 +239,7 @@ impl ClusterUpgradeTest {
         let other = self
             .versions
             .iter()
-            .position(|it| *it != self.versions[server]);
+            .position(|version| *version != self.versions[server]);
         [server, other.unwrap_or((server + 1) % self.versions.len())]
     }
 

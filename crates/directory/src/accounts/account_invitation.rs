@@ -122,7 +122,9 @@ impl InvitationStage {
 
     /// Finds a stage without an answer by its name.
     pub fn parse_unanswered(name: &str) -> Option<Self> {
-        Self::UNANSWERED.into_iter().find(|it| it.as_str() == name)
+        Self::UNANSWERED
+            .into_iter()
+            .find(|stage| stage.as_str() == name)
     }
 }
 

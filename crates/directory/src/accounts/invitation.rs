@@ -38,24 +38,26 @@ pub fn is_unused_invitation<V: StateView>(
     } else {
         tokens
             .iter()
-            .all(|it| it.purpose == TokenPurpose::PasswordLink && it.is_expired(now))
+            .all(|token| token.purpose == TokenPurpose::PasswordLink && token.is_expired(now))
     };
     Ok(has_ended
         && view.level()? >= FeatureLevel::UNUSED_INVITATIONS
         && view.last_login(&account.id)?.is_none()
         && view
             .change(account.version)?
-            .is_none_or(|it| it.done != ObjectChangeKind::Restored)
+            .is_none_or(|change| change.done != ObjectChangeKind::Restored)
         && view
             .change(password_version)?
-            .is_some_and(|it| it.done == ObjectChangeKind::Created))
+            .is_some_and(|change| change.done == ObjectChangeKind::Created))
 }
 
 /// Whether an account still has the names with which it was created for a new operator.
 pub(crate) fn has_invited_names(account: &DirectoryObject) -> bool {
     let digits = account.login_name().strip_prefix(INVITED_LOGIN_NAME_PREFIX);
     account.text(REAL_NAME) == INVITED_REAL_NAME
-        && digits.is_some_and(|it| it.len() == 8 && it.bytes().all(|byte| byte.is_ascii_hexdigit()))
+        && digits.is_some_and(|digit| {
+            digit.len() == 8 && digit.bytes().all(|byte| byte.is_ascii_hexdigit())
+        })
 }
 
 impl<V: StateView> OperationExecution<'_, V> {

@@ -52,7 +52,7 @@ pub fn exchangeable_scopes(
     let (own, other) = (from.login_name(), to.login_name());
     let held: Vec<_> = held
         .iter()
-        .map(|it| short_scope(other, short_scope(own, it)))
+        .map(|scope| short_scope(other, short_scope(own, scope)))
         .collect();
     let is_held = |scope: &&str| held.contains(&short_scope(other, scope));
     to.texts(API_SCOPE)
@@ -63,6 +63,8 @@ pub fn exchangeable_scopes(
 
 /// A scope without the name of its API, if it begins with that: `read` for `billing:read`.
 fn short_scope<'a>(api: &str, scope: &'a str) -> &'a str {
-    let rest = scope.strip_prefix(api).and_then(|it| it.strip_prefix(':'));
-    rest.filter(|it| !it.is_empty()).unwrap_or(scope)
+    let rest = scope
+        .strip_prefix(api)
+        .and_then(|rest| rest.strip_prefix(':'));
+    rest.filter(|rest| !rest.is_empty()).unwrap_or(scope)
 }

@@ -43,15 +43,15 @@ impl Assertion {
 impl<V: StateView> OperationExecution<'_, V> {
     /// Stores a new assertion. One whose id may have been removed is refused, also after the clock was set back.
     pub(crate) fn use_assertion(self, new: Assertion) -> RuleResult<V> {
-        let has_expired = |it: &Assertion| it.expires <= self.stamp.time;
+        let has_expired = |assertion: &Assertion| assertion.expires <= self.stamp.time;
         let floor = self
             .view
             .assertion(&FLOOR)?
-            .map_or(Time(0), |it| it.expires);
+            .map_or(Time(0), |assertion| assertion.expires);
         let is_used = self
             .view
             .assertion(&new.id)?
-            .is_some_and(|it| !has_expired(&it));
+            .is_some_and(|assertion| !has_expired(&assertion));
         if is_used && !is_planted(PlantedBug::AssertionAcceptedTwice)
             || has_expired(&new)
             || new.expires <= floor
@@ -62,12 +62,12 @@ impl<V: StateView> OperationExecution<'_, V> {
         expired.retain(has_expired);
         let removed = expired
             .iter()
-            .map(|it| StateChangeEvent::AssertionRemoved { id: it.id });
+            .map(|assertion| StateChangeEvent::AssertionRemoved { id: assertion.id });
         let latest = expired
             .iter()
-            .map(|it| it.expires)
+            .map(|assertion| assertion.expires)
             .max()
-            .filter(|it| *it > floor);
+            .filter(|expires| *expires > floor);
         let stored = latest
             .map(|expires| Assertion { id: FLOOR, expires })
             .into_iter()

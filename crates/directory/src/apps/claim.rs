@@ -210,7 +210,7 @@ pub fn fill_template(template: &str, values: impl FnOnce(&str) -> Vec<String>) -
 pub fn filter_groups(service: &DirectoryObject, names: &mut Vec<String>) {
     let patterns: Vec<_> = service.texts(GROUP_FILTER).map(pattern).collect();
     if !patterns.is_empty() {
-        names.retain(|name| patterns.iter().any(|it| it.matches(name)));
+        names.retain(|name| patterns.iter().any(|pattern| pattern.matches(name)));
     }
 }
 
@@ -238,7 +238,7 @@ fn source<'a>(
     list: AttributeNumber,
     value: &'a AttributeValue,
 ) -> Result<(&'a str, &'a SchemaAttribute), SchemaViolation> {
-    let parts = value.as_text().and_then(|it| it.split_once('='));
+    let parts = value.as_text().and_then(|text| text.split_once('='));
     let (name, attribute) = parts.ok_or(SchemaViolation::Value)?;
     let row = schema.by_name(attribute).ok();
     let row = row.filter(|row| row.kinds.iter().any(|kind| kind.is_account()));

@@ -263,16 +263,19 @@ impl<V: StateView> OperationExecution<'_, V> {
     pub(crate) fn configure_sso(self, new: &SsoConfiguration) -> RuleResult<V> {
         let stored = self.view.sso_configuration()?;
         // Servers rotate the signing keys by themselves. All other changes need an operator.
-        let only_rotates = stored.as_ref().is_some_and(|it| {
-            (&it.issuer, &it.secret, &it.appearance) == (&new.issuer, &new.secret, &new.appearance)
-                && it.earlier_secrets == new.earlier_secrets
-                && it.saml_keys == new.saml_keys
-                && it.site == new.site
+        let only_rotates = stored.as_ref().is_some_and(|config| {
+            (&config.issuer, &config.secret, &config.appearance)
+                == (&new.issuer, &new.secret, &new.appearance)
+                && config.earlier_secrets == new.earlier_secrets
+                && config.saml_keys == new.saml_keys
+                && config.site == new.site
         });
         if !only_rotates {
             self.check_rights(Action::Operate)?;
         }
-        let ends_logins = stored.as_ref().is_some_and(|it| it.secret != new.secret)
+        let ends_logins = stored
+            .as_ref()
+            .is_some_and(|config| config.secret != new.secret)
             && self.view.level()? >= FeatureLevel::GRANT_STATES;
         let (version, site) = stored.map_or((Revision(0), Site::default()), |stored| {
             (stored.version, stored.site)
@@ -315,7 +318,7 @@ pub(crate) fn logout_notices<V: StateView>(
     ended: &[AccountToken],
 ) -> Result<Vec<StateChangeEvent>, V::Error> {
     let has_ended = |id: &TokenId| ended.iter().any(|token| token.id == *id);
-    if !ended.iter().any(|it| it.purpose.is_login()) {
+    if !ended.iter().any(|token| token.purpose.is_login()) {
         return Ok(Vec::new());
     }
     let has_subjects = view.level()? >= FeatureLevel::STATED_ACCESS;
@@ -323,7 +326,7 @@ pub(crate) fn logout_notices<V: StateView>(
     for token in view.tokens_of(account)? {
         let Some(grant) = token
             .grant
-            .filter(|it| has_ended(&it.session) || has_ended(&token.id))
+            .filter(|grant| has_ended(&grant.session) || has_ended(&token.id))
         else {
             continue;
         };

@@ -165,13 +165,13 @@ impl LoginMethod {
 
     /// Whether a provider's second factor has replaced that of this directory.
     pub fn is_trusted(self) -> bool {
-        matches!(self, Self::Provider(it) if it.is_trusted)
+        matches!(self, Self::Provider(login) if login.is_trusted)
     }
 
     /// Whether the person may have proved nothing at this login, because a provider remembered them. It is never fresh.
     pub fn is_silent(self) -> bool {
         self == Self::ProviderOnRememberedDevice
-            || matches!(self, Self::Provider(it) if !it.is_fresh)
+            || matches!(self, Self::Provider(login) if !login.is_fresh)
     }
 
     /// Whether the person used a second factor of this directory at this very login.

@@ -403,7 +403,7 @@ impl ObjectSelector {
         let mut found = None;
         let object = self.find_in(view, |id| {
             found = view.tombstone(id)?;
-            Ok(found.as_ref().map(|it| it.object.clone()))
+            Ok(found.as_ref().map(|tombstone| tombstone.object.clone()))
         })?;
         Ok(match (object, found) {
             (Ok(_), Some(tombstone)) => Ok(tombstone),
@@ -423,7 +423,8 @@ impl ObjectSelector {
         let found = self.find(|key| view.unique_value_owner(key), &mut object)?;
         if let (Err(_), Self::LoginName(name)) = (&found, self) {
             for (alias, owner) in aliases(view, &UniqueValueKey::login_name(name))? {
-                if let Some(account) = object(&owner)?.filter(|it| it.login_name() == alias) {
+                if let Some(account) = object(&owner)?.filter(|object| object.login_name() == alias)
+                {
                     return Ok(Ok(account));
                 }
             }

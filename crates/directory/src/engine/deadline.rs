@@ -92,10 +92,12 @@ pub(crate) fn follow_validity(
     record: &ChangeRecord,
     account: &DirectoryObject,
 ) -> Vec<StateChangeEvent> {
-    let changed = VALIDITY.iter().filter_map(|it| record.attributes.get(it));
+    let changed = VALIDITY
+        .iter()
+        .filter_map(|attribute| record.attributes.get(attribute));
     let before = changed
         .clone()
-        .flat_map(|it| deadlines(record.id, &it.before));
+        .flat_map(|change| deadlines(record.id, &change.before));
     let mut events: Vec<_> = before.map(StateChangeEvent::DeadlineRemoved).collect();
     // Both attributes may have had one time, and a deleted account is given with its last values.
     if changed.count() > 0 && record.origin.is_none() {
@@ -105,15 +107,15 @@ pub(crate) fn follow_validity(
 }
 
 fn deadlines(account: ObjectId, values: &[AttributeValue]) -> impl Iterator<Item = Deadline> {
-    let times = values.iter().filter_map(|it| unix_ms(it.as_text()?));
+    let times = values.iter().filter_map(|value| unix_ms(value.as_text()?));
     times.map(move |ms| DueTask::PassValidity(account).at(Time(ms)))
 }
 
 fn schedule(account: &DirectoryObject, now: Time) -> impl Iterator<Item = StateChangeEvent> {
     let all = VALIDITY
         .into_iter()
-        .flat_map(|it| deadlines(account.id, account.values(it)));
-    all.filter(move |it| it.time > now)
+        .flat_map(|attribute| deadlines(account.id, account.values(attribute)));
+    all.filter(move |deadline| deadline.time > now)
         .map(StateChangeEvent::DeadlineStored)
 }
 
@@ -160,7 +162,11 @@ impl<V: StateView> OperationExecution<'_, V> {
     /// Does the task of the first deadline, if it is due. Memberships of one group that end together share a command.
     pub(crate) fn pass_deadline(self) -> RuleResult<V> {
         let (view, now) = (self.view, self.stamp.time);
-        let Some(first) = view.deadlines(1)?.pop().filter(|it| it.time <= now) else {
+        let Some(first) = view
+            .deadlines(1)?
+            .pop()
+            .filter(|deadline| deadline.time <= now)
+        else {
             return Ok(self.directory_result(None, Vec::new()));
         };
         let mut events = vec![StateChangeEvent::DeadlineRemoved(first)];
@@ -171,7 +177,7 @@ impl<V: StateView> OperationExecution<'_, V> {
                 let due = view
                     .deadlines(STEP_ROWS)?
                     .into_iter()
-                    .take_while(|it| it.time <= now);
+                    .take_while(|deadline| deadline.time <= now);
                 let mut ended = Vec::new();
                 for deadline in due {
                     if let DueTask::EndMembership(membership) = deadline.task {
@@ -187,9 +193,9 @@ impl<V: StateView> OperationExecution<'_, V> {
             }
             DueTask::ScheduleAccounts(after) => {
                 let objects = view.objects_after(&after, STEP_ROWS)?;
-                events.extend(objects.iter().flat_map(|it| schedule(it, now)));
+                events.extend(objects.iter().flat_map(|object| schedule(object, now)));
                 let last = objects.get(STEP_ROWS - 1);
-                events.extend(last.map(|it| later(DueTask::ScheduleAccounts(it.id))));
+                events.extend(last.map(|last| later(DueTask::ScheduleAccounts(last.id))));
             }
             DueTask::EndSession(id) => {
                 if let Some(session) = view.token(&id)? {

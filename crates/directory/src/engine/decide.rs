@@ -156,7 +156,7 @@ pub fn decide_with<V: StateView>(
                 None => Effect::Directory,
                 Some((done, changed)) => {
                     events.extend(follow_account(view, (now, revision), done, &changed)?);
-                    if let Some(record) = recorded.as_ref().and_then(|it| it.object())
+                    if let Some(record) = recorded.as_ref().and_then(|record| record.object())
                         && view.level()? >= FeatureLevel::DEADLINES
                     {
                         events.extend(follow_validity(record, &changed));
@@ -286,7 +286,7 @@ fn id_is_in_use<V: StateView>(view: &V, command: &Command) -> Result<bool, V::Er
             Ok(is_taken(&login.session, owner)? || has_any_token(view, device)?)
         }
         Operation::Import(import) => {
-            let factors = import.credentials.factors.iter().map(|it| it.id);
+            let factors = import.credentials.factors.iter().map(|factor| factor.id);
             Ok(
                 matches!(&import.account, ImportedAccount::New { id, .. } if is_object(id)?)
                     || has_any_token(view, factors)?,
@@ -304,7 +304,9 @@ fn id_is_in_use<V: StateView>(view: &V, command: &Command) -> Result<bool, V::Er
             | Step::Unlink { .. }
             | Step::Revoke(_) => Ok(false),
         },
-        Operation::AddFactors(factors) => has_any_token(view, factors.iter().map(|it| it.id)),
+        Operation::AddFactors(factors) => {
+            has_any_token(view, factors.iter().map(|factor| factor.id))
+        }
         Operation::AddFirstPasskey(first) => {
             has_any_token(view, [first.passkey.id, first.session.id])
         }

@@ -419,12 +419,14 @@ impl<V: StateView> OperationExecution<'_, V> {
             };
             records.insert(setting, record);
         }
-        let records = records.into_values().filter(|it| it.before != it.after);
+        let records = records
+            .into_values()
+            .filter(|record| record.before != record.after);
         let records: Vec<_> = records.collect();
         let change = (!records.is_empty()).then_some(DirectoryWideChange::Settings(records));
         let events = changes
             .iter()
-            .map(|it| StateChangeEvent::SettingChanged(*it));
+            .map(|change| StateChangeEvent::SettingChanged(*change));
         Ok(self.directory_result(change, events.collect()))
     }
 
@@ -716,7 +718,8 @@ fn is_own_session<V: StateView>(
         return Ok(false);
     };
     let token = view.token(id)?;
-    Ok(token.is_some_and(|it| it.purpose == TokenPurpose::Session && it.account == *account))
+    Ok(token
+        .is_some_and(|token| token.purpose == TokenPurpose::Session && token.account == *account))
 }
 
 fn edit<V: StateView>(

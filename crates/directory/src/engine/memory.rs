@@ -185,10 +185,10 @@ impl MemoryState {
                 self.origins
                     .extend((!origins.is_empty()).then(|| (key, origins.clone())));
             }
-            StateChangeEvent::DeadlineStored(it) => drop(self.deadlines.insert(*it)),
-            StateChangeEvent::DeadlineRemoved(it) => drop(self.deadlines.remove(it)),
-            StateChangeEvent::ReceiverStored(it) => {
-                drop(self.receivers.insert(it.id, (**it).clone()))
+            StateChangeEvent::DeadlineStored(deadline) => drop(self.deadlines.insert(*deadline)),
+            StateChangeEvent::DeadlineRemoved(deadline) => drop(self.deadlines.remove(deadline)),
+            StateChangeEvent::ReceiverStored(target) => {
+                drop(self.receivers.insert(target.id, (**target).clone()))
             }
             StateChangeEvent::ReceiverRemoved(id) => drop(self.receivers.remove(id)),
             StateChangeEvent::CopySet { since, item, copy } => match copy {
@@ -303,8 +303,9 @@ impl MemoryState {
                 let before = self.revoked.insert(holder, until);
                 assert!(before < Some(until), "more are revoked, never less");
             }
-            StateChangeEvent::InvitationStored(it) => {
-                self.invitations.insert(it.account, (**it).clone());
+            StateChangeEvent::InvitationStored(invitation) => {
+                self.invitations
+                    .insert(invitation.account, (**invitation).clone());
             }
             StateChangeEvent::InvitationRemoved { account } => {
                 let removed = self.invitations.remove(account);
@@ -455,7 +456,7 @@ impl MemoryState {
     ) -> BTreeSet<GroupMembership> {
         let stored = self.memberships.iter().copied().filter(&is_wanted);
         let mut current: BTreeSet<_> = stored
-            .filter(|it| !self.suspended.contains(&it.group))
+            .filter(|membership| !self.suspended.contains(&membership.group))
             .collect();
         for (&(change, kind, member), staged) in &self.staged_members {
             let StagedChange { group, phase, .. } = self.staged_changes[&change];
@@ -532,8 +533,11 @@ impl ObjectView for MemoryState {
     }
 
     fn groups_of(&self, member: &ObjectId) -> Result<Vec<ObjectId>, Infallible> {
-        let memberships = self.current_memberships_where(|it| it.member == *member);
-        Ok(memberships.iter().map(|it| it.group).collect())
+        let memberships = self.current_memberships_where(|membership| membership.member == *member);
+        Ok(memberships
+            .iter()
+            .map(|membership| membership.group)
+            .collect())
     }
 
     fn tombstone(&self, id: &ObjectId) -> Result<Option<Tombstone>, Infallible> {
@@ -668,7 +672,8 @@ impl StateView for MemoryState {
         kind: ObjectKind,
         limit: usize,
     ) -> Result<Vec<ObjectId>, Infallible> {
-        let of_kind = |it: &&GroupMembership| it.group == *group && it.kind == kind;
+        let of_kind =
+            |membership: &&GroupMembership| membership.group == *group && membership.kind == kind;
         let of = self.memberships.iter().filter(of_kind);
         let members = of.map(|membership| membership.member);
         Ok(members.take(limit).collect())
@@ -709,7 +714,10 @@ impl StateView for MemoryState {
         limit: usize,
     ) -> Result<Vec<DirectoryObject>, Infallible> {
         let later = self.objects.range(id..).filter(|(other, _)| *other != id);
-        Ok(later.map(|(_, it)| it.clone()).take(limit).collect())
+        Ok(later
+            .map(|(_, object)| object.clone())
+            .take(limit)
+            .collect())
     }
 
     fn membership_requests(&self, id: &ObjectId) -> Result<Vec<Request>, Infallible> {
@@ -748,7 +756,10 @@ impl StateView for MemoryState {
     }
 
     fn tokens_of(&self, account: &ObjectId) -> Result<Vec<AccountToken>, Infallible> {
-        let of = self.tokens.values().filter(|it| it.account == *account);
+        let of = self
+            .tokens
+            .values()
+            .filter(|token| token.account == *account);
         Ok(of.cloned().collect())
     }
 
@@ -780,8 +791,13 @@ impl StateView for MemoryState {
     }
 
     fn reserved_of(&self, owner: &ObjectId) -> Result<Vec<(UniqueValueKey, Time)>, Infallible> {
-        let of = self.reserved.iter().filter(|(it, _)| it.owner == *owner);
-        Ok(of.map(|(it, until)| (it.key.clone(), *until)).collect())
+        let of = self
+            .reserved
+            .iter()
+            .filter(|(reserved, _)| reserved.owner == *owner);
+        Ok(of
+            .map(|(reserved, until)| (reserved.key.clone(), *until))
+            .collect())
     }
 
     fn next_expirations(&self, limit: usize) -> Result<Vec<Expiry>, Infallible> {
@@ -825,7 +841,7 @@ impl StateView for MemoryState {
             .assertions
             .range(id..)
             .filter(|(other, _)| *other != id);
-        Ok(later.map(|(_, it)| *it).take(limit).collect())
+        Ok(later.map(|(_, assertion)| *assertion).take(limit).collect())
     }
 
     fn invitation(&self, account: &ObjectId) -> Result<Option<AccountInvitation>, Infallible> {
@@ -834,8 +850,8 @@ impl StateView for MemoryState {
 
     fn has_unique_prefix(&self, prefix: &UniqueValueKey) -> Result<bool, Infallible> {
         let next = self.unique.range(prefix..).next();
-        Ok(next.is_some_and(|(it, _)| {
-            it.attribute == prefix.attribute && it.key.starts_with(&prefix.key)
+        Ok(next.is_some_and(|(unique, _)| {
+            unique.attribute == prefix.attribute && unique.key.starts_with(&prefix.key)
         }))
     }
 

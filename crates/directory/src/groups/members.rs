@@ -534,7 +534,7 @@ impl<'v, V: StateView> NewGroupMemberValidator<'v, V> {
             within_it.extend(
                 self.joining
                     .into_iter()
-                    .flat_map(|it| it.groups_within(group)),
+                    .flat_map(|joining| joining.groups_within(group)),
             );
             self.look_at(within_it.len())?;
             Ok(within_it)

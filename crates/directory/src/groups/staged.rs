@@ -144,7 +144,7 @@ impl<V: StateView> OperationExecution<'_, V> {
             }
         }
         let all = view.staged_changes()?;
-        let is_new = step.earlier_steps == 0 && all.iter().all(|it| it.id != change);
+        let is_new = step.earlier_steps == 0 && all.iter().all(|staged| staged.id != change);
         if !is_new {
             check_open(&all, step)?;
         } else if all.len() >= STAGED_CHANGES_MAX {
@@ -222,7 +222,7 @@ impl<V: StateView> OperationExecution<'_, V> {
     /// Otherwise they are discarded, and the change can no longer be committed.
     pub(crate) fn finish_staged(mut self, id: StagedChangeId) -> RuleResult<V> {
         let mut all = self.view.staged_changes()?.into_iter();
-        let Some(mut change) = all.find(|it| it.id == id) else {
+        let Some(mut change) = all.find(|staged| staged.id == id) else {
             return Ok(self.directory_result(None, Vec::new()));
         };
         if change.phase != StagedChangePhase::Committed {
@@ -302,7 +302,10 @@ fn check_open<E>(all: &[StagedChange], step: &StagedChangeStep) -> Result<(), Ex
         steps: step.earlier_steps,
     };
     let expected = (step.change, step.group, open);
-    if all.iter().any(|it| (it.id, it.group, it.phase) == expected) {
+    if all
+        .iter()
+        .any(|staged| (staged.id, staged.group, staged.phase) == expected)
+    {
         Ok(())
     } else {
         reject(Rejection::StagingFailed { group: step.group })
@@ -398,8 +401,8 @@ pub(crate) struct CurrentGroupMembers<'v, V> {
 impl<'v, V: StateView> CurrentGroupMembers<'v, V> {
     pub(crate) fn of(view: &'v V, group: &ObjectId) -> Result<Self, V::Error> {
         let mut all = view.staged_changes()?.into_iter();
-        let committed =
-            all.find(|it| it.group == *group && it.phase == StagedChangePhase::Committed);
+        let committed = all
+            .find(|staged| staged.group == *group && staged.phase == StagedChangePhase::Committed);
         Ok(Self { view, committed })
     }
 

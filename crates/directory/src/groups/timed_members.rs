@@ -167,8 +167,8 @@ pub fn latest_end<V: StateView>(
     let longest_ms =
         token_lifetime_ms(group.text(LONGEST_MEMBERSHIP)).unwrap_or(DEFAULT_LONGEST_MS);
     Ok(until
-        .filter(|it| *it > now)
-        .map(|it| it.min(now.after(longest_ms))))
+        .filter(|until| *until > now)
+        .map(|until| until.min(now.after(longest_ms))))
 }
 
 /// Whether a login has used a second factor, and still counts as fresh.
@@ -214,12 +214,14 @@ impl<V: StateView> OperationExecution<'_, V> {
         self.check_rights(Action::RevokeTokens(&find(view, &named)?))?;
         let Some(session) = view
             .token(id)?
-            .filter(|it| it.purpose == TokenPurpose::Session)
+            .filter(|token| token.purpose == TokenPurpose::Session)
         else {
             return reject(Rejection::OutOfScope { needed: None });
         };
         let group = view.object(&joining.group)?;
-        let latest = group.as_ref().map(|it| latest_end(view, it, account, now));
+        let latest = group
+            .as_ref()
+            .map(|group| latest_end(view, group, account, now));
         let (Some(latest), Some(group)) = (latest.transpose()?.flatten(), group) else {
             let (attribute, role) = (None, Role::UserManager);
             return reject(Rejection::NotPermitted { attribute, role });

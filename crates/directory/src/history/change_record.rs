@@ -272,7 +272,7 @@ impl ChangeRecord {
 
     /// Members that were neither added nor removed, but got another end.
     pub fn with_other_end(&self) -> BTreeSet<ObjectId> {
-        let mut members: BTreeSet<_> = self.ends.iter().map(|it| it.member).collect();
+        let mut members: BTreeSet<_> = self.ends.iter().map(|end| end.member).collect();
         for change in &self.members {
             members.remove(&change.member);
         }
@@ -292,7 +292,10 @@ impl ChangeRecord {
         });
         let members = 24 * (self.members.len() * 2 + self.groups.len() + self.closed_apps.len());
         let origin = self.origin.as_ref().map_or(0, |_| 96);
-        let tokens = self.tokens.iter().map(|it| 16 + it.label.as_str().len());
+        let tokens = self
+            .tokens
+            .iter()
+            .map(|token| 16 + token.label.as_str().len());
         let timed = 40 * self.ends.len() + self.reason.len();
         let members = members + 24 * self.last_members.as_ref().map_or(0, Vec::len);
         let of_others = members + tokens.sum::<usize>() + origin + timed;

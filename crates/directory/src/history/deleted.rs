@@ -521,20 +521,20 @@ pub(crate) fn find_owner<V: StateView>(
         return Ok(Ownership::Same);
     }
     let schema = view.schema();
-    let has = |it: &DirectoryObject| it.unique_keys(schema).any(|(has, _)| has == *key);
+    let has = |holder: &DirectoryObject| holder.unique_keys(schema).any(|(has, _)| has == *key);
     let other = |kind, held| Ownership::Other { id, kind, held };
     let there = view.object(&id)?;
-    if let Some(it) = there.as_ref().filter(|it| has(it)) {
-        return Ok(other(it.kind, OwnershipReason::Current));
+    if let Some(holder) = there.as_ref().filter(|holder| has(holder)) {
+        return Ok(other(holder.kind, OwnershipReason::Current));
     }
     let tombstone = view.tombstone(&id)?;
-    if let Some(it) = tombstone.filter(|it| has(&it.object)) {
+    if let Some(tombstone) = tombstone.filter(|tombstone| has(&tombstone.object)) {
         if is_planted(PlantedBug::TombstoneFreesName) {
             return Ok(Ownership::Ended(vec![StateChangeEvent::UniqueValueFreed {
                 key: key.clone(),
             }]));
         }
-        return Ok(other(it.object.kind, OwnershipReason::Deleted));
+        return Ok(other(tombstone.object.kind, OwnershipReason::Deleted));
     }
     let reserved = LoginNameReservation {
         owner: id,
@@ -542,7 +542,7 @@ pub(crate) fn find_owner<V: StateView>(
     };
     Ok(match view.reserved_until(&reserved)? {
         Some(until) if until > now => {
-            let kind = there.map_or(object.kind, |it| it.kind);
+            let kind = there.map_or(object.kind, |holder| holder.kind);
             other(kind, OwnershipReason::Reserved(until))
         }
         Some(_) => Ownership::Ended(end_reservation(reserved).to_vec()),

@@ -111,7 +111,8 @@ impl<V: StateView> OperationExecution<'_, V> {
                     edits.retain(|edit| edit.attribute != DORMANCY_DEADLINE);
                 }
                 // A removed member returns with the end that it had, unless that has passed.
-                let ends = BTreeMap::from_iter(record.ends.iter().map(|it| (it.member, it.before)));
+                let ends =
+                    BTreeMap::from_iter(record.ends.iter().map(|end| (end.member, end.before)));
                 let is_over = |id| {
                     ends.get(&id)
                         .copied()
@@ -119,7 +120,7 @@ impl<V: StateView> OperationExecution<'_, V> {
                         .is_some_and(|end| end <= self.stamp.time)
                 };
                 let mut undone = record.members.clone();
-                undone.retain(|it| !is_over(it.member));
+                undone.retain(|change| !is_over(change.member));
                 let members = (!record.members.is_empty()).then(|| opposite(&undone));
                 if members.is_none() || !edits.is_empty() {
                     self.check_rights(Action::Change(&object, &edits, PasswordAction::Keep))?;
@@ -260,7 +261,10 @@ fn check_attributes<V: StateView>(
     record: &ChangeRecord,
 ) -> Result<(), ExecutionError<V::Error>> {
     let is_another = |number: &AttributeNumber| {
-        let left = record.attributes.get(number).map(|it| it.after.as_slice());
+        let left = record
+            .attributes
+            .get(number)
+            .map(|change| change.after.as_slice());
         left.is_some_and(|left| left != object.values(*number))
     };
     // The flag and the holds are one value: undoing either must not overrule a later writer.
@@ -301,7 +305,7 @@ fn check_members<V: StateView>(
         }
         let moves_it = |record: &ChangeRecord| {
             let mut members = record.members.iter();
-            members.any(|it| it.member == change.member) || record.id == change.member
+            members.any(|member| member.member == change.member) || record.id == change.member
         };
         let later = last_change_where(view, of, group, moves_it)?.map(|(revision, _)| revision);
         return Err(since(of, group.id, group.kind, None, later));

@@ -176,7 +176,9 @@ impl SearchFilter {
         Ok(Some(match self {
             Self::And(filters) => return all(filters, false),
             Self::Or(filters) => return all(filters, true),
-            Self::Not(filter) => return Ok(filter.evaluate(objects, object)?.map(|it| !it)),
+            Self::Not(filter) => {
+                return Ok(filter.evaluate(objects, object)?.map(|matches| !matches));
+            }
             Self::Undefined => return Ok(None),
             Self::Equal {
                 attribute, folded, ..
@@ -190,7 +192,7 @@ impl SearchFilter {
                 };
                 any(object, *attribute, |text| {
                     let mut others = row.iter().flat_map(|row| row.syntax.respell(text));
-                    like.matches(text) || others.any(|it| like.matches(&it))
+                    like.matches(text) || others.any(|other| like.matches(&other))
                 })
             }
             Self::Between {
@@ -215,7 +217,7 @@ impl SearchFilter {
             Self::InAnyGroup => !objects.groups_of(&object.id)?.is_empty(),
             Self::InAnyOf(wanted) => groups(objects, &object.id, true)?
                 .iter()
-                .any(|it| wanted.contains(it)),
+                .any(|id| wanted.contains(id)),
             Self::HasMember {
                 member,
                 at_any_depth,
@@ -441,7 +443,7 @@ fn groups<O: ObjectView>(
 fn any(object: &DirectoryObject, attribute: AttributeNumber, fits: impl Fn(&str) -> bool) -> bool {
     object.values(attribute).iter().any(|value| match value {
         AttributeValue::Text(text) => {
-            fits(text) || plain_form(attribute, text).is_some_and(|it| fits(&it))
+            fits(text) || plain_form(attribute, text).is_some_and(|form| fits(&form))
         }
         AttributeValue::Number(number) => fits(&number.to_string()),
     })

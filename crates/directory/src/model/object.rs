@@ -328,7 +328,9 @@ impl DirectoryObject {
     /// Whether this is one of the object's mail addresses, in any case and spelling.
     pub fn has_address(&self, address: &AttributeValue) -> bool {
         let key = |value| AttributeSyntax::Mail.folded_key(value);
-        self.values(MAIL).iter().any(|it| key(it) == key(address))
+        self.values(MAIL)
+            .iter()
+            .any(|value| key(value) == key(address))
     }
 
     /// The object's values of an attribute; empty if the object does not have the attribute.

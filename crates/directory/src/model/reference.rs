@@ -120,7 +120,9 @@ fn referenced_group<V: StateView>(
         return Ok(None);
     };
     let found = named.find_in(view, |id| view.object(id))?;
-    Ok(found.ok().map(|it| AttributeValue::Text(it.id.to_string())))
+    Ok(found
+        .ok()
+        .map(|object| AttributeValue::Text(object.id.to_string())))
 }
 
 fn row(schema: &Schema, number: AttributeNumber) -> Option<&SchemaAttribute> {

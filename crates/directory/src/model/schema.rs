@@ -161,12 +161,16 @@ impl Schema {
         assert!(self.rows.iter().all(|there| there.number < row.number));
         let mut rows: Vec<_> = self.rows.iter().cloned().chain([row]).collect();
         let (builtin, custom) = rows.split_at_mut(self.rows.len() - self.site_attributes().len());
-        let is_taken = |name: &str| custom.iter().any(|it| it.name.eq_ignore_ascii_case(name));
-        for row in builtin.iter_mut().filter(|it| it.number.yields_name()) {
+        let is_taken = |name: &str| custom.iter().any(|row| row.name.eq_ignore_ascii_case(name));
+        for row in builtin.iter_mut().filter(|row| row.number.yields_name()) {
             while is_taken(&row.name) {
                 row.name = format!("quorid_{}", row.name).into();
             }
-            if row.ldap.iter().any(|it| is_taken(&it.replace('-', "_"))) {
+            if row
+                .ldap
+                .iter()
+                .any(|ldap_name| is_taken(&ldap_name.replace('-', "_")))
+            {
                 row.ldap = &[];
             }
         }
@@ -255,12 +259,15 @@ impl SchemaAttribute {
     /// condition of an LDAP filter is compared with all attributes.
     fn has_ldap_name(&self, name: &str) -> bool {
         if !self.ldap.is_empty() {
-            return self.ldap.iter().any(|it| it.eq_ignore_ascii_case(name));
+            return self
+                .ldap
+                .iter()
+                .any(|ldap_name| ldap_name.eq_ignore_ascii_case(name));
         }
         let own = self
             .name
             .bytes()
-            .map(|it| if it == b'_' { b'-' } else { it });
+            .map(|byte| if byte == b'_' { b'-' } else { byte });
         self.name.len() == name.len()
             && own
                 .zip(name.bytes())
@@ -320,7 +327,7 @@ impl WriteAccess {
 
     /// Parses a `changed_by` value from the name that [`as_str`](Self::as_str) returns.
     pub fn parse(text: &str) -> Option<Self> {
-        Self::ALL.into_iter().find(|it| it.as_str() == text)
+        Self::ALL.into_iter().find(|access| access.as_str() == text)
     }
 }
 
@@ -338,7 +345,7 @@ impl ReadAccess {
 
     /// Parses a `read_by` value from the name that [`as_str`](Self::as_str) returns.
     pub fn parse(text: &str) -> Option<Self> {
-        Self::ALL.into_iter().find(|it| it.as_str() == text)
+        Self::ALL.into_iter().find(|access| access.as_str() == text)
     }
 }
 

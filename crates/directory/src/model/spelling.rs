@@ -34,7 +34,7 @@ impl AttributeSyntax {
     pub fn fold(self, text: &str) -> String {
         let parts = parts(self, text);
         let is_mail = self == Self::Mail;
-        parts.iter().map(|it| it.spelled(!is_mail)).collect()
+        parts.iter().map(|part| part.spelled(!is_mail)).collect()
     }
 
     /// Like [`key`](Self::key), but equal for all spellings of a value.
@@ -51,10 +51,10 @@ impl AttributeSyntax {
             return Vec::new();
         }
         let parts = parts(self, text);
-        let ascii = parts.iter().map(|it| it.spelled(true)).collect();
+        let ascii = parts.iter().map(|part| part.spelled(true)).collect();
         let mut all = vec![self.fold(text), ascii];
         all.dedup();
-        all.retain(|it| it != text);
+        all.retain(|spelling| spelling != text);
         all
     }
 }
@@ -87,7 +87,7 @@ pub(crate) fn stored_spellings<V: StateView>(
         return Ok(Vec::new());
     };
     let parts = parts(row.syntax, text);
-    if parts.iter().all(|it| it.other.is_none()) || view.level()? < FeatureLevel::SPELLINGS {
+    if parts.iter().all(|part| part.other.is_none()) || view.level()? < FeatureLevel::SPELLINGS {
         return Ok(Vec::new());
     }
     // Each part doubles the possible spellings, so only beginnings that the index has are followed. The first is `key`.
@@ -117,7 +117,7 @@ pub(crate) fn respell_removals(
     object: &DirectoryObject,
     edits: &mut Cow<'_, [AttributeEdit]>,
 ) {
-    let removes = |it: &AttributeEdit| matches!(it.action, EditAction::Remove(_));
+    let removes = |edit: &AttributeEdit| matches!(edit.action, EditAction::Remove(_));
     if !edits.iter().any(removes) {
         return;
     }
@@ -128,10 +128,12 @@ pub(crate) fn respell_removals(
             && row.is_some_and(|row| row.syntax == syntax)
         {
             let stored = object.values(edit.attribute);
-            let keys: Vec<_> = stored.iter().map(|it| syntax.key(it)).collect();
-            let missing = removed.iter().filter(|it| !keys.contains(&syntax.key(it)));
-            let missing: Vec<_> = missing.map(|it| syntax.folded_key(it)).collect();
-            let is_meant = |it: &&AttributeValue| missing.contains(&syntax.folded_key(it));
+            let keys: Vec<_> = stored.iter().map(|value| syntax.key(value)).collect();
+            let missing = removed
+                .iter()
+                .filter(|value| !keys.contains(&syntax.key(value)));
+            let missing: Vec<_> = missing.map(|value| syntax.folded_key(value)).collect();
+            let is_meant = |value: &&AttributeValue| missing.contains(&syntax.folded_key(value));
             removed.extend(stored.iter().filter(is_meant).cloned());
         }
     }
@@ -151,7 +153,7 @@ impl<'a> Part<'a> {
     fn spelled(&self, in_ascii: bool) -> &str {
         let other = self.other.as_deref();
         other
-            .filter(|it| it.is_ascii() == in_ascii)
+            .filter(|spelling| spelling.is_ascii() == in_ascii)
             .unwrap_or(self.text)
     }
 }

@@ -100,7 +100,7 @@ impl Link {
     ) -> Result<Option<DirectoryObject>, O::Error> {
         Ok(objects
             .object(&self.provider)?
-            .filter(|it| self.is_to(it) && it.may_log_in(now)))
+            .filter(|object| self.is_to(object) && object.may_log_in(now)))
     }
 
     pub(crate) fn key(&self) -> String {

@@ -78,7 +78,7 @@ impl<V: StateView> OperationExecution<'_, V> {
         self.check_rights(Action::Operate)?;
         let provider = find(self.view, &ObjectSelector::AccountId(provider))?;
         require(is_provider(&provider), Refusal::NotAllowed)?;
-        let is_secret = |it: &AccountToken| it.purpose == TokenPurpose::ProviderSecret;
+        let is_secret = |token: &AccountToken| token.purpose == TokenPurpose::ProviderSecret;
         let mut events = end_tokens(self.view, self.stamp.time, &provider.id, is_secret)?;
         let token = AccountToken {
             id,
@@ -117,7 +117,7 @@ impl<V: StateView> OperationExecution<'_, V> {
         let account = find(view, &ObjectSelector::AccountId(*account))?;
         let is_invited = view
             .token(id)?
-            .is_some_and(|it| it.purpose == TokenPurpose::PasswordLink);
+            .is_some_and(|token| token.purpose == TokenPurpose::PasswordLink);
         if is_invited {
             self.check_rights(Action::Change(&account, &[], PasswordAction::Set))?;
             require(!has_credential(&account), Refusal::NotAllowed)?;
@@ -147,7 +147,7 @@ impl<V: StateView> OperationExecution<'_, V> {
             .ok_or(refused(Refusal::NotLinked))?;
         let account = view.object(&owner)?.ok_or(refused(Refusal::AccountOff))?;
         // The index ignores case, and subjects do not.
-        let is_exact = account.texts(EXTERNAL_ID).any(|it| it == external_id);
+        let is_exact = account.texts(EXTERNAL_ID).any(|id| id == external_id);
         require(
             is_exact && account.kind == ObjectKind::Person,
             Refusal::NotLinked,
@@ -166,22 +166,22 @@ impl<V: StateView> OperationExecution<'_, V> {
         provider: &DirectoryObject,
     ) -> RuleResult<V> {
         check_way_in(self.view, &account, Some(provider.id))?;
-        let present = links(&account).find(|it| it.is_to(provider));
+        let present = links(&account).find(|link| link.is_to(provider));
         if let Some(present) = present {
             require(present.key() == link.key(), Refusal::LinkedOtherwise)?;
             return Ok(Execution::unchanged(account));
         }
-        let kept = links(&account).filter(|it| it.provider != provider.id);
+        let kept = links(&account).filter(|link| link.provider != provider.id);
         let edits = [replace_links(kept.chain([link.clone()]))];
-        let is_link = |it: &AccountToken| it.purpose == TokenPurpose::PasswordLink;
+        let is_link = |token: &AccountToken| token.purpose == TokenPurpose::PasswordLink;
         let ended = end_tokens(self.view, self.stamp.time, &account.id, is_link)?;
         self.change_links(account, &edits, ended)
     }
 
     fn create_linked(self, link: &Link, id: ObjectId, edits: &[AttributeEdit]) -> RuleResult<V> {
         let provider = check_provider(self.view, self.stamp.time, self.principal, link)?;
-        let is_name = |it: &AttributeEdit| {
-            [LOGIN_NAME, REAL_NAME, GIVEN_NAME, FAMILY_NAME, MAIL].contains(&it.attribute)
+        let is_name = |edit: &AttributeEdit| {
+            [LOGIN_NAME, REAL_NAME, GIVEN_NAME, FAMILY_NAME, MAIL].contains(&edit.attribute)
         };
         let may_create =
             provider.is_set(PROVIDER_CREATES) && !provider.values(PROVIDER_ADMITS).is_empty();
@@ -252,7 +252,7 @@ impl<V: StateView> OperationExecution<'_, V> {
         let (view, now) = (self.view, self.stamp.time);
         let account = find(view, account)?;
         let (removed, kept): (Vec<_>, Vec<_>) =
-            links(&account).partition(|it| it.provider == provider);
+            links(&account).partition(|link| link.provider == provider);
         let mut own_session = None;
         if self.principal.account() == Some(account.id) {
             own_session = Some(check_own_change(view, now, self.principal, &account)?);
@@ -328,8 +328,8 @@ fn check_provider<V: ObjectView>(
     let Principal::Token { id, .. } = principal else {
         return reject(Rejection::OutOfScope { needed: None });
     };
-    let is_secret = view.token(id)?.is_some_and(|it| {
-        it.purpose == TokenPurpose::ProviderSecret && it.account == link.provider
+    let is_secret = view.token(id)?.is_some_and(|token| {
+        token.purpose == TokenPurpose::ProviderSecret && token.account == link.provider
     });
     match link.active_provider(view, now)? {
         Some(provider) if is_secret => Ok(provider),
@@ -371,7 +371,7 @@ pub(crate) fn check_edits<V: ObjectView>(
     object: &DirectoryObject,
     edits: &[AttributeEdit],
 ) -> Checked<(), V> {
-    let follows = edits.iter().any(|it| it.attribute == FOLLOWS_CLAIM)
+    let follows = edits.iter().any(|edit| edit.attribute == FOLLOWS_CLAIM)
         && !object.values(FOLLOWS_CLAIM).is_empty();
     let (attribute, violation) =
         if follows && (!object.values(ROLE).is_empty() || is_privileged(view, &object.id)?) {
@@ -388,7 +388,7 @@ pub(crate) fn check_edits<V: ObjectView>(
 }
 
 fn replace_links(links: impl IntoIterator<Item = Link>) -> AttributeEdit {
-    let values: Vec<AttributeValue> = links.into_iter().map(|it| it.value()).collect();
+    let values: Vec<AttributeValue> = links.into_iter().map(|link| link.value()).collect();
     AttributeEdit {
         attribute: PROVIDER_LINK,
         action: if values.is_empty() {

@@ -175,7 +175,7 @@ impl<V: StateView> OperationExecution<'_, V> {
 
     pub(crate) fn report_deliveries(self, report: &Report) -> RuleResult<V> {
         let stored = self.view.receiver(&report.receiver)?;
-        let Some(mut receiver) = stored.filter(|it| it.revision == report.after) else {
+        let Some(mut receiver) = stored.filter(|target| target.revision == report.after) else {
             return Ok(self.directory_result(None, Vec::new()));
         };
         let (mut events, since) = (Vec::new(), receiver.since);

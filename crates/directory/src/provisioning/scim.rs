@@ -123,15 +123,15 @@ impl Wanted {
             }
             Self::Group(name) => vec![name],
             Self::Member(group, user) => vec![group, user],
-            Self::Person(it) => vec![
-                &it.user_name,
-                &it.display_name,
-                &it.given_name,
-                &it.family_name,
-                &it.mail,
-                &it.title,
-                &it.language,
-                &it.zone,
+            Self::Person(user) => vec![
+                &user.user_name,
+                &user.display_name,
+                &user.given_name,
+                &user.family_name,
+                &user.mail,
+                &user.title,
+                &user.language,
+                &user.zone,
             ],
         };
         let hash = texts.iter().fold(Sha256::new(), |hash, text| {
@@ -147,12 +147,12 @@ impl Step {
     pub fn is_confirmed(&self) -> bool {
         self.copy
             .as_ref()
-            .is_some_and(|it| it.state == self.wanted.state())
+            .is_some_and(|copy| copy.state == self.wanted.state())
     }
 
     /// Whether there is something to send or to forget at this time.
     pub fn is_needed(&self, now: Time) -> bool {
-        let due = self.copy.as_ref().and_then(|it| it.due);
+        let due = self.copy.as_ref().and_then(|copy| copy.due);
         !self.is_confirmed()
             || self.wanted == Wanted::Unmanaged
             || due.map_or(self.wanted == Wanted::Gone, |due| due <= now)
@@ -166,7 +166,7 @@ impl Step {
     /// Whether the step deactivates a user whom the receiver has confirmed as active.
     pub fn deactivates(&self) -> bool {
         let is_active_user =
-            |it: &RemoteCopy| !it.is_group && matches!(it.state, CopyState::Active(_));
+            |copy: &RemoteCopy| !copy.is_group && matches!(copy.state, CopyState::Active(_));
         self.item.group.is_none()
             && self.revokes()
             && self.copy.as_ref().is_some_and(is_active_user)
@@ -281,7 +281,7 @@ impl<'v, V: StateView> Scope<'v, V> {
                 .into_values()
                 .next();
             // The creation of the group causes a comparison, which adds its members.
-            if let Some(remote) = remote.filter(|it| !it.id.is_empty()) {
+            if let Some(remote) = remote.filter(|remote| !remote.id.is_empty()) {
                 let wanted = Wanted::Member(remote.id, user.clone());
                 plan.steps.push(Step {
                     item,

@@ -195,8 +195,8 @@ impl DirectorySetting {
     /// Value of the setting in a directory of this feature level, if `stored` is its value in the state.
     pub fn value_at(self, level: FeatureLevel, stored: Option<u64>) -> u64 {
         let mut kept = SettingChange::kept_behavior(level, FeatureLevel::SUPPORTED);
-        kept.find(|it| it.setting == self)
-            .and_then(|it| it.value)
+        kept.find(|change| change.setting == self)
+            .and_then(|change| change.value)
             .or(stored)
             .unwrap_or(self.default_at(level))
     }
@@ -275,7 +275,7 @@ impl SettingChange {
         ];
         let kept = kept
             .into_iter()
-            .filter(move |(it, _)| from < it.level() && it.level() <= to);
+            .filter(move |(setting, _)| from < setting.level() && setting.level() <= to);
         kept.map(|(setting, value)| Self {
             setting,
             value: Some(value),
@@ -287,10 +287,10 @@ impl SettingChange {
         from: FeatureLevel,
         to: FeatureLevel,
     ) -> impl Iterator<Item = Self> {
-        let differs = move |it: &DirectorySetting| {
-            !DirectorySetting::ON_SINCE_SAFE_DEFAULTS.contains(it)
-                && it.level() <= from
-                && it.default_at(from) != it.default_at(to)
+        let differs = move |setting: &DirectorySetting| {
+            !DirectorySetting::ON_SINCE_SAFE_DEFAULTS.contains(setting)
+                && setting.level() <= from
+                && setting.default_at(from) != setting.default_at(to)
         };
         DirectorySetting::ALL
             .into_iter()

@@ -110,11 +110,11 @@ impl Site {
 
     fn state(&self) -> Option<InvitationState> {
         let Ok(invitation) = self.0.directory.invitation(&account_id(ANA));
-        invitation.map(|it| it.state)
+        invitation.map(|invitation| invitation.state)
     }
 
     fn stage(&self) -> Option<InvitationStage> {
-        self.state().map(|it| it.stage())
+        self.state().map(|state| state.stage())
     }
 
     fn failure(&self) -> Option<InvitationFailure> {

@@ -63,7 +63,11 @@ fn a_clock_that_was_ahead_lets_no_assertion_be_used_again() {
     for jti in 0..50 {
         assert!(use_at(&mut log, 200_000, 1, &jti.to_string(), 300_000));
     }
-    assert!(log.directory.assertions().all(|it| it.id != id));
+    assert!(
+        log.directory
+            .assertions()
+            .all(|assertion| assertion.id != id)
+    );
     assert!(!use_at(&mut log, 2, 1, "a", 60_000));
     assert!(use_at(&mut log, 2, 1, "b", 60_001));
 }
@@ -77,7 +81,7 @@ fn expired_assertions_do_not_pile_up_and_valid_ones_stay() {
     let valid = log
         .directory
         .assertions()
-        .filter(|it| it.expires > Time(START + 2_000));
+        .filter(|assertion| assertion.expires > Time(START + 2_000));
     assert_eq!(valid.count(), 100);
     assert!(log.directory.assertions().count() < 150);
 }

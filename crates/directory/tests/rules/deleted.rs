@@ -168,7 +168,7 @@ fn unique_values_of_a_deleted_object_stay_taken_until_its_tombstone_ends() {
     let refused = again(&mut log, 100 + RESERVED - 1).expect_err("reserved");
     let held = OwnershipReason::Reserved(Time(START + 100 + RESERVED));
     assert!(
-        matches!(&refused, Rejection::ValueTaken { held: it, .. } if *it == held),
+        matches!(&refused, Rejection::ValueTaken { held: actual, .. } if *actual == held),
         "{refused:?}"
     );
     assert!(refused.to_string().contains("is reserved for account"));

@@ -325,7 +325,11 @@ fn a_login_that_remembers_its_device_removes_expired_tokens_once() {
     directory.now_ms += 120 * MINUTE_MS;
     directory.remember_device();
     let removal = StateChangeEvent::TokenRemoved { id: token_id(99) };
-    let removals = directory.log.events.iter().filter(|it| **it == removal);
+    let removals = directory
+        .log
+        .events
+        .iter()
+        .filter(|event| **event == removal);
     assert_eq!(removals.count(), 1);
 }
 
@@ -373,7 +377,7 @@ fn revoking_tokens_leaves_second_factors() {
     let token = token_id(TOTP);
     assert_eq!(by_id, Err(Rejection::TokenNotFound { token }));
     directory.operate(revoke_tokens(by_login("ana"), None));
-    let left = [SESSION, TOTP, PASSKEY, RECOVERY].map(|it| directory.has(it));
+    let left = [SESSION, TOTP, PASSKEY, RECOVERY].map(|id| directory.has(id));
     assert_eq!(left, [false, true, true, true]);
 }
 
@@ -382,7 +386,7 @@ fn an_app_and_recovery_codes_replace_earlier_ones_and_passkeys_are_limited() {
     let mut directory = FactorTestDirectory::enrolled();
     let new = [(40, Totp), (41, RecoveryCode)];
     assert_eq!(directory.add(SESSION, &new), Ok(()));
-    let left = [TOTP, RECOVERY, PASSKEY, 40, 41].map(|it| directory.has(it));
+    let left = [TOTP, RECOVERY, PASSKEY, 40, 41].map(|id| directory.has(id));
     assert_eq!(left, [false, false, true, true, true]);
 
     for number in 50..65 {
@@ -469,7 +473,8 @@ fn groups_and_roles_require_a_second_factor_of_persons_only() {
     directory.operate(create_app());
     directory.group((3, "readers"), ("role", "reader"), "ana");
     directory.operate(members("readers", vec![by_login("gitea")], vec![]));
-    let needs = |it: &FactorTestDirectory| [ANA, APP].map(|id| it.needs_second_factor(id));
+    let needs =
+        |directory: &FactorTestDirectory| [ANA, APP].map(|id| directory.needs_second_factor(id));
     assert_eq!(needs(&directory), [false, false]);
 
     for (setting, value) in [
@@ -509,9 +514,13 @@ fn an_app_that_begins_to_require_a_factor_loses_the_logins_without_one() {
     let mut directory = FactorTestDirectory::new();
     directory.operate(create_app());
     let own = with_token(SESSION, ANA);
-    let is_valid = |it: &FactorTestDirectory, number| {
-        let Ok(grant) = it.log.directory.token(&token_id(number));
-        let Ok(is_valid) = is_grant_valid(&it.log.directory, &grant.expect("stored"), Time(START));
+    let is_valid = |directory: &FactorTestDirectory, number| {
+        let Ok(grant) = directory.log.directory.token(&token_id(number));
+        let Ok(is_valid) = is_grant_valid(
+            &directory.log.directory,
+            &grant.expect("stored"),
+            Time(START),
+        );
         is_valid
     };
     assert_eq!(directory.run(&own, open_app(50)), Ok(()));
@@ -538,7 +547,7 @@ fn removing_or_replacing_a_factor_ends_all_other_sessions_and_devices() {
         let other = directory.log_in(PASSKEY, 1_000).expect("logged in");
         assert_eq!(directory.run(&with_token(SESSION, ANA), operation), Ok(()));
         assert_eq!(
-            [SESSION, other, DEVICE].map(|it| directory.has(it)),
+            [SESSION, other, DEVICE].map(|id| directory.has(id)),
             [true, false, false]
         );
     }

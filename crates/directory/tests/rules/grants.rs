@@ -133,7 +133,8 @@ struct World {
 impl World {
     fn after(steps: &[Step]) -> Self {
         let mut log = CommandExecutingTestDirectory::new();
-        let people = PEOPLE.map(|it| create_with_password(it, &format!("person{it}"), "x"));
+        let people =
+            PEOPLE.map(|number| create_with_password(number, &format!("person{number}"), "x"));
         let apps = [WIKI, CLOUD, GITEA].map(create_app);
         let staff = [
             create_group(9, "staff"),
@@ -255,16 +256,23 @@ impl World {
         for grant in &self.grants {
             let stored = directory.tokens().get(&grant.id);
             let person = account_id(self.sessions[grant.session].person);
-            assert!(stored.is_none_or(|it| it.account == person), "{grant:?}");
-            let is_valid =
-                stored.is_some_and(|it| is_grant_valid(directory, it, Time(self.now)) == Ok(true));
+            assert!(
+                stored.is_none_or(|token| token.account == person),
+                "{grant:?}"
+            );
+            let is_valid = stored
+                .is_some_and(|token| is_grant_valid(directory, token, Time(self.now)) == Ok(true));
             assert_eq!(is_valid, self.is_valid(grant), "{grant:?}");
         }
         let mut ended = BTreeMap::new();
-        for token in directory.tokens().values().filter(|it| it.is_ended_grant()) {
+        for token in directory
+            .tokens()
+            .values()
+            .filter(|token| token.is_ended_grant())
+        {
             let grant = token.grant.as_ref().expect("a grant");
             let Ok(session) = directory.token(&grant.session);
-            let login = (token.account, grant.app, session.map(|it| it.id));
+            let login = (token.account, grant.app, session.map(|session| session.id));
             assert_eq!(ended.insert(login, token), None, "one is enough");
         }
         for (session, app) in std::mem::take(&mut self.told) {
@@ -305,7 +313,7 @@ impl World {
             ..self.new_token(TokenPurpose::Grant, None)
         };
         let id = token.id;
-        let is_used_up = device.is_some() && self.grants.iter().any(|it| it.device == device);
+        let is_used_up = device.is_some() && self.grants.iter().any(|grant| grant.device == device);
         let is_allowed = self.is_open(session) && self.may_open(session, app);
         self.note("a second approval", is_allowed && is_used_up);
         let is_accepted = self.run(
@@ -317,9 +325,13 @@ impl World {
             return;
         }
         let is_peer = |at: &usize| {
-            let it = &self.grants[*at];
-            (self.sessions[it.session].person, it.app, it.offline) == (person, app, offline)
-                && self.is_valid(it)
+            let grant = &self.grants[*at];
+            (
+                self.sessions[grant.session].person,
+                grant.app,
+                grant.offline,
+            ) == (person, app, offline)
+                && self.is_valid(grant)
         };
         let peers: Vec<_> = (0..self.grants.len()).filter(is_peer).collect();
         if peers.len() == 64 {
@@ -360,8 +372,8 @@ impl World {
     fn refresh(&mut self, at: usize, age: u8) {
         let (grant, now) = (self.grants[at], self.now);
         let age = age.min(grant.rotations);
-        let [presented, next] =
-            [0, 1].map(|it| TokenSecretDigest::from_bytes([grant.rotations - age + it; 32]));
+        let [presented, next] = [0, 1]
+            .map(|offset| TokenSecretDigest::from_bytes([grant.rotations - age + offset; 32]));
         let is_accepted = self.as_server(Operation::ReplaceRefreshToken {
             grant: grant.id,
             presented,
@@ -400,7 +412,7 @@ impl World {
             saml_keys: Vec::new(),
             keys: Vec::new(),
             appearance: LoginPageAppearance::default(),
-            version: stored.map_or(Revision(0), |it| it.version),
+            version: stored.map_or(Revision(0), |token| token.version),
         };
         assert!(self.run(operator(), Operation::ConfigureSso(Box::new(sso))));
         for person in PEOPLE {
@@ -410,8 +422,9 @@ impl World {
 
     fn sweep(&mut self) {
         for account in PEOPLE.map(account_id) {
-            let is_stale =
-                |it: &Self| has_stale_logins(&it.log.directory, Time(it.now), &account) == Ok(true);
+            let is_stale = |model: &Self| {
+                has_stale_logins(&model.log.directory, Time(model.now), &account) == Ok(true)
+            };
             if is_stale(self) {
                 assert!(self.as_server(Operation::EndStaleLogins { account }));
             }
@@ -515,7 +528,10 @@ impl World {
         let outcome = self.log.execute(&command);
         for event in &self.log.events {
             if let StateChangeEvent::LogoutNoticeStored(notice) = event {
-                let session = self.sessions.iter().position(|it| it.id == notice.session);
+                let session = self
+                    .sessions
+                    .iter()
+                    .position(|session| session.id == notice.session);
                 let login = (session.expect("a session"), number(notice.app));
                 assert_eq!(number(notice.account), self.sessions[login.0].person);
                 self.untold.remove(&login);

@@ -29,8 +29,13 @@ fn log() -> CommandExecutingTestDirectory {
 /// All group memberships as pairs of group and member, by the numbers of their ids.
 fn memberships(log: &CommandExecutingTestDirectory) -> Vec<(u8, u8)> {
     let all = log.directory.memberships().iter();
-    all.map(|it| (it.group.as_bytes()[0], it.member.as_bytes()[0]))
-        .collect()
+    all.map(|membership| {
+        (
+            membership.group.as_bytes()[0],
+            membership.member.as_bytes()[0],
+        )
+    })
+    .collect()
 }
 
 #[test]
@@ -201,8 +206,8 @@ fn groups_in_groups_are_found_from_their_members() {
     let of = |member| {
         let direct = log.directory.memberships();
         let Ok(groups) = all_groups_of(&account_id(member), |id| {
-            let of = direct.iter().filter(|it| it.member == *id);
-            Ok::<_, std::convert::Infallible>(of.map(|it| it.group).collect())
+            let of = direct.iter().filter(|membership| membership.member == *id);
+            Ok::<_, std::convert::Infallible>(of.map(|membership| membership.group).collect())
         });
         groups
     };

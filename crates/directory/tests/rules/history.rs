@@ -123,7 +123,12 @@ fn commands_without_effect_have_no_record_in_the_history() {
     log.run(create(9, "ana")).expect_err("taken");
     log.run(members("staff", vec![], vec![by_login("ana")]))
         .expect("done");
-    let kept: Vec<_> = log.directory.changes().keys().map(|it| it.0).collect();
+    let kept: Vec<_> = log
+        .directory
+        .changes()
+        .keys()
+        .map(|revision| revision.0)
+        .collect();
     assert_eq!(kept, [1, 2, 3]);
 }
 

@@ -151,11 +151,11 @@ fn a_search_finds_references_by_login_name_and_uses_the_index() {
         let filter = SearchFilter::parse(Schema::builtin(), text).expect("a filter");
         let Ok(filter) = filter.resolved(directory);
         assert!(filter.index_key(directory.schema()).is_some(), "{text}");
-        let fits = directory.objects().values().filter(|it| {
-            let Ok(fits) = filter.matches(directory, it);
+        let fits = directory.objects().values().filter(|object| {
+            let Ok(fits) = filter.matches(directory, object);
             fits
         });
-        fits.map(|it| it.id).collect()
+        fits.map(|object| object.id).collect()
     };
     for (text, expected) in [
         ("manager=Ben".to_owned(), vec![account_id(1)]),

@@ -112,7 +112,11 @@ fn a_revert_restores_the_members() {
     log.run(members("staff", add, vec![by_login("ana")]))
         .expect("5");
     log.run(revert(5)).expect("6");
-    let all = log.directory.memberships().iter().map(|it| it.member);
+    let all = log
+        .directory
+        .memberships()
+        .iter()
+        .map(|membership| membership.member);
     assert_eq!(all.collect::<Vec<_>>(), [account_id(1)]);
     // The account `ben` is not a member any more, so the change that added it cannot be reverted again.
     let refused = log.run(revert(5)).expect_err("undone already");

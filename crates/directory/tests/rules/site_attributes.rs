@@ -228,8 +228,8 @@ fn no_built_in_attribute_takes_or_hides_a_name_that_a_site_may_use() {
             builtin.name
         );
         let names = builtin.ldap_names().chain([builtin.name.clone()]);
-        let names = names.map(|it| it.to_lowercase().replace('-', "_"));
-        for name in names.filter(|name| !RESERVED.split(' ').any(|it| it == name)) {
+        let names = names.map(|name| name.to_lowercase().replace('-', "_"));
+        for name in names.filter(|name| !RESERVED.split(' ').any(|reserved| reserved == name)) {
             let mut log = CommandExecutingTestDirectory::new();
             for name in [name, format!("quorid_{}", builtin.name)] {
                 define(&mut log, &operator(), named(&name)).expect(&name);

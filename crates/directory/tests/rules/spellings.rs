@@ -40,8 +40,8 @@ fn search(log: &Log, attribute: &str, text: &str) -> Vec<u8> {
 fn matching(log: &Log, filter: SearchFilter) -> Vec<u8> {
     let Ok(filter) = filter.resolved(&log.directory);
     let objects = log.directory.objects().values();
-    let found = objects.filter(|it| filter.matches(&log.directory, it) == Ok(true));
-    found.map(|it| it.id.as_bytes()[0]).collect()
+    let found = objects.filter(|object| filter.matches(&log.directory, object) == Ok(true));
+    found.map(|object| object.id.as_bytes()[0]).collect()
 }
 
 #[test]

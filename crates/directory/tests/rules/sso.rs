@@ -358,7 +358,7 @@ fn operators_configure_single_sign_on_and_nobody_overwrites_a_newer_configuratio
     let nobody = Principal::Unauthenticated;
     run(&mut log, &nobody, configure(&stored)).expect("a rotation");
     assert_eq!(
-        configuration(&log.directory).map(|it| it.version),
+        configuration(&log.directory).map(|configuration| configuration.version),
         Some(Revision(log.revision))
     );
     let mut with_saml = stored.clone();

@@ -118,7 +118,7 @@ impl CommandExecutingTestDirectory {
             .directory
             .changes()
             .values()
-            .filter_map(|it| it.object())
+            .filter_map(|change| change.object())
         {
             let own = match record.done {
                 ObjectChangeKind::Deleted => record.groups.first().map(|_| (record.id, false)),
@@ -130,7 +130,7 @@ impl CommandExecutingTestDirectory {
             for (member, added) in record
                 .members
                 .iter()
-                .map(|it| (it.member, it.added))
+                .map(|member| (member.member, member.added))
                 .chain(own)
             {
                 if added {
@@ -175,7 +175,7 @@ fn readers_see_nothing_before_the_commit_and_everything_after_it() {
     assert_eq!(log.accounts_in(STAFF), Vec::from_iter(10..39));
     assert_eq!(log.staff_by_history(), (10..39).map(account_id).collect());
     let records = log.directory.changes().range(Revision(revision + 1)..);
-    let authors = Vec::from_iter(records.map(|(_, it)| it.stamp().actor.clone()));
+    let authors = Vec::from_iter(records.map(|(_, record)| record.stamp().actor.clone()));
     assert_eq!(authors, vec![operator().actor(); 15]);
 }
 
@@ -390,8 +390,8 @@ fn edits_of(accounts: impl IntoIterator<Item = (u8, bool)> + Clone) -> GroupMemb
         accounts
             .clone()
             .into_iter()
-            .filter(move |it| it.1 == added)
-            .map(|it| it.0)
+            .filter(move |member| member.1 == added)
+            .map(|member| member.0)
     };
     edits(those(true), those(false))
 }
@@ -410,7 +410,7 @@ proptest! {
         // For each open change: its number of steps, and the accounts whose membership differed when they were staged.
         let mut open: BTreeMap<u64, (u32, BTreeMap<u8, bool>)> = BTreeMap::new();
         for step in steps {
-            let earlier_steps = |change| open.get(&change).map_or(0, |it| it.0);
+            let earlier_steps = |change| open.get(&change).map_or(0, |staged| staged.0);
             let in_both = match step {
                 RandomStep::Stage { change, account, added } => {
                     if log.step(stage(change, STAFF, earlier_steps(change), edits_of([(account, added)]))).is_ok() {
@@ -435,7 +435,7 @@ proptest! {
                 }
                 RandomStep::ChangeMember { account, added } => Some(change_staff(edits_of([(account, added)]))),
                 RandomStep::Delete { account: number } => {
-                    open.values_mut().for_each(|(_, differences)| differences.retain(|it, _| *it != number));
+                    open.values_mut().for_each(|(_, differences)| differences.retain(|key, _| *key != number));
                     Some(delete(account(number)))
                 }
                 RandomStep::Restore { account: number } => Some(restore(account(number))),

@@ -357,7 +357,7 @@ impl CommandExecutingTestDirectory {
         let unique = self.directory.unique().iter();
         let has = |unique: &UniqueValueKey, id| {
             let object = self.directory.objects().get(id);
-            object.is_some_and(|it| it.login_name().as_bytes() == unique.key)
+            object.is_some_and(|object| object.login_name().as_bytes() == unique.key)
         };
         unique
             .filter(|(unique, id)| unique.attribute == LOGIN_NAME && has(unique, id))

@@ -181,8 +181,8 @@ fn operation() -> impl Strategy<Value = Operation> {
         5 => object.clone().prop_map(delete),
         5 => object.clone().prop_map(restore),
         1 => object.clone().prop_map(purge),
-        2 => (0..3, object.clone()).prop_map(|(to, it)| members(&format!("g{to}"), vec![it], vec![])),
-        1 => (0..3, object).prop_map(|(of, it)| members(&format!("g{of}"), vec![], vec![it])),
+        2 => (0..3, object.clone()).prop_map(|(to, member)| members(&format!("g{to}"), vec![member], vec![])),
+        1 => (0..3, object).prop_map(|(of, member)| members(&format!("g{of}"), vec![], vec![member])),
         1 => kept_ms.prop_map(|ms| Operation::Configure(keep(ms, 0))),
     ]
 }

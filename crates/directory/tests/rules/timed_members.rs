@@ -88,12 +88,11 @@ impl Site {
     /// Sets the clock, and does what the leader then does.
     fn pass_until(&mut self, ms: u64) {
         self.now_ms = ms;
-        while self
-            .log
-            .directory
-            .deadlines(1)
-            .is_ok_and(|it| it.iter().any(|it| it.time.0 <= START + ms))
-        {
+        while self.log.directory.deadlines(1).is_ok_and(|deadlines| {
+            deadlines
+                .iter()
+                .any(|deadline| deadline.time.0 <= START + ms)
+        }) {
             self.operate(Operation::PassDeadline);
         }
     }
@@ -109,7 +108,7 @@ impl Site {
             .log
             .directory
             .membership_end(&account_id(ADMINS), &account_id(ANA));
-        end.map(|it| it.0 - START)
+        end.map(|end| end.0 - START)
     }
 
     fn last_reason(&self) -> &str {
@@ -188,7 +187,9 @@ fn an_end_is_replaced_or_removed_only_on_request() {
     ] {
         let mut site = Site::new();
         site.operate(add("admins", ana(), Some(HOUR_MS)));
-        again.into_iter().for_each(|it| site.operate(it));
+        again
+            .into_iter()
+            .for_each(|operation| site.operate(operation));
         site.pass_until(2 * HOUR_MS);
         assert_eq!((site.is_admin(ANA), site.end()), (true, end));
     }
@@ -354,7 +355,7 @@ fn a_user_manager_cannot_reach_a_role_through_a_group_that_may_join_it() {
     };
     for (has_role, attempt) in [false, true]
         .into_iter()
-        .flat_map(|it| attempts().map(|attempt| (it, attempt)))
+        .flat_map(|has_role| attempts().map(|attempt| (has_role, attempt)))
     {
         let mut site = Site::with_joining();
         site.operate(create_group(22, "managers"));

@@ -206,7 +206,7 @@ fn the_history_records_tokens_and_a_revert_cannot_restore_them() {
     let tokens = record.expect("of an object").tokens;
     let told = tokens
         .iter()
-        .map(|it| (it.id, it.label.as_str(), it.created));
+        .map(|token| (token.id, token.label.as_str(), token.created));
     assert_eq!(told.collect::<Vec<_>>(), [(token_id(1), "token 1", false)]);
     let back = log.run(Operation::Revert { revision });
     let why = Irreversible::Token;

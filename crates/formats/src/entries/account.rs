@@ -56,7 +56,7 @@ impl<'s> LdifImportConverter<'s> {
                 | ImportTarget::Unknown => Vec::new(),
             };
             let is_it =
-                |it: &AccountField<'_>| matches!(it, AccountField::Attribute(row) if row.number == LOGIN_NAME);
+                |field: &AccountField<'_>| matches!(field, AccountField::Attribute(row) if row.number == LOGIN_NAME);
             fields.iter().any(is_it)
         })
     }
@@ -144,7 +144,7 @@ impl<'s> LdifImportConverter<'s> {
                     texts => texts?,
                 };
                 reading.has_own_lock |=
-                    LOCKS.contains(&name) && texts.iter().any(|it| !it.is_empty());
+                    LOCKS.contains(&name) && texts.iter().any(|text| !text.is_empty());
                 for field in fields {
                     if !reading.put(field, &texts)? {
                         self.passed_over.value(further(name));
@@ -152,7 +152,7 @@ impl<'s> LdifImportConverter<'s> {
                 }
             }
             ImportTarget::GroupNumber => {
-                reading.first_group = texts()?.first().map(|it| (*it).to_owned());
+                reading.first_group = texts()?.first().map(|text| (*text).to_owned());
             }
             ImportTarget::Password => {
                 let texts = texts()?;
@@ -188,8 +188,8 @@ impl<'s> LdifImportConverter<'s> {
     ) {
         let name = &line.login_name;
         let mut attributes = line.attributes.iter();
-        let number = attributes.find(|it| it.name == POSIX_NUMBER);
-        let number = number.and_then(|it| it.values.first());
+        let number = attributes.find(|attribute| attribute.name == POSIX_NUMBER);
+        let number = number.and_then(|attribute| attribute.values.first());
         if let Some(number) = number {
             self.private_groups.insert(private_group_key(name, number));
         }

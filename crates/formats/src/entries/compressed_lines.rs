@@ -153,54 +153,58 @@ fn decompress(block: &[u8]) -> Vec<ParsedImportLine> {
 }
 
 impl From<ParsedAccount> for EncodedAccount {
-    fn from(it: ParsedAccount) -> Self {
-        let attributes = it.attributes.into_iter();
+    fn from(account: ParsedAccount) -> Self {
+        let attributes = account.attributes.into_iter();
         Self {
-            id: it.id.map(uuid::Uuid::into_bytes),
-            totp_seed: it.credentials.map(|it| it.values.totp_seed),
-            attributes: attributes.map(|it| (it.name, it.values)).collect(),
-            login_name: it.login_name,
-            real_name: it.real_name,
-            service: it.service,
-            assign_posix_number: it.assign_posix_number,
-            password: it.password,
-            password_hash: it.password_hash,
-            replaces_password: it.replaces_password,
-            is_foreign: it.is_foreign,
-            has_lost_factor: it.has_lost_factor,
-            groups: it.groups,
-            left_out: it.left_out,
-            invalid_attributes: it.invalid_attributes,
+            id: account.id.map(uuid::Uuid::into_bytes),
+            totp_seed: account
+                .credentials
+                .map(|credentials| credentials.values.totp_seed),
+            attributes: attributes
+                .map(|attribute| (attribute.name, attribute.values))
+                .collect(),
+            login_name: account.login_name,
+            real_name: account.real_name,
+            service: account.service,
+            assign_posix_number: account.assign_posix_number,
+            password: account.password,
+            password_hash: account.password_hash,
+            replaces_password: account.replaces_password,
+            is_foreign: account.is_foreign,
+            has_lost_factor: account.has_lost_factor,
+            groups: account.groups,
+            left_out: account.left_out,
+            invalid_attributes: account.invalid_attributes,
         }
     }
 }
 
 impl From<EncodedAccount> for ParsedAccount {
-    fn from(it: EncodedAccount) -> Self {
-        let attributes = it.attributes.into_iter();
+    fn from(account: EncodedAccount) -> Self {
+        let attributes = account.attributes.into_iter();
         Self {
-            id: it.id.map(uuid::Uuid::from_bytes),
-            credentials: it.totp_seed.map(Credentials::of_seed),
+            id: account.id.map(uuid::Uuid::from_bytes),
+            credentials: account.totp_seed.map(Credentials::of_seed),
             cleared: Vec::new(),
             has_derived_name: false,
-            invalid_attributes: it.invalid_attributes,
+            invalid_attributes: account.invalid_attributes,
             invalid_date: None,
             nulls: Vec::new(),
             deferred: Vec::new(),
             attributes: attributes
                 .map(|(name, values)| Attribute { name, values })
                 .collect(),
-            login_name: it.login_name,
-            real_name: it.real_name,
-            service: it.service,
-            assign_posix_number: it.assign_posix_number,
-            password: it.password,
-            password_hash: it.password_hash,
-            replaces_password: it.replaces_password,
-            is_foreign: it.is_foreign,
-            has_lost_factor: it.has_lost_factor,
-            groups: it.groups,
-            left_out: it.left_out,
+            login_name: account.login_name,
+            real_name: account.real_name,
+            service: account.service,
+            assign_posix_number: account.assign_posix_number,
+            password: account.password,
+            password_hash: account.password_hash,
+            replaces_password: account.replaces_password,
+            is_foreign: account.is_foreign,
+            has_lost_factor: account.has_lost_factor,
+            groups: account.groups,
+            left_out: account.left_out,
         }
     }
 }
@@ -252,7 +256,9 @@ mod tests {
         (0..600).for_each(|number| lines.push(line(number)));
         assert_eq!((lines.first_lines.len(), lines.rest.len()), (2, 100));
         let mut numbers = Vec::new();
-        lines.for_each(|it| numbers.push(it.number)).expect("read");
+        lines
+            .for_each(|line| numbers.push(line.number))
+            .expect("read");
         assert_eq!(numbers, Vec::from_iter(0..600));
         let lines: Vec<_> = lines.into_lines().flatten().collect();
         assert_eq!(lines.len(), 600);

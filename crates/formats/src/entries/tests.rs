@@ -10,7 +10,8 @@ pub(super) struct ConvertedLdif {
 
 /// Creates a converter. Options with `=` are those of `--map`, the others those of `--ignore`.
 pub(super) fn converter(options: &[&str]) -> LdifImportConverter<'static> {
-    let (maps, ignored): (Vec<&str>, Vec<&str>) = options.iter().partition(|it| it.contains('='));
+    let (maps, ignored): (Vec<&str>, Vec<&str>) =
+        options.iter().partition(|option| option.contains('='));
     let maps = maps
         .into_iter()
         .map(|text| mapping(text).expect("a mapping"));
@@ -45,7 +46,8 @@ pub(super) fn accounts(found: &ConvertedLdif) -> Vec<String> {
     let lines = found.accounts.iter().map(|line| match &line.content {
         Ok(line) => {
             let attributes = line.attributes.iter();
-            let attributes = attributes.map(|it| format!("{}={}", it.name, it.values.join("+")));
+            let attributes = attributes
+                .map(|attribute| format!("{}={}", attribute.name, attribute.values.join("+")));
             let real_name = line.real_name.clone().unwrap_or_default();
             let names = [line.login_name.clone(), real_name];
             let password = line.password.iter().chain(&line.password_hash).cloned();

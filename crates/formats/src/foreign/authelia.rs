@@ -105,7 +105,9 @@ fn account(name: &str, properties: Value) -> Result<JsonObjectMembers, InvalidIm
     };
     // Authelia writes every key, also without a value.
     let is_set = |value: &Value| {
-        !value.is_null() && *value != "" && value.as_object().is_none_or(|it| !it.is_empty())
+        !value.is_null()
+            && *value != ""
+            && value.as_object().is_none_or(|object| !object.is_empty())
     };
     let members = properties
         .into_iter()

@@ -11,13 +11,15 @@ pub(super) fn is_entry(line: &str) -> bool {
         hash.len() == 13
             && hash
                 .bytes()
-                .all(|it| it.is_ascii_alphanumeric() || b"./".contains(&it))
+                .all(|byte| byte.is_ascii_alphanumeric() || b"./".contains(&byte))
     };
     let mut fields = line.split(':');
     fields
         .next()
         .is_some_and(|name| !name.contains([',', ';', '\t']))
-        && fields.next().is_some_and(|it| is_hash(it) || is_des(it))
+        && fields
+            .next()
+            .is_some_and(|field| is_hash(field) || is_des(field))
 }
 
 pub(super) fn read(text: &str) -> Vec<Entry> {

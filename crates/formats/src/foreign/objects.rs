@@ -30,7 +30,7 @@ pub(crate) fn rewrite(
     columns: &ImportColumnRules<'_>,
     line: &mut ParsedAccount,
 ) -> Result<&'static str, String> {
-    let has = |key: &str| members.iter().any(|(it, _)| it == key);
+    let has = |key: &str| members.iter().any(|(name, _)| name == key);
     let has_auth0_id = members
         .iter()
         .any(|(key, id)| key == "user_id" && id.as_str().is_some_and(|id| id.contains('|')));
@@ -56,11 +56,11 @@ pub(crate) fn rewrite(
     let mut own: Map<_, _> = own.into_iter().collect();
     let converted = convert(&mut own, line);
     line.is_foreign = true;
-    own.retain(|key, value| !value.is_null() && !BOOKKEEPING.split(' ').any(|it| it == key));
+    own.retain(|key, value| !value.is_null() && !BOOKKEEPING.split(' ').any(|known| known == key));
     let is_mapped = |key: &str| {
         named
             .iter()
-            .any(|(it, _)| columns.mapped(it).iter().any(|it| it.name() == key))
+            .any(|(name, _)| columns.mapped(name).iter().any(|field| field.name() == key))
     };
     let converted = Vec::from_iter(
         converted
@@ -73,17 +73,17 @@ pub(crate) fn rewrite(
 
 fn from_auth0(user: &mut Map<String, Value>, line: &mut ParsedAccount) -> Vec<(String, Value)> {
     let left_out = &mut line.left_out;
-    let mut take = |key: &str| user.remove(key).filter(|it| !it.is_null());
+    let mut take = |key: &str| user.remove(key).filter(|value| !value.is_null());
     let identifiers = take("identifiers").unwrap_or_default();
     let listed = identifiers
         .as_array()
         .into_iter()
         .flatten()
-        .find(|it| it["type"] == "email");
-    let mail = take("email").or(listed.map(|it| it["value"].clone()));
+        .find(|identifier| identifier["type"] == "email");
+    let mail = take("email").or(listed.map(|identifier| identifier["value"].clone()));
     let is_verified = take("email_verified")
-        .or(listed.map(|it| it["verified"].clone()))
-        .is_some_and(|it| it == true);
+        .or(listed.map(|identifier| identifier["verified"].clone()))
+        .is_some_and(|verified| verified == true);
     if mail.is_some() && !is_verified {
         left_out.push(
             "the email address was left out: Auth0 has not verified it; check this user's username"
@@ -94,7 +94,7 @@ fn from_auth0(user: &mut Map<String, Value>, line: &mut ParsedAccount) -> Vec<(S
     let has_factor = factors
         .iter()
         .flatten()
-        .any(|it| it.as_array().is_none_or(|all| !all.is_empty()));
+        .any(|factor| factor.as_array().is_none_or(|all| !all.is_empty()));
     if has_factor {
         line.has_lost_factor = true;
         left_out.push(
@@ -113,7 +113,7 @@ fn from_auth0(user: &mut Map<String, Value>, line: &mut ParsedAccount) -> Vec<(S
     let stored_id = take("_id").or(take("_ID"));
     let id = take("alt_id").or(stored_id.map(|id| id.get("$oid").cloned().unwrap_or(id)));
     let subject =
-        take("user_id").or(id.and_then(|it| Some(format!("auth0|{}", it.as_str()?).into())));
+        take("user_id").or(id.and_then(|id| Some(format!("auth0|{}", id.as_str()?).into())));
     let password_hash = take("passwordHash");
     vec![
         member("login_name", take("username").or(mail.clone())),
@@ -138,8 +138,8 @@ fn from_okta(user: &mut Map<String, Value>, _: &mut ParsedAccount) -> Vec<(Strin
     }
     let phones = ["primaryPhone", "mobilePhone"]
         .into_iter()
-        .filter_map(|it| user.remove(it))
-        .filter(|it| !it.is_null());
+        .filter_map(|key| user.remove(key))
+        .filter(|value| !value.is_null());
     vec![
         member("phone", Vec::from_iter(phones)),
         member("login_name", user.remove("login")),

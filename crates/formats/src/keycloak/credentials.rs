@@ -30,7 +30,10 @@ impl From<Map<String, Value>> for Credential {
         if let Some(value) = all.remove("value") {
             all.insert("clearValue".to_owned(), value);
         }
-        if let Some(value) = all.remove("hashedSaltedValue").filter(|it| !it.is_null()) {
+        if let Some(value) = all
+            .remove("hashedSaltedValue")
+            .filter(|value| !value.is_null())
+        {
             all.insert("value".to_owned(), value);
         }
         for key in ["secretData", "credentialData"] {
@@ -71,7 +74,7 @@ impl Credential {
         let parameter = |name: &str| {
             self.0
                 .get("additionalParameters")
-                .and_then(|it| it[name][0].as_str())
+                .and_then(|parameters| parameters[name][0].as_str())
                 .unwrap_or_default()
         };
         let head = match self.text("algorithm") {
@@ -97,7 +100,8 @@ impl Credential {
                 format!("$pbkdf2-{function}$i={rounds},l={}", hash.len())
             }
         };
-        let [salt, hash] = [self.bytes("salt"), hash].map(|it| BASE64_STANDARD_NO_PAD.encode(it));
+        let [salt, hash] =
+            [self.bytes("salt"), hash].map(|bytes| BASE64_STANDARD_NO_PAD.encode(bytes));
         Ok(format!("{head}${salt}${hash}"))
     }
 
@@ -111,7 +115,7 @@ impl Credential {
         }
         let value = [self.text("value"), self.text("clearValue")]
             .into_iter()
-            .find(|it| !it.is_empty())
+            .find(|text| !text.is_empty())
             .unwrap_or_default();
         if is_placeholder(value) {
             return Err("the export does not include its seed");
@@ -161,7 +165,11 @@ impl User {
     /// The password. The error is a message that says why it is left out.
     pub fn password(&self) -> Result<Option<Password>, String> {
         let left_out = |why: &str| format!("the password was left out, so invite this user: {why}");
-        let Some(credential) = self.credentials.iter().find(|it| it.kind() == "password") else {
+        let Some(credential) = self
+            .credentials
+            .iter()
+            .find(|credential| credential.kind() == "password")
+        else {
             return self.federation_link.as_ref().map_or(Ok(None), |_| {
                 Err(left_out(
                     "it is in another directory; see `quorid migrate ldap`",
@@ -172,7 +180,7 @@ impl User {
         if self
             .required_actions
             .iter()
-            .any(|it| it == "UPDATE_PASSWORD")
+            .any(|action| action == "UPDATE_PASSWORD")
             || credential.0.get("temporary") == Some(&true.into())
         {
             return Err(left_out("it is temporary"));

@@ -71,8 +71,11 @@ pub struct Person {
 impl User {
     /// Whether the user has a security key, and whether a passkey that replaces the password.
     pub fn passkey_kinds(&self) -> [bool; 2] {
-        ["webauthn", "webauthn-passwordless"]
-            .map(|kind| self.credentials.iter().any(|it| it.kind() == kind))
+        ["webauthn", "webauthn-passwordless"].map(|kind| {
+            self.credentials
+                .iter()
+                .any(|credential| credential.kind() == kind)
+        })
     }
 }
 
@@ -113,7 +116,11 @@ impl PersonRules {
             Err(why) => account.left_out.push(why),
         }
         let credentials = self.credentials(user, &mut account.left_out);
-        let must = |action: &str| user.required_actions.iter().any(|it| it == action);
+        let must = |action: &str| {
+            user.required_actions
+                .iter()
+                .any(|required| required == action)
+        };
         // Anybody may have registered such an account, and Keycloak has not let them in.
         let is_held = user.enabled
             && !user.email_verified
@@ -150,7 +157,7 @@ impl PersonRules {
             }
         };
         let is_verified = user.email_verified || self.trusts_addresses;
-        let mail = user.email.as_ref().filter(|it| !it.is_empty());
+        let mail = user.email.as_ref().filter(|email| !email.is_empty());
         for (name, value) in MIRRORED.iter().zip([
             user.first_name.as_ref(),
             user.last_name.as_ref(),
@@ -173,7 +180,7 @@ impl PersonRules {
                 .map_or(std::slice::from_ref(value), Vec::as_slice)
                 .iter()
                 .filter_map(Value::as_str);
-            let texts = Vec::from_iter(texts.filter(|it| !it.is_empty()).map(str::to_owned));
+            let texts = Vec::from_iter(texts.filter(|text| !text.is_empty()).map(str::to_owned));
             let mut fields = self.columns.mapped(name);
             // People edit their attributes in Keycloak, so only `--map` lets one decide anything here.
             let row = schema
@@ -216,8 +223,12 @@ impl PersonRules {
 
     fn credentials(&self, user: &User, left_out: &mut Vec<String>) -> ImportedCredentials {
         let mut taken = ImportedCredentials::default();
-        let mut factors = Vec::from_iter(user.credentials.iter().filter(|it| it.is_factor()));
-        factors.sort_by_key(|it| std::cmp::Reverse(it.number("createdDate")));
+        let mut factors = Vec::from_iter(
+            user.credentials
+                .iter()
+                .filter(|credential| credential.is_factor()),
+        );
+        factors.sort_by_key(|factor| std::cmp::Reverse(factor.number("createdDate")));
         for factor in factors {
             let (what, result) = match factor.kind() {
                 "otp" | "totp" if !taken.totp_seed.is_empty() => (
@@ -228,7 +239,7 @@ impl PersonRules {
                     "an authenticator app",
                     factor
                         .seed()
-                        .map(|it| taken.totp_seed = it.expose().to_vec())
+                        .map(|seed| taken.totp_seed = seed.expose().to_vec())
                         .map_err(str::to_owned),
                 ),
                 kind @ ("webauthn" | "webauthn-passwordless") => (
@@ -240,7 +251,9 @@ impl PersonRules {
                     } else if taken.passkeys.len() == DirectoryLimit::Passkeys.max() {
                         Err("the user has too many passkeys".to_owned())
                     } else {
-                        factor.passkey(&user.id).map(|it| taken.passkeys.push(it))
+                        factor
+                            .passkey(&user.id)
+                            .map(|passkey| taken.passkeys.push(passkey))
                     },
                 ),
                 other => (other, Err("it is not supported".to_owned())),
@@ -350,7 +363,7 @@ impl Person {
         self.account
             .attributes
             .iter()
-            .find(|it| it.name == "mail")?
+            .find(|attribute| attribute.name == "mail")?
             .values
             .first()
             .map(String::as_str)
@@ -358,7 +371,9 @@ impl Person {
 
     /// Leaves out the mail address, because another account has it.
     pub fn lose_mail(&mut self, why: &str) {
-        self.account.attributes.retain(|it| it.name != "mail");
+        self.account
+            .attributes
+            .retain(|attribute| attribute.name != "mail");
         let message = format!("the email address was left out: {why}");
         self.account.left_out.push(message);
     }
@@ -368,17 +383,21 @@ impl Person {
     /// letter for each of the names and the address that the person lacks.
     pub fn state(&self) -> String {
         let (account, credentials) = (&self.account, &self.credentials);
-        let mut passkeys = Vec::from_iter(credentials.passkeys.iter().map(|it| &it.id));
+        let mut passkeys = Vec::from_iter(credentials.passkeys.iter().map(|passkey| &passkey.id));
         let mut links = Vec::from_iter(
             credentials
                 .links
                 .iter()
-                .map(|it| [&it.provider, &it.subject]),
+                .map(|link| [&link.provider, &link.subject]),
         );
         passkeys.sort();
         links.sort();
-        let attributes =
-            BTreeMap::from_iter(account.attributes.iter().map(|it| (&it.name, &it.values)));
+        let attributes = BTreeMap::from_iter(
+            account
+                .attributes
+                .iter()
+                .map(|attribute| (&attribute.name, &attribute.values)),
+        );
         let parts = [
             serde_json::to_vec(&(&account.login_name, &account.real_name, attributes)),
             serde_json::to_vec(&self.is_enabled),
@@ -402,13 +421,18 @@ impl Person {
     pub fn into_line(self, rules: &PersonRules, stored: Option<&str>) -> ParsedAccount {
         let state = self.state();
         let (mut line, mut credentials) = (self.account, self.credentials);
-        let was_migrated = stored.is_some_and(|it| !it.is_empty());
-        let [profile, enabled, password, others] = [0, 1, 2, 3]
-            .map(|at| stored.and_then(|it| it.split(' ').nth(at)) != state.split(' ').nth(at));
+        let was_migrated = stored.is_some_and(|stored| !stored.is_empty());
+        let [profile, enabled, password, others] = [0, 1, 2, 3].map(|at| {
+            stored.and_then(|stored| stored.split(' ').nth(at)) != state.split(' ').nth(at)
+        });
         if !profile {
             (line.login_name, line.real_name, line.attributes) = Default::default();
         } else if was_migrated {
-            let is_gone = |name: &&str| line.attributes.iter().all(|it| it.name != *name);
+            let is_gone = |name: &&str| {
+                line.attributes
+                    .iter()
+                    .all(|attribute| attribute.name != *name)
+            };
             // A value that no run has set is somebody else's, such as an address from LDAP.
             let lacked = stored
                 .and_then(|state| state.split(' ').nth(4))
@@ -447,9 +471,9 @@ impl Person {
             let unlinked = rules
                 .providers
                 .values()
-                .filter(|name| credentials.links.iter().all(|it| it.provider != **name));
-            let unlinked = Vec::from_iter(unlinked.map(|it| ImportedLink {
-                provider: it.clone(),
+                .filter(|name| credentials.links.iter().all(|link| link.provider != **name));
+            let unlinked = Vec::from_iter(unlinked.map(|provider| ImportedLink {
+                provider: provider.clone(),
                 ..ImportedLink::default()
             }));
             credentials.links.extend(unlinked);

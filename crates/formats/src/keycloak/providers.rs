@@ -62,7 +62,7 @@ fn settings(provider: &realm::Provider) -> Result<ProviderSettings, String> {
     if provider
         .post_broker_login_flow_alias
         .as_ref()
-        .is_some_and(|it| !it.is_empty())
+        .is_some_and(|alias| !alias.is_empty())
     {
         return Err("a flow controls who can log in through it".to_owned());
     }
@@ -92,13 +92,13 @@ fn settings(provider: &realm::Provider) -> Result<ProviderSettings, String> {
     let domains = config("hostedDomain")
         .split(',')
         .map(str::trim)
-        .filter(|it| !["", "*"].contains(it));
+        .filter(|domain| !["", "*"].contains(domain));
     Ok(ProviderSettings {
         label: provider.display_name.clone().unwrap_or_default(),
         preset: preset.to_owned(),
         issuer,
         client_id: config("clientId").to_owned(),
-        admits: domains.map(|it| format!("hd={it}")).collect(),
+        admits: domains.map(|domain| format!("hd={domain}")).collect(),
         ..ProviderSettings::default()
     })
 }

@@ -65,7 +65,7 @@ impl Realm {
         } else {
             "webAuthnPolicyRpId"
         };
-        Some(text(&self.rest, key)).filter(|it| !it.is_empty())
+        Some(text(&self.rest, key)).filter(|value| !value.is_empty())
     }
 
     /// A number of seconds, if it is positive.

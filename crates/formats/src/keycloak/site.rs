@@ -92,7 +92,7 @@ impl Names<'_> {
             .map_or(id, |(_, rest)| rest)
             .to_ascii_lowercase();
         let plain = id.replace(
-            |it: char| !it.is_ascii_alphanumeric() && !"._-".contains(it),
+            |c: char| !c.is_ascii_alphanumeric() && !"._-".contains(c),
             "-",
         );
         let base: String = plain.trim_matches(['-', '.']).chars().take(48).collect();

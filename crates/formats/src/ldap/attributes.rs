@@ -20,7 +20,7 @@ pub fn usual_attribute_name(name: &str) -> &str {
     static BY_OID: LazyLock<HashMap<&str, &str>> = LazyLock::new(|| {
         ATTRIBUTES
             .iter()
-            .filter_map(|it| oid_and_name(it))
+            .filter_map(|attribute| oid_and_name(attribute))
             .collect()
     });
     let name = name.split(';').next().unwrap_or_default();

@@ -195,13 +195,13 @@ fn is_incomplete(line: &[u8]) -> bool {
     // `nsAccountLock: tr` would not disable the account. A lone `0` is a whole value of other attributes.
     let is_part_of = |whole: &&str| {
         let part = whole.as_bytes().get(..value.len());
-        value.len() < whole.len() && part.is_some_and(|it| it.eq_ignore_ascii_case(&value))
+        value.len() < whole.len() && part.is_some_and(|part| part.eq_ignore_ascii_case(&value))
     };
     let is_lock = may_limit_logins(&name)
         && (value != b"0" || name.eq_ignore_ascii_case("pwdAccountLockedTime"));
     value.is_empty()
         || name.eq_ignore_ascii_case("dn")
-        || str::from_utf8(line).is_err_and(|it| it.error_len().is_none())
+        || str::from_utf8(line).is_err_and(|error| error.error_len().is_none())
         || is_lock && ["true", LOCKED_FOR_GOOD].iter().any(is_part_of)
 }
 
@@ -288,7 +288,11 @@ impl PartialLdifRecord {
     }
 
     fn finish(mut self) -> LdifRecord {
-        let lacks = |name: &String| self.lacks.iter().any(|it| it.eq_ignore_ascii_case(name));
+        let lacks = |name: &String| {
+            self.lacks
+                .iter()
+                .any(|lacking| lacking.eq_ignore_ascii_case(name))
+        };
         self.entry.attributes.retain(|(name, _)| !lacks(name));
         LdifRecord {
             line: self.line,
@@ -413,7 +417,7 @@ mod tests {
                 read(format!("dn: dc=a\ncn: A{between}dn: dc=b \ncn: B\n").as_bytes());
             let entries: Vec<_> = records
                 .into_iter()
-                .map(|(_, it)| it.expect("an entry"))
+                .map(|(_, entry)| entry.expect("an entry"))
                 .collect();
             assert_eq!(
                 (entries.as_slice(), error),

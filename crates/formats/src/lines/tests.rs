@@ -492,7 +492,7 @@ fn mapped_columns_and_keys_provide_their_fields() {
         let attributes: Vec<_> = line
             .attributes
             .iter()
-            .map(|it| format!("{}={}", it.name, it.values.join("+")))
+            .map(|attribute| format!("{}={}", attribute.name, attribute.values.join("+")))
             .collect();
         assert_eq!(
             attributes,

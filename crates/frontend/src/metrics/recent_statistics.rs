@@ -322,7 +322,7 @@ mod tests {
         let seen = lately
             .reigns()
             .into_iter()
-            .map(|it| (it.since.0, it.leader));
+            .map(|reign| (reign.since.0, reign.leader));
         let name = |name: &str| Some(name.to_owned());
         let expected = [(6, name("s2")), (5, name("s2")), (3, None), (1, name("s1"))];
         assert_eq!(seen.collect::<Vec<_>>(), expected);

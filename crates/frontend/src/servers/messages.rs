@@ -67,7 +67,10 @@ impl Frontend {
             holds_read_lease: status.holds_read_lease,
             denies_anonymous_writes: !self.shared.access.anonymous_can_write(),
             round_trip_ms: status.round_trip_ms,
-            advised_timing: status.advised_timing.map_or("", |it| it.name()).to_owned(),
+            advised_timing: status
+                .advised_timing
+                .map_or("", |timing| timing.name())
+                .to_owned(),
             disk_free_bytes: status.disk.free_bytes,
             disk_reserve_bytes: status.disk.reserve_bytes,
             disk_is_low: status.disk.is_low,
@@ -75,8 +78,8 @@ impl Frontend {
             certificate_expires_ms: expires.certificate.0,
             authority_expires_ms: expires.authority.0,
             certificate_expires_soon: expires.is_soon,
-            public_certificate_expires_ms: expires.public.map_or(0, |it| it.at.0),
-            public_certificate_expires_soon: expires.public.is_some_and(|it| it.is_soon),
+            public_certificate_expires_ms: expires.public.map_or(0, |expiry| expiry.at.0),
+            public_certificate_expires_soon: expires.public.is_some_and(|expiry| expiry.is_soon),
             backup_time_ms: counted(&self.metrics.backup_time).saturating_mul(1_000),
             backup_bytes: counted(&self.metrics.backup_bytes),
             backups_failed: self.metrics.backups_failed.get(),

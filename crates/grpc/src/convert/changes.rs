@@ -42,9 +42,9 @@ fn of_directory(whole: proto::Change, change: &DirectoryWideChange) -> proto::Ch
     let changed = change::Done::Changed;
     let (name, display_name, done, attributes) = match change {
         DirectoryWideChange::Settings(records) => {
-            let records = records.iter().map(|it| {
-                let (before, after) = (it.before.to_string(), it.after.to_string());
-                values(it.setting.as_str(), &[before], &[after])
+            let records = records.iter().map(|record| {
+                let (before, after) = (record.before.to_string(), record.after.to_string());
+                values(record.setting.as_str(), &[before], &[after])
             });
             let name = "settings".to_owned();
             (name.clone(), name, changed, records.collect())
@@ -134,11 +134,11 @@ fn of_object(whole: proto::Change, shown: &VisibleChange, record: &ChangeRecord)
         .ends
         .iter()
         .zip(&shown.ends)
-        .map(|(it, name)| proto::EndChange {
-            id: it.member.to_string(),
+        .map(|(end, name)| proto::EndChange {
+            id: end.member.to_string(),
             display_name: name.clone(),
-            before: it.before.map(timestamp),
-            after: it.after.map(timestamp),
+            before: end.before.map(timestamp),
+            after: end.after.map(timestamp),
         });
     let groups = |wanted| {
         let groups = record

@@ -64,12 +64,14 @@ pub(crate) const MEMBERS: PageTokenFormat<(ObjectKind, ObjectId)> = PageTokenFor
 pub(crate) const HISTORY: PageTokenFormat<ObjectHistoryCursor> = PageTokenFormat {
     list: 4,
     encode: |next| {
-        let number = |revision: Option<Revision>| revision.map_or(0, |it| it.0).to_be_bytes();
+        let number =
+            |revision: Option<Revision>| revision.map_or(0, |revision| revision.0).to_be_bytes();
         [number(next.own), number(next.mention)].concat()
     },
     decode: |cursor| {
         let (own, mention) = cursor.split_first_chunk::<8>()?;
-        let revision = |bytes| Some(Revision(u64::from_be_bytes(bytes))).filter(|it| it.0 != 0);
+        let revision =
+            |bytes| Some(Revision(u64::from_be_bytes(bytes))).filter(|revision| revision.0 != 0);
         let (own, mention) = (revision(*own), revision(mention.try_into().ok()?));
         Some(ObjectHistoryCursor { own, mention })
     },

@@ -89,7 +89,7 @@ fn saml_key(key: &SsoSigningKey) -> proto::SsoSigningKey {
 fn signing_key(key: &SsoSigningKey) -> proto::SsoSigningKey {
     let public = JwtVerificationKey::from_bytes(&key.public);
     proto::SsoSigningKey {
-        id: public.map(|it| it.id().to_owned()).unwrap_or_default(),
+        id: public.map(|key| key.id().to_owned()).unwrap_or_default(),
         algorithm: key.algorithm.clone(),
         publish_time: Some(timestamp(key.published)),
         sign_time: key.signs_from.map(timestamp),

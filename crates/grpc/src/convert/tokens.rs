@@ -65,9 +65,12 @@ fn token_purpose(text: &str, allowed: &[TokenPurpose]) -> Result<TokenPurpose, R
     if text.is_empty() {
         return Ok(TokenPurpose::Program);
     }
-    let found = allowed.iter().copied().find(|it| it.as_str() == text);
+    let found = allowed
+        .iter()
+        .copied()
+        .find(|purpose| purpose.as_str() == text);
     found.ok_or_else(|| {
-        let words: Vec<_> = allowed.iter().map(|it| it.as_str()).collect();
+        let words: Vec<_> = allowed.iter().map(|purpose| purpose.as_str()).collect();
         let words = words.join(" or ");
         RequestError::Message(format!("purpose is `{}`; use {words}", shown(text)))
     })

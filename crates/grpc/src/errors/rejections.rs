@@ -53,7 +53,10 @@ pub(super) fn describe(rejection: &Rejection) -> GrpcErrorInfo {
         } => info(Aborted, Reason::ChangedSince)
             .with("revision", revision)
             .with(id_of(*kind), id)
-            .with_optional("attribute", attribute.as_ref().map(|it| &it.name))
+            .with_optional(
+                "attribute",
+                attribute.as_ref().map(|attribute| &attribute.name),
+            )
             .with_optional("later_revision", *later),
         Rejection::MembersNotSettled { group, .. } | Rejection::StagingFailed { group } => {
             info(Aborted, Reason::ChangedSince).with("group_id", group)
@@ -65,7 +68,10 @@ pub(super) fn describe(rejection: &Rejection) -> GrpcErrorInfo {
             info(AlreadyExists, Reason::AttributeExists).with("attribute", &attribute.name)
         }
         Rejection::NotPermitted { attribute, role } => info(PermissionDenied, Reason::NotPermitted)
-            .with_optional("attribute", attribute.as_ref().map(|it| &it.name))
+            .with_optional(
+                "attribute",
+                attribute.as_ref().map(|attribute| &attribute.name),
+            )
             .with("role", role.as_str()),
         Rejection::AppNotOpen { app } => {
             info(PermissionDenied, Reason::NotPermitted).with("account_id", app)

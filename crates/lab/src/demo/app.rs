@@ -155,9 +155,10 @@ impl DemoSsoWebApp {
         let cookie = request
             .headers()
             .get(header::COOKIE)
-            .and_then(|it| it.to_str().ok());
+            .and_then(|header| header.to_str().ok());
         let cookies = cookie.unwrap_or_default().split(';');
-        let mut ids = cookies.filter_map(|it| it.trim().strip_prefix(COOKIE)?.strip_prefix('='));
+        let mut ids =
+            cookies.filter_map(|cookie| cookie.trim().strip_prefix(COOKIE)?.strip_prefix('='));
         let people = self.people.lock().unwrap_or_else(PoisonError::into_inner);
         match ids.find_map(|id| people.get(id)) {
             Some(person) => format!("<h1>Hello, {}</h1><p>Quorid has told this app who you are.</p>", escape(person)),
@@ -177,7 +178,9 @@ impl DemoSsoWebApp {
     /// Exchanges the OAuth authorization code in `query` for an ID token. Returns the name of the
     /// person who logged in.
     async fn finish(&self, query: &str) -> LabResult<String> {
-        let mut code = query.split('&').filter_map(|it| it.strip_prefix("code="));
+        let mut code = query
+            .split('&')
+            .filter_map(|pair| pair.strip_prefix("code="));
         let code = code
             .next()
             .ok_or_else(|| LabError::fault("Quorid sent no code"))?;

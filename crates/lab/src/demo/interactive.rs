@@ -75,7 +75,7 @@ pub(super) async fn run(
     if !out.json {
         let addresses = DemoSsoWebApp::start(&cluster).await?;
         // An operator link names one server, but passkeys work only at the host name of the issuer.
-        let (text, path) = match link.as_ref().and_then(|it| it.split_once("/console")) {
+        let (text, path) = match link.as_ref().and_then(|link| link.split_once("/console")) {
             Some((_, path)) => (
                 "To become an admin in the web console, open this link and accept its certificate:",
                 path,
@@ -127,8 +127,8 @@ async fn has_operator_account(cluster: &Testbed) -> LabResult<bool> {
         let mut roles = group
             .attributes
             .iter()
-            .filter(|it| it.name == "role")
-            .flat_map(|it| &it.values);
+            .filter(|attribute| attribute.name == "role")
+            .flat_map(|attribute| &attribute.values);
         if !roles.any(|role| role == "operator") {
             continue;
         }
@@ -139,7 +139,7 @@ async fn has_operator_account(cluster: &Testbed) -> LabResult<bool> {
             .await?;
         if members
             .iter()
-            .any(|it| !it.login_name.starts_with(INVITED_LOGIN_NAME_PREFIX))
+            .any(|member| !member.login_name.starts_with(INVITED_LOGIN_NAME_PREFIX))
         {
             return Ok(true);
         }

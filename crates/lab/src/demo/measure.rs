@@ -252,7 +252,9 @@ async fn footprint(cluster: &Testbed) -> LabResult<Vec<Footprint>> {
         let memory_bytes = cluster.process_id(server).and_then(resident_bytes);
         all.push(Footprint {
             name: cluster.name(server).to_owned(),
-            leads: status.server.is_some_and(|it| it.id == status.leader_id),
+            leads: status
+                .server
+                .is_some_and(|server| server.id == status.leader_id),
             memory_bytes: memory_bytes.unwrap_or(0),
             disk_bytes: status.disk_bytes,
             accounts: status.accounts,
@@ -323,16 +325,16 @@ const LOAD_COLUMNS: &[TextColumn<DemoBenchmarkResult>] = &[
 ];
 
 const SERVER_COLUMNS: &[TextColumn<Footprint>] = &[
-    ("server", |it| {
-        if it.leads {
-            format!("{}, leads", it.name)
+    ("server", |server| {
+        if server.leads {
+            format!("{}, leads", server.name)
         } else {
-            it.name.clone()
+            server.name.clone()
         }
     }),
-    ("memory", |it| bytes(it.memory_bytes)),
-    ("disk", |it| bytes(it.disk_bytes)),
-    ("accounts", |it| it.accounts.to_string()),
+    ("memory", |server| bytes(server.memory_bytes)),
+    ("disk", |server| bytes(server.disk_bytes)),
+    ("accounts", |server| server.accounts.to_string()),
 ];
 
 const COMPARISON_COLUMNS: &[TextColumn<DemoBenchmarkResult>] = &[

@@ -72,12 +72,14 @@ impl DemoLeaderChangeRecorder {
         since: Instant,
         except: Option<&str>,
     ) -> LabResult<TimestampedClusterView> {
-        let wanted = |it: &TimestampedClusterView| {
-            it.at >= since && it.view.leader_id != 0 && except != Some(&it.leader())
+        let wanted = |observed: &TimestampedClusterView| {
+            observed.at >= since
+                && observed.view.leader_id != 0
+                && except != Some(&observed.leader())
         };
         let reported = self.heard.wait_for(|heard| heard.iter().any(wanted));
         let report = match timeout(PATIENCE, reported).await {
-            Ok(Ok(heard)) => heard.iter().find(|it| wanted(it)).cloned(),
+            Ok(Ok(heard)) => heard.iter().find(|observed| wanted(observed)).cloned(),
             Ok(Err(_)) | Err(_) => None,
         };
         report.ok_or(LabError::NoLeaderReported(PATIENCE))

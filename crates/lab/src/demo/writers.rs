@@ -88,7 +88,7 @@ impl DemoAccountCreationTasks {
     pub(super) async fn more(&self, wanted: usize) -> LabResult {
         let mut results = self.written.subscribe();
         let until = results.borrow().acknowledged.len() + wanted;
-        let reached = results.wait_for(|it| it.acknowledged.len() >= until);
+        let reached = results.wait_for(|results| results.acknowledged.len() >= until);
         if timeout(PATIENCE, reached).await.is_ok() {
             return Ok(());
         }
@@ -141,7 +141,7 @@ async fn write(
                 written.acknowledged.push(created);
             }),
             Err(error) => {
-                written.send_modify(|it| it.failed.push((login_name, error.to_string())));
+                written.send_modify(|results| results.failed.push((login_name, error.to_string())));
                 if !matches!(error, Error::Unavailable(_)) {
                     return;
                 }

@@ -118,11 +118,11 @@ mod tests {
     fn names_and_mail_addresses_are_unique_and_in_random_order() {
         let series = series();
         let accounts = Vec::from_iter((0..10_000).map(|number| series.account(number)));
-        let names = Vec::from_iter(accounts.iter().map(|it| &it.login_name));
-        let mails = Vec::from_iter(accounts.iter().map(|it| &it.mail));
+        let names = Vec::from_iter(accounts.iter().map(|account| &account.login_name));
+        let mails = Vec::from_iter(accounts.iter().map(|account| &account.mail));
         for values in [names, mails] {
             assert_eq!(BTreeSet::from_iter(&values).len(), 10_000);
-            let ascents = values.windows(2).filter(|it| it[0] < it[1]).count();
+            let ascents = values.windows(2).filter(|pair| pair[0] < pair[1]).count();
             assert!((4_800..5_200).contains(&ascents), "{ascents}");
         }
     }
@@ -132,7 +132,7 @@ mod tests {
         let new = series().account(1).to_request();
         let attributes = new.attributes.iter();
         let bytes: usize = attributes
-            .map(|it| it.name.len() + it.values.concat().len())
+            .map(|attribute| attribute.name.len() + attribute.values.concat().len())
             .sum();
         let bytes = bytes + new.login_name.len() + new.real_name.len();
         assert!((230..270).contains(&bytes), "{bytes}");

@@ -158,5 +158,8 @@ impl QuoridLoadTestClient {
 /// Lists the login names of existing accounts, in the order of their ids.
 pub(crate) async fn known_names(client: &Client, names_max: usize) -> LabResult<Vec<String>> {
     let accounts = client.accounts(Read::Stale).take(names_max);
-    Ok(accounts.map_ok(|it| it.login_name).try_collect().await?)
+    Ok(accounts
+        .map_ok(|account| account.login_name)
+        .try_collect()
+        .await?)
 }

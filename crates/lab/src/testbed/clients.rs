@@ -83,7 +83,9 @@ pub(super) fn config(
     machines: &Placement,
     certificate: Option<CertPaths>,
 ) -> TestbedResult<ClientConfig> {
-    let (cert, key) = certificate.map(|it| (it.certificate, it.key)).unzip();
+    let (cert, key) = certificate
+        .map(|certificate| (certificate.certificate, certificate.key))
+        .unzip();
     let ca = machines.authority();
     let tls = tls::load(&ClientTlsFiles { ca, cert, key }).map_err(quorid_api::Error::from)?;
     let places = machines.places();

@@ -124,7 +124,7 @@ impl TestbedFolderLayout {
     fn chooses_ldap_ports(&self) -> bool {
         let mut tables = [&self.defaults, &self.settings]
             .into_iter()
-            .filter_map(|it| it.get("ldap"));
+            .filter_map(|table| table.get("ldap"));
         tables
             .next_back()
             .is_some_and(|ldap| ldap.get("listen").is_none())

@@ -131,7 +131,10 @@ impl ConnectionSlotPool {
         let kind = match room {
             Ok(()) => ConnectionSlotStatus::Revocable,
             Err(full) => {
-                let unproven = taken.sources.get(&source).map_or(0, |it| it.unproven);
+                let unproven = taken
+                    .sources
+                    .get(&source)
+                    .map_or(0, |source| source.unproven);
                 let crowded = unproven >= at_once;
                 if crowded || taken.kept == RESERVED_SLOTS && !taken.dismiss_slowest() {
                     return Err(full);
@@ -246,7 +249,7 @@ impl ConnectionSlotTable {
     /// client address that exceeds its share the most.
     fn make_room(&mut self, source: SourceAddress) -> Result<(), SlotRefusal> {
         let max = self.max;
-        let own = self.sources.get(&source).map_or(0, |it| it.open);
+        let own = self.sources.get(&source).map_or(0, |source| source.open);
         let share = max - max / LEFT;
         if own >= share {
             return Err(SlotRefusal::Share(share));
@@ -260,9 +263,9 @@ impl ConnectionSlotTable {
             return Err(SlotRefusal::All(max));
         }
         let sources = self.sources.values_mut();
-        let greedy = sources.filter(|it| it.open > for_each && !it.lent.is_empty());
+        let greedy = sources.filter(|source| source.open > for_each && !source.lent.is_empty());
         let greedy = greedy
-            .max_by_key(|it| it.open)
+            .max_by_key(|source| source.open)
             .ok_or(SlotRefusal::All(max))?;
         if let Some((_, last)) = greedy.lent.pop_last() {
             last.notify_one();
@@ -353,7 +356,9 @@ mod tests {
     fn taken(places: &ConnectionSlotPool, address: &str, wanted: usize) -> Vec<ConnectionSlot> {
         let address = address.parse().expect("an address");
         let take = || places.take(address).ok();
-        let places: Vec<_> = std::iter::repeat_with(take).map_while(|it| it).collect();
+        let places: Vec<_> = std::iter::repeat_with(take)
+            .map_while(|slot| slot)
+            .collect();
         assert_eq!(places.len(), wanted, "{address}");
         places
     }

@@ -151,7 +151,9 @@ mod tests {
     /// Starts as many requests as this client address is allowed to have.
     fn all(load: &SourceLoad) -> Vec<ClientRequestPermit> {
         let begin = || load.requests.begin(Urgency::Normal);
-        std::iter::repeat_with(begin).map_while(|it| it).collect()
+        std::iter::repeat_with(begin)
+            .map_while(|permit| permit)
+            .collect()
     }
 
     #[test]

@@ -69,8 +69,8 @@ pub(super) async fn origin(
     let parsed = ProxyHeader::parse(&header, config);
     let (parsed, _) =
         parsed.map_err(|error| ProxyProtocolHeaderError::Invalid(error.to_string()))?;
-    let source = parsed.proxied_address().map(|it| it.source);
-    Ok(source.map(|it| SocketAddr::new(it.ip().to_canonical(), it.port())))
+    let source = parsed.proxied_address().map(|address| address.source);
+    Ok(source.map(|source| SocketAddr::new(source.ip().to_canonical(), source.port())))
 }
 
 #[cfg(test)]

@@ -378,9 +378,9 @@ async fn unread_data_without_a_client_certificate_is_limited() {
     let mut settings = vec![0; header[2].into()];
     client.read_exact(&mut settings).await.expect("its payload");
     // Identifier of SETTINGS_INITIAL_WINDOW_SIZE (RFC 9113, section 6.5.2).
-    let window = settings.chunks(6).find(|it| it[..2] == [0, 4]);
+    let window = settings.chunks(6).find(|setting| setting[..2] == [0, 4]);
     assert_eq!(
-        window.map(|it| &it[2..]),
+        window.map(|setting| &setting[2..]),
         Some(&65_535_u32.to_be_bytes()[..])
     );
     drop(client);

@@ -101,7 +101,7 @@ impl LoadedCertificates {
             warnings.push(format!("clients cannot connect to {address}: {error}"));
         }
         let public = self.public.as_ref();
-        let public = public.map(|it| (&it.key_file.0, it.key_file.1));
+        let public = public.map(|public| (&public.key_file.0, public.key_file.1));
         for (key, mode) in [(&self.files.key, self.key_mode)].into_iter().chain(public) {
             if mode & READ_BY_ALL != 0 {
                 let key = key.display();

@@ -128,7 +128,7 @@ impl CertificateExpiryMonitor {
     /// Returns a warning with instructions for the operator for each certificate that expires soon.
     #[must_use]
     pub fn warnings(&self, own: &NamedServer) -> Vec<String> {
-        let public = self.now().public.filter(|it| it.is_soon).map(|expiry| {
+        let public = self.now().public.filter(|expiry| expiry.is_soon).map(|expiry| {
             let loaded = self.loaded.borrow();
             let Some(public) = &loaded.public else {
                 let at = in_words(expiry.at);
@@ -170,14 +170,16 @@ impl CertificateExpiryMonitor {
 impl LoadedCertificates {
     /// Returns the expiry times of the server's certificate chain and of its authority.
     fn ends(&self) -> (Time, Time) {
-        let end = |it: &X509Certificate<'_>| time_of(it.validity().not_after.timestamp());
+        let end = |certificate: &X509Certificate<'_>| {
+            time_of(certificate.validity().not_after.timestamp())
+        };
         let shown: Vec<_> = self.chain.iter().filter_map(parse).collect();
         let certificate = shown.iter().map(end).min().unwrap_or_default();
         let authorities = self.authorities.iter().filter_map(parse);
-        let authorities = authorities.filter(|it| shown.iter().any(|shown| has_issued(it, shown)));
+        let authorities = authorities.filter(|ca| shown.iter().any(|shown| has_issued(ca, shown)));
         // After a renewal of the certificate authority, the list may have two certificates of
         // authorities with the same name.
-        let authority = authorities.map(|it| end(&it)).max();
+        let authority = authorities.map(|ca| end(&ca)).max();
         (certificate, authority.unwrap_or(certificate))
     }
 }

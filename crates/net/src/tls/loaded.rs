@@ -196,9 +196,9 @@ impl LoadedCertificates {
     fn chain_with_authority(&self) -> Vec<CertificateDer<'static>> {
         let mut chain = self.chain.clone();
         let last = &self.chain[self.chain.len() - 1];
-        let issued_last = |it: &&CertificateDer<'_>| is_issuer(it, last);
+        let issued_last = |ca: &&CertificateDer<'_>| is_issuer(ca, last);
         let issuer = self.authorities.iter().find(issued_last);
-        chain.extend(issuer.filter(|it| *it != last).cloned());
+        chain.extend(issuer.filter(|issuer| *issuer != last).cloned());
         chain
     }
 

@@ -82,7 +82,7 @@ impl PublicCert {
             let remedy = "the key that belongs to the certificate; the settings are tls.public_cert and tls.public_key";
             unfit(&files.cert, reason, remedy)
         })?;
-        let facts: Result<Vec<_>, _> = chain.iter().map(|it| facts(it)).collect();
+        let facts: Result<Vec<_>, _> = chain.iter().map(|certificate| facts(certificate)).collect();
         let facts = facts.map_err(|error| {
             let reason = format!("cannot be read: {error}");
             unfit(&files.cert, reason, "certbot's fullchain.pem")
@@ -100,7 +100,7 @@ impl PublicCert {
             certified: Arc::new(certified),
             hosts: leaf.hosts.clone(),
             begins: time_of(leaf.not_before),
-            expires: time_of(facts.iter().map(|it| it.not_after).min().unwrap_or(0)),
+            expires: time_of(facts.iter().map(|facts| facts.not_after).min().unwrap_or(0)),
             key_file: (files.key.clone(), mode_of(&files.key)),
             chain,
             key,

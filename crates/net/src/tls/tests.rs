@@ -307,7 +307,7 @@ fn certificates_expire_soon_from_the_configured_number_of_days() {
         assert_eq!(expires.is_soon, is_soon, "{days_before} {warning_days}");
         let warning = expiry.warning(&server("n1"));
         assert_eq!(warning.is_some(), is_soon);
-        assert!(warning.is_none_or(|it| it.contains("expires at 2030-01-01T00:00:00Z")));
+        assert!(warning.is_none_or(|warning| warning.contains("expires at 2030-01-01T00:00:00Z")));
     }
 }
 
@@ -348,7 +348,7 @@ fn a_public_certificate_is_renewed_like_the_others_and_must_have_its_key() {
         let warnings = expiry.warnings(&own);
         let warned = warnings
             .iter()
-            .any(|it| it.contains("public certificate for id.example.org"));
+            .any(|warning| warning.contains("public certificate for id.example.org"));
         assert_eq!(warned, is_soon, "{warnings:?}");
     }
 

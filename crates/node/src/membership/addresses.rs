@@ -67,20 +67,20 @@ pub fn set_addresses(path: &Path, servers: &[NamedServer]) -> Result<(), MemberA
     let identity = identity.map_err(|error| MemberAddressUpdateError::Identity("read", error))?;
     let nobody = || MemberAddressUpdateError::Nobody(path.display().to_string());
     let mut identity = identity
-        .filter(|it| !it.members.is_empty())
+        .filter(|identity| !identity.members.is_empty())
         .ok_or_else(nobody)?;
     let names = |names: &mut dyn Iterator<Item = &str>| {
         let mut names: Vec<&str> = names.collect();
         names.sort_unstable();
         names.join(", ")
     };
-    let known = names(&mut identity.members.iter().map(|it| it.name.as_str()));
-    let given = names(&mut servers.iter().map(|it| it.name.as_str()));
+    let known = names(&mut identity.members.iter().map(|member| member.name.as_str()));
+    let given = names(&mut servers.iter().map(|server| server.name.as_str()));
     if known != given {
         return Err(MemberAddressUpdateError::OtherMembers { known, given });
     }
     for member in &mut identity.members {
-        if let Some(server) = servers.iter().find(|it| it.name == member.name) {
+        if let Some(server) = servers.iter().find(|server| server.name == member.name) {
             move_member(member, server);
         }
     }

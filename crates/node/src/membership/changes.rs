@@ -217,7 +217,9 @@ impl RaftNode {
     async fn check_removable(&self, voter: &ClusterMember) -> Result<(), MembershipError> {
         let state = self.state();
         let others = state.servers.iter();
-        let others: Vec<_> = others.filter(|it| it.voter && it.id != voter.id).collect();
+        let others: Vec<_> = others
+            .filter(|member| member.voter && member.id != voter.id)
+            .collect();
         let asked = others.iter().map(|other| async {
             let hello = bootstrap::hello(self.config(), self.dialer(), &other.server);
             other.id == state.this || hello.await.is_ok()
@@ -261,7 +263,7 @@ impl RaftNode {
             return self.departure(old, one).await;
         }
         // An earlier attempt may have made the new server a learner.
-        let is_other = |it: &ClusterMember| it.voter || it.server != new;
+        let is_other = |member: &ClusterMember| member.voter || member.server != new;
         if new.name != old.server.name && state.named(&new.name).is_some_and(is_other) {
             return Err(MembershipError::Exists(new.name));
         }
@@ -324,7 +326,7 @@ impl RaftNode {
                 ));
             }
         }
-        let level = self.enlisted(member.id).map(|it| it.level);
+        let level = self.enlisted(member.id).map(|member| member.level);
         let moved = RaftMember {
             server: moved,
             level: level.unwrap_or_default(),

@@ -103,7 +103,7 @@ impl ClusterMemberRegistry {
         }
         Self {
             mark: mark.max(1),
-            earlier_marks: identity.map(|it| it.marks).unwrap_or_default(),
+            earlier_marks: identity.map(|identity| identity.marks).unwrap_or_default(),
             new_start: Notify::new(),
             own: OnceLock::new(),
             engine: OnceLock::new(),
@@ -175,8 +175,9 @@ impl ClusterMemberRegistry {
             ClusterMemberList::of(effective),
             ClusterMemberList::of(committed),
         );
-        let known = |id: &u64, it: &AddressChange| Some(&it.to) == committed.servers.get(id);
-        facts.moves.retain(|id, it| !known(id, it));
+        let known =
+            |id: &u64, change: &AddressChange| Some(&change.to) == committed.servers.get(id);
+        facts.moves.retain(|id, change| !known(id, change));
         facts.effective = effective_now.found(&facts.moves);
         facts.voters = effective.membership().voter_ids().collect();
         let committed = committed.found(&facts.moves);
@@ -223,7 +224,7 @@ impl ClusterMemberRegistry {
     pub(crate) fn moved(&self) -> BTreeMap<u64, NamedServer> {
         let facts = self.facts.lock();
         let moves = facts.moves.iter();
-        moves.map(|(id, it)| (*id, it.to.clone())).collect()
+        moves.map(|(id, change)| (*id, change.to.clone())).collect()
     }
 
     /// The members to which this server sends greeting messages. These are the other voters, or all
@@ -280,7 +281,7 @@ impl ClusterMemberRegistry {
             peer_address: server.peer_address.clone(),
             client_address: server.client_address.clone(),
             acknowledged: self.known_of(&facts, *id),
-            moved_from: facts.moves.get(id).map(|it| it.from.clone()),
+            moved_from: facts.moves.get(id).map(|change| change.from.clone()),
         });
         (facts.member_as_of, members.collect())
     }

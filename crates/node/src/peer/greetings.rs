@@ -43,7 +43,7 @@ pub(crate) async fn greet(
         round_trips.retain(|server| others.iter().any(|(id, _)| *id == server));
         let greeted = others
             .iter()
-            .map(|it| greet_one(&peers, &config, &roll, &round_trips, it));
+            .map(|peer| greet_one(&peers, &config, &roll, &round_trips, peer));
         join_all(greeted).await;
         sleep(PAUSE_MIN).await;
     }

@@ -28,7 +28,10 @@ impl RaftNode {
         request: &RecentLoginsRequest,
     ) -> Vec<(String, Option<RecentLoginsResponse>)> {
         let state = self.state();
-        let others = state.servers.iter().filter(|it| it.id != state.this);
+        let others = state
+            .servers
+            .iter()
+            .filter(|server| server.id != state.this);
         let asked = others.map(|other| async {
             let peers = &self.inner.peers;
             let mut client = peers.vote_connection_client(other.id, &other.server);
@@ -37,7 +40,10 @@ impl RaftNode {
                 .await
                 .ok()
                 .and_then(Result::ok);
-            (other.server.name.clone(), answer.map(|it| it.into_inner()))
+            (
+                other.server.name.clone(),
+                answer.map(|answer| answer.into_inner()),
+            )
         });
         join_all(asked).await
     }

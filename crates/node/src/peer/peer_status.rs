@@ -39,7 +39,10 @@ impl RaftNode {
     /// reason why it is missing.
     pub async fn ask_others(&self) -> Vec<(u64, Result<ServerStatusForPeers, String>)> {
         let state = self.state();
-        let others = state.servers.iter().filter(|it| it.id != state.this);
+        let others = state
+            .servers
+            .iter()
+            .filter(|server| server.id != state.this);
         let asked = others.map(|other| async {
             let mut client = self
                 .inner

@@ -54,7 +54,7 @@ mod tests {
             for ms in times {
                 trips.record(server, Duration::from_millis(*ms));
             }
-            trips.longest().map(|it| it.as_millis())
+            trips.longest().map(|duration| duration.as_millis())
         };
         assert_eq!(longest_ms(1, &[300, 2, 2, 2]), None);
         assert_eq!(longest_ms(1, &[900]), Some(2));

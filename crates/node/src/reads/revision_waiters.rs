@@ -135,7 +135,9 @@ mod tests {
         let waiting = SharedRevisionWaiterQueue::default();
         assert!(waiting.join(Revision(1 << 63), NOW).is_none());
         let next = || waiting.join(Revision(8), NOW);
-        let crowd: Vec<_> = std::iter::repeat_with(next).map_while(|it| it).collect();
+        let crowd: Vec<_> = std::iter::repeat_with(next)
+            .map_while(|waiter| waiter)
+            .collect();
         assert_eq!(crowd.len(), READERS_MAX);
         drop(crowd);
         assert!(next().is_some());

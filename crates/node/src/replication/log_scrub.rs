@@ -71,7 +71,7 @@ async fn purge(raft: &RaftEngine, index: u64, patience: Duration) -> Result<(), 
     let _ = raft
         .wait(Some(patience))
         .metrics(
-            |it| it.snapshot.is_some_and(|at| at.index >= index),
+            |metrics| metrics.snapshot.is_some_and(|at| at.index >= index),
             "a checkpoint",
         )
         .await;

@@ -109,7 +109,9 @@ impl RaftLogStore {
         let entries = entries
             .into_iter()
             .map(|(at, payload)| wire::entry(at, payload));
-        entries.map(|it| it.map_err(io::Error::other)).collect()
+        entries
+            .map(|entry| entry.map_err(io::Error::other))
+            .collect()
     }
 
     /// Reads the first entries with these indexes, up to [`READ_BYTES_MAX`].
@@ -254,7 +256,7 @@ impl RaftLogStorage<TypeConfig> for RaftLogStore {
         let entries: Vec<_> = entries.into_iter().map(wire::payload).collect();
         let index = |entry: Option<&(RaftLogPosition, _)>| entry.map_or(0, |(at, _)| at.index);
         let (first, last) = (index(entries.first()), index(entries.last()));
-        let bytes: usize = entries.iter().map(|(_, it)| it.bytes().len()).sum();
+        let bytes: usize = entries.iter().map(|(_, entry)| entry.bytes().len()).sum();
         let permits = Arc::clone(&self.unsynced_bytes)
             .acquire_many_owned(bytes.min(UNSYNCED_BYTES_MAX) as u32)
             .await

@@ -138,7 +138,7 @@ impl ClusterSecretStore {
         secrets.insert(0, Arc::new(secret));
         // An operator may have put a file back since the start.
         for found in self.disk.cluster_secrets().unwrap_or_default() {
-            if !secrets.iter().any(|it| *it.expose() == found) {
+            if !secrets.iter().any(|secret| *secret.expose() == found) {
                 secrets.push(Arc::new(ClusterSecret::new(found)));
             }
         }

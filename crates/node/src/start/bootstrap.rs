@@ -165,8 +165,11 @@ pub(crate) async fn check_address(
     peers: &PeerClientFactory,
 ) -> Result<(), StartRefusal> {
     let id = identity.server_id;
-    let mut known = identity.members.iter().filter(|it| it.server_id == id);
-    let Some(known) = known.find(|it| it.peer_address != config.own.peer_address) else {
+    let mut known = identity
+        .members
+        .iter()
+        .filter(|member| member.server_id == id);
+    let Some(known) = known.find(|member| member.peer_address != config.own.peer_address) else {
         return Ok(());
     };
     let server = NamedServer::from(known);

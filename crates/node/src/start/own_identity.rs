@@ -143,7 +143,11 @@ impl OwnServerIdentityStore {
             identity.marks.rotate_right(1);
             identity.marks[0] = mark;
         })?;
-        Ok(self.known.borrow().as_ref().map_or(0, |it| it.starts))
+        Ok(self
+            .known
+            .borrow()
+            .as_ref()
+            .map_or(0, |identity| identity.starts))
     }
 
     /// Stores the members of the cluster in the identity file, with the log index of the last

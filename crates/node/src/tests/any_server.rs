@@ -8,7 +8,10 @@ async fn a_server_that_was_shut_down_forwards_nothing() {
     let mut cluster = TestCluster::new(3).await;
     cluster.start(&[0, 1, 2]).await;
     let (leading, _) = cluster.leader().await;
-    let mut others = cluster.running.iter().filter(|(it, _)| **it != leading);
+    let mut others = cluster
+        .running
+        .iter()
+        .filter(|(number, _)| **number != leading);
     let follower = others.next().expect("another server").1.node.clone();
 
     let barrier =

@@ -27,7 +27,7 @@ async fn cluster() -> (TestCluster, (usize, RaftNode), (usize, RaftNode)) {
         .running
         .iter()
         .find(|(number, _)| **number != leading);
-    let follower = follower.map(|(number, it)| (*number, it.node.clone()));
+    let follower = follower.map(|(number, server)| (*number, server.node.clone()));
     (
         cluster,
         (leading, leader),

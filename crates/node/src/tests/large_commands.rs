@@ -79,7 +79,7 @@ async fn entries_are_read_in_pieces_of_limited_size() {
     let appended = log.append(entries.clone(), IOFlushed::noop()).await;
     appended.expect("appended");
     let indexes =
-        |entries: Vec<RaftEntry>| Vec::from_iter(entries.iter().map(|it| it.log_id.index));
+        |entries: Vec<RaftEntry>| Vec::from_iter(entries.iter().map(|entry| entry.log_id.index));
 
     for (start, expected) in [(0, &[0, 1][..]), (2, &[2]), (3, &[3]), (4, &[4, 5])] {
         let piece = log.limited_get_log_entries(start, 6).await.expect("read");

@@ -40,7 +40,9 @@ fn probes(node: &RaftNode) -> u64 {
 /// The servers other than the leader, by their numbers in the test cluster.
 fn followers(cluster: &TestCluster, leader: usize) -> Vec<(usize, RaftNode)> {
     let running = cluster.running.iter().filter(|(n, _)| **n != leader);
-    running.map(|(n, it)| (*n, it.node.clone())).collect()
+    running
+        .map(|(n, server)| (*n, server.node.clone()))
+        .collect()
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]

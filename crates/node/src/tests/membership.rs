@@ -102,7 +102,7 @@ async fn a_server_without_which_no_majority_answers_is_not_removed() {
     let (number, leader) = cluster.leader().await;
     let [lost, needed] = [1, 2].map(|next| (number + next) % 3);
     cluster.kill(lost);
-    let [lost, needed] = [lost, needed].map(|it| cluster.servers[it].name.clone());
+    let [lost, needed] = [lost, needed].map(|number| cluster.servers[number].name.clone());
 
     let refused = leader.remove_server(&needed).await;
     let refused = refused.expect_err("needed").to_string();
@@ -247,8 +247,8 @@ fn voters(node: &RaftNode) -> BTreeSet<u64> {
     state
         .servers
         .iter()
-        .filter(|it| it.voter)
-        .map(|it| it.id)
+        .filter(|server| server.voter)
+        .map(|server| server.id)
         .collect()
 }
 
@@ -358,7 +358,7 @@ async fn a_member_is_moved_once_it_answers_at_the_new_address() {
 
     eventually(|| leader.move_server(moved.clone())).await;
     assert_eq!(
-        leader.state().named(&name).map(|it| &it.server),
+        leader.state().named(&name).map(|member| &member.server),
         Some(&moved)
     );
     cluster.all_at(revision).await;

@@ -17,7 +17,11 @@ struct LogObservingPool {
 
 impl Executor for LogObservingPool {
     fn run(&self, work: Box<dyn FnOnce() + Send>) {
-        let has_file = || self.log.read_dir().is_ok_and(|mut it| it.next().is_some());
+        let has_file = || {
+            self.log
+                .read_dir()
+                .is_ok_and(|mut entries| entries.next().is_some())
+        };
         let before = has_file();
         work();
         // Sending fails once the test has its observation.

@@ -62,12 +62,12 @@ pub(crate) fn check_token(header: &str, claims: &str) {
             claims["aud"] == "quorid"
                 || claims["aud"]
                     .as_array()
-                    .is_some_and(|it| it.contains(&json!("quorid")))
+                    .is_some_and(|audiences| audiences.contains(&json!("quorid")))
         );
         assert!(
             claims["exp"]
                 .as_f64()
-                .is_some_and(|it| it + 60.0 > (NOW_MS / 1_000) as f64)
+                .is_some_and(|exp| exp + 60.0 > (NOW_MS / 1_000) as f64)
         );
     }
     if let Some(workload) = WorkloadToken::parse(&token)
@@ -96,11 +96,14 @@ pub(crate) fn check_documents(bytes: &[u8]) {
             assert!(
                 [&url, &metadata.token, &metadata.keys]
                     .iter()
-                    .all(|it| it.starts_with("https://") && is_protected(it))
+                    .all(|url| url.starts_with("https://") && is_protected(url))
             );
         }
         let _ = Login::code(&settings, &metadata.unwrap_or_default(), bytes);
-        let answers: Vec<_> = bytes.split(|it| *it == b'\n').map(<[u8]>::to_vec).collect();
+        let answers: Vec<_> = bytes
+            .split(|byte| *byte == b'\n')
+            .map(<[u8]>::to_vec)
+            .collect();
         let mut merged = serde_json::from_slice(&answers[0]).unwrap_or_default();
         let _ = Tokens::add_userinfo(&mut merged, answers.last().map_or(&[], Vec::as_slice));
         for claims in github::claims(&settings, &answers)
@@ -113,7 +116,7 @@ pub(crate) fn check_documents(bytes: &[u8]) {
                 assert!(
                     identity
                         .mail
-                        .is_some_and(|it| it.to_ascii_lowercase().ends_with("@example.org"))
+                        .is_some_and(|email| email.to_ascii_lowercase().ends_with("@example.org"))
                 );
             }
         }

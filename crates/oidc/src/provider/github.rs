@@ -60,9 +60,15 @@ pub fn claims(settings: &Settings, answers: &[Vec<u8>]) -> Result<Claims, Error>
         let domain = text(address, "email")
             .split_once('@')
             .map(|(_, domain)| settings.preset.domain(domain));
-        domain.is_some_and(|it| settings.admits.contains(&it))
+        domain.is_some_and(|domain| settings.admits.contains(&domain))
     };
-    addresses.sort_by_key(|it| (!is(it, "verified"), !is_admitted(it), !is(it, "primary")));
+    addresses.sort_by_key(|address| {
+        (
+            !is(address, "verified"),
+            !is_admitted(address),
+            !is(address, "primary"),
+        )
+    });
     let mut claims = Claims::from_iter([
         ("iss".to_owned(), json!(settings.issuer)),
         ("sub".to_owned(), json!(id.to_string())),
@@ -76,7 +82,7 @@ pub fn claims(settings: &Settings, answers: &[Vec<u8>]) -> Result<Claims, Error>
     if let Some(organisations) = organisations.first() {
         let names = list(organisations)?
             .into_iter()
-            .map(|it| text(&it, "login").to_ascii_lowercase());
+            .map(|organisation| text(&organisation, "login").to_ascii_lowercase());
         claims.insert("organisation".to_owned(), names.collect());
     }
     Ok(claims)

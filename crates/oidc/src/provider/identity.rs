@@ -48,15 +48,16 @@ impl Identity {
         } else {
             "email_verified"
         });
-        let is_verified = verification.map(|it| *it == ["true"] || is_entra && *it == ["1"]);
-        let address = Some(text(claims, "email")).filter(|it| !it.is_empty());
+        let is_verified =
+            verification.map(|values| *values == ["true"] || is_entra && *values == ["1"]);
+        let address = Some(text(claims, "email")).filter(|email| !email.is_empty());
         let mail = if is_verified == Some(true) {
             address
         } else {
             None
         };
         let domain = mail
-            .and_then(|it| it.split_once('@'))
+            .and_then(|email| email.split_once('@'))
             .map(|(_, domain)| domain.to_ascii_lowercase());
         flat.insert("email_domain".to_owned(), Vec::from_iter(domain));
         flat.insert("email".to_owned(), Vec::from_iter(mail.map(str::to_owned)));
@@ -90,14 +91,16 @@ impl Identity {
     /// Whether a claim has this value.
     pub fn has(&self, claim: &str, value: &str) -> bool {
         self.values(claim)
-            .is_some_and(|all| all.iter().any(|it| it == value))
+            .is_some_and(|all| all.iter().any(|other| other == value))
     }
 
     /// Each value with the name of its claim.
     pub fn pairs(&self) -> impl Iterator<Item = (&str, &str)> {
-        self.claims
-            .iter()
-            .flat_map(|(name, values)| values.iter().map(move |it| (name.as_str(), it.as_str())))
+        self.claims.iter().flat_map(|(name, values)| {
+            values
+                .iter()
+                .map(move |value| (name.as_str(), value.as_str()))
+        })
     }
 
     /// The name by which the person knows the account at the provider; may be empty.
@@ -109,7 +112,7 @@ impl Identity {
         ];
         names
             .into_iter()
-            .find(|it| !it.is_empty())
+            .find(|name| !name.is_empty())
             .unwrap_or_default()
     }
 
@@ -172,7 +175,10 @@ impl Identity {
 
     /// Whether the provider reports a second factor that an operator trusts.
     pub fn is_trusted(&self, settings: &Settings) -> bool {
-        settings.trusted_amr.iter().any(|it| self.has("amr", it))
+        settings
+            .trusted_amr
+            .iter()
+            .any(|method| self.has("amr", method))
     }
 }
 

@@ -49,7 +49,7 @@ impl KeySet {
             .into_iter()
             .flatten()
             .filter_map(Value::as_object);
-        if listed.clone().any(|it| it.contains_key("d")) {
+        if listed.clone().any(|key| key.contains_key("d")) {
             return invalid("the key set contains a private key; only public keys are allowed");
         }
         let keys: Vec<_> = listed.filter_map(Key::parse).collect();
@@ -102,10 +102,17 @@ impl Key {
             BASE64_URL_SAFE_NO_PAD
                 .decode(text(key, name).trim_end_matches('='))
                 .ok()
-                .filter(|it| !it.is_empty())
+                .filter(|bytes| !bytes.is_empty())
         };
         // Some libraries write a zero for the sign.
-        let number = |name| Some(bytes(name)?.into_iter().skip_while(|it| *it == 0).collect());
+        let number = |name| {
+            Some(
+                bytes(name)?
+                    .into_iter()
+                    .skip_while(|byte| *byte == 0)
+                    .collect(),
+            )
+        };
         // Others leave out the leading zeros of a coordinate.
         let point = |width: usize| {
             let (x, y) = (bytes("x")?, bytes("y")?);

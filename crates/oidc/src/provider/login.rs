@@ -200,7 +200,7 @@ impl Login {
         )?;
         let (audiences, client) = (audiences(&claims), settings.client_id.as_str());
         let is_for_client = match claims.get("azp") {
-            Some(party) => party == client && audiences.iter().any(|it| it == client),
+            Some(party) => party == client && audiences.iter().any(|audience| audience == client),
             None => audiences == [client],
         };
         if !is_for_client {

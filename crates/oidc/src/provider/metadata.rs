@@ -57,7 +57,8 @@ impl Metadata {
         let methods = document
             .get("token_endpoint_auth_methods_supported")
             .and_then(Value::as_array);
-        let supports = |method: &str| methods.is_some_and(|all| all.iter().any(|it| it == method));
+        let supports =
+            |method: &str| methods.is_some_and(|all| all.iter().any(|other| other == method));
         let has_logins = !settings.client_id.is_empty();
         let for_logins = |name, is_needed| {
             if has_logins {

@@ -60,7 +60,7 @@ impl Preset {
 
     /// The preset with this name.
     pub fn parse(name: &str) -> Option<Self> {
-        Self::ALL.into_iter().find(|it| it.as_str() == name)
+        Self::ALL.into_iter().find(|preset| preset.as_str() == name)
     }
 
     /// The preset that a provider gets by its name alone.
@@ -222,10 +222,10 @@ impl Settings {
         self.correct_preset();
         if let Some(tenant) = self
             .tenant()
-            .filter(|it| *it != CONSUMER_TENANT)
+            .filter(|tenant| *tenant != CONSUMER_TENANT)
             .map(str::to_owned)
         {
-            self.admits.retain(|it| !it.starts_with("tid="));
+            self.admits.retain(|rule| !rule.starts_with("tid="));
             self.admits.push(format!("tid={tenant}"));
         }
     }
@@ -304,7 +304,10 @@ impl Settings {
             );
         }
         if self.preset == Preset::Google
-            && self.admits.iter().any(|it| it.starts_with("email_domain="))
+            && self
+                .admits
+                .iter()
+                .any(|rule| rule.starts_with("email_domain="))
         {
             return invalid(
                 "at Google, an email address does not prove membership in a domain; admit users by \
@@ -367,7 +370,10 @@ impl Settings {
         scopes.extend((!self.has(Quirk::NoEmailScope)).then_some("email"));
         if self.preset == Preset::Github {
             scopes = vec!["user:email"];
-            let names_organisation = self.admits.iter().any(|it| it.starts_with("organisation="));
+            let names_organisation = self
+                .admits
+                .iter()
+                .any(|rule| rule.starts_with("organisation="));
             scopes.extend(names_organisation.then_some("read:org"));
         }
         for scope in &self.scopes {
@@ -397,17 +403,17 @@ pub(super) fn is_protected(url: &str) -> bool {
     let (scheme, rest) = url.split_once("://").unwrap_or_default();
     let authority = rest.split(['/', '?']).next().unwrap_or_default();
     let host = match authority.rsplit_once(':') {
-        Some((host, port)) if port.bytes().all(|it| it.is_ascii_digit()) => host,
+        Some((host, port)) if port.bytes().all(|byte| byte.is_ascii_digit()) => host,
         Some(_) | None => authority,
     };
     let is_local = host == "localhost"
         || host
             .trim_matches(['[', ']'])
             .parse()
-            .is_ok_and(|it: IpAddr| it.is_loopback());
+            .is_ok_and(|ip: IpAddr| ip.is_loopback());
     let is_plain = url
         .bytes()
-        .all(|it| it.is_ascii_graphic() && !b"#\\\"<>".contains(&it));
+        .all(|byte| byte.is_ascii_graphic() && !b"#\\\"<>".contains(&byte));
     is_plain
         && !host.is_empty()
         && !authority.contains('@')

@@ -206,7 +206,7 @@ fn a_workload_needs_this_issuer_as_its_only_audience_and_a_short_life() {
 
 fn admits(settings: &Settings, changes: &Value) -> bool {
     Identity::new(settings, &changed(changes))
-        .and_then(|it| it.check_admitted(settings))
+        .and_then(|identity| identity.check_admitted(settings))
         .is_ok()
 }
 
@@ -306,8 +306,8 @@ fn github_has_a_numeric_subject_and_only_verified_addresses() {
     let settings = settings(Preset::Github);
     let identity = |addresses: Value| {
         let user = json!({"id": 7, "login": "ana", "name": null, "email": "boss@example.org"});
-        let answers =
-            [user, addresses, json!([{"login": "Acme"}])].map(|it| it.to_string().into_bytes());
+        let answers = [user, addresses, json!([{"login": "Acme"}])]
+            .map(|value| value.to_string().into_bytes());
         Identity::new(&settings, &github::claims(&settings, &answers).unwrap()).unwrap()
     };
     let private = json!({"email": "ana@home.example", "verified": true, "primary": true});

@@ -24,7 +24,7 @@ pub(super) fn verify(
 ) -> Result<Claims, Error> {
     if let Some(typ) = jwt
         .typ()
-        .filter(|typ| !types.iter().any(|it| it.eq_ignore_ascii_case(typ)))
+        .filter(|typ| !types.iter().any(|known| known.eq_ignore_ascii_case(typ)))
     {
         return invalid(format!(
             "the token has the type {}, which is for another purpose",
@@ -41,7 +41,10 @@ pub(super) fn verify(
         ));
     }
     let now_s = now_ms as f64 / 1_000.0;
-    let is_future = |time: &Value| time.as_f64().is_none_or(|it| it > now_s + CLOCK_SKEW_S);
+    let is_future = |time: &Value| {
+        time.as_f64()
+            .is_none_or(|seconds| seconds > now_s + CLOCK_SKEW_S)
+    };
     if ["nbf", "iat"]
         .iter()
         .any(|name| claims.get(*name).is_some_and(is_future))
@@ -79,7 +82,7 @@ impl<'a> WorkloadToken<'a> {
     pub(crate) fn parse(token: &'a str) -> Option<Self> {
         let jwt = Jwt::split(token)?;
         let claims = jwt.claims()?;
-        let [issuer, subject] = ["iss", "sub"].map(|it| text(&claims, it).to_owned());
+        let [issuer, subject] = ["iss", "sub"].map(|name| text(&claims, name).to_owned());
         (issuer != subject && issuer.contains("://")).then_some(Self {
             jwt,
             issuer,

@@ -129,7 +129,7 @@ fn detail(body: &[u8], error: Option<&Value>) -> String {
     match error {
         Some(error) => ["detail", "message", "error"]
             .iter()
-            .find_map(|it| error[it].as_str().map(str::to_owned))
+            .find_map(|key| error[key].as_str().map(str::to_owned))
             // FastAPI lists the invalid fields.
             .or_else(|| error["detail"].is_array().then(|| error["detail"].to_string()))
             .unwrap_or_default(),

@@ -90,7 +90,7 @@ pub(super) async fn run(
     let mut schedule = Schedule {
         comparison: Comparison::new(&worker.progress),
         urgent: Queue::new(),
-        retries: failed.iter().map(|it| Task::exempt(it.id)).collect(),
+        retries: failed.iter().map(|item| Task::exempt(item.id)).collect(),
         changes: Queue::new(),
         read_until: worker.progress.cursor,
         has_members: false,

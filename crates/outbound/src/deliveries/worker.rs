@@ -105,7 +105,7 @@ impl Worker {
     /// Reads the present state. Fails if an operator has changed the receiver since the last report.
     pub(super) fn view(&self) -> Result<ReceiverView, Stop> {
         let view = self.service.deliveries().view(self.id)?;
-        view.filter(|it| it.receiver.revision == self.stored.0 && it.receiver.pause.is_none())
+        view.filter(|view| view.receiver.revision == self.stored.0 && view.receiver.pause.is_none())
             .ok_or(Stop::Changed)
     }
 
@@ -213,7 +213,8 @@ impl Worker {
     pub(super) async fn yield_to_burst(&self) {
         let (mut news, known) = (self.news.clone(), self.news());
         if known.is_burst {
-            let is_over = news.wait_for(|it| !it.is_burst || it.pressing() != known.pressing());
+            let is_over =
+                news.wait_for(|news| !news.is_burst || news.pressing() != known.pressing());
             drop(timeout_at(Instant::now() + BURST_PAUSE, is_over).await);
         }
     }

@@ -347,11 +347,16 @@ mod tests {
         let queued = |stage, after| {
             let is_waiting = stage == InvitationStage::Waiting;
             let numbers = if is_waiting { &waiting } else { &deferred };
-            let ids = numbers.clone().map(|it| ObjectId::from_bytes([it; 16]));
-            Ok(ids.filter(|it| Some(*it) > after).take(4).collect())
+            let ids = numbers
+                .clone()
+                .map(|number| ObjectId::from_bytes([number; 16]));
+            Ok(ids.filter(|id| Some(*id) > after).take(4).collect())
         };
         let accounts = retries.next_round(4, queued).unwrap();
-        accounts.iter().map(|it| it.as_bytes()[0]).collect()
+        accounts
+            .iter()
+            .map(|account| account.as_bytes()[0])
+            .collect()
     }
 
     const DEFERRED: Tally = Tally {

@@ -13,12 +13,12 @@ pub fn is_hash(text: &str) -> bool {
     // Nextcloud and Drupal put a version before the hash.
     let mut versions = ["1|", "2|", "3|", "U"].into_iter();
     let unversioned = versions
-        .find_map(|it| text.strip_prefix(it))
+        .find_map(|version| text.strip_prefix(version))
         .unwrap_or(text);
     // PostgreSQL and MediaWiki.
     let is_named = ["SCRAM-SHA-256$", ":pbkdf2:"]
         .iter()
-        .any(|it| text.starts_with(it));
+        .any(|prefix| text.starts_with(prefix));
     // A generated password may begin like `{A}`.
     let has_braces = has_hash_scheme(text) && text.find('}') > Some(3);
     has_braces || is_named || has_crypt_form(unversioned) || given_hash(text).is_ok()

@@ -263,10 +263,11 @@ impl AccountImporter {
             .and_then(|writer| writer.first_ownership(line));
         new.attributes.extend(ownership);
         match &line.credentials {
-            Some(it) => {
+            Some(credentials) => {
                 self.paced(
                     line,
-                    self.client.create_with_credentials(new, it.values.clone()),
+                    self.client
+                        .create_with_credentials(new, credentials.values.clone()),
                 )
                 .await
             }

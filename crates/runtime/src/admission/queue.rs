@@ -132,7 +132,7 @@ impl State {
         }
         self.count -= 1;
         // Cancelled requests leave at once, and would make the queue seem fast.
-        if next.as_ref().is_some_and(|it| !it.is_closed()) {
+        if next.as_ref().is_some_and(|waiter| !waiter.is_closed()) {
             self.advance(Instant::now());
         }
         next

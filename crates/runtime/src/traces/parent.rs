@@ -49,7 +49,7 @@ impl FromStr for ParentSpanContext {
 fn hexadecimal<const N: usize>(text: &str) -> Result<[u8; N], InvalidTraceparentHeader> {
     let bytes = HEXLOWER.decode(text.as_bytes()).ok();
     bytes
-        .and_then(|it| it.try_into().ok())
+        .and_then(|bytes| bytes.try_into().ok())
         .ok_or(InvalidTraceparentHeader)
 }
 

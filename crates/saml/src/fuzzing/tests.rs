@@ -31,7 +31,7 @@ fn the_corpus_passes() {
 
 #[test]
 fn random_texts_pass_the_check() {
-    texts(1).take(500).for_each(|it| check(it.as_bytes()));
+    texts(1).take(500).for_each(|text| check(text.as_bytes()));
     for forbidden in ["\0", "\u{b}", "\u{1f}", "\u{fffe}", "\u{ffff}"] {
         assert_eq!(response(forbidden), None);
     }
@@ -42,7 +42,7 @@ fn random_texts_pass_the_check() {
 fn whatever_the_values_a_response_equals_its_canonical_form_by_libxml2() {
     let responses: String = texts(2)
         .take(500)
-        .map(|it| response(&it).unwrap())
+        .map(|text| response(&text).unwrap())
         .collect();
     let xml = format!("<all>{responses}</all>");
     let mut xmllint = Command::new("xmllint");

@@ -50,8 +50,9 @@ mod tests {
     fn every_flipped_bit_is_reported_and_a_start_is_advised_only_if_it_helps() {
         let folder = tempfile::tempdir().expect("a folder");
         let disk = DataDirectory::open(folder.path()).expect("opened");
-        let advice =
-            |named| check(folder.path(), &disk, named).map_or_else(String::new, |it| it.remedy);
+        let advice = |named| {
+            check(folder.path(), &disk, named).map_or_else(String::new, |problem| problem.remedy)
+        };
         let [own, other] = [7, 9].map(|byte| Some(ClusterSecret::new([byte; 32]).fingerprint()));
         assert_eq!([None, own].map(advice), ["", ADVICE]);
         disk.save_cluster_secrets(&[[7; 32]]).expect("written");

@@ -172,7 +172,7 @@ fn check(rows: &impl StateTableReader) -> Result<FormatV1AccountTotals, Fault> {
                 return Err(Fault::new("comparing login names", why));
             }
         }
-        if !LoginName::parse(login_name).is_ok_and(|it| it.as_str() == login_name) {
+        if !LoginName::parse(login_name).is_ok_and(|parsed| parsed.as_str() == login_name) {
             found.unreachable.push(NonCanonicalAccount {
                 id: object.id,
                 login_name: login_name.to_owned(),

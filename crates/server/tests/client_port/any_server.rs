@@ -204,7 +204,7 @@ async fn groups_schema_history_and_settings_are_changed_and_read_at_a_server_tha
         .list_attributes(ListAttributesRequest::default())
         .await;
     let known = known.expect("listed").into_inner().attributes;
-    assert!(known.iter().any(|it| it.name == "badge"));
+    assert!(known.iter().any(|attribute| attribute.name == "badge"));
 
     let changed = people.update_account(titled("Chair")).await;
     let revert = RevertChangeRequest {
@@ -260,7 +260,9 @@ async fn groups_schema_history_and_settings_are_changed_and_read_at_a_server_tha
     change_setting(&channel, "lockout_failures", Some(7)).await;
     let settings = servers.get_settings(GetSettingsRequest {}).await;
     let settings = settings.expect("read").into_inner().settings;
-    let set = settings.iter().find(|it| it.name == "lockout_failures");
+    let set = settings
+        .iter()
+        .find(|setting| setting.name == "lockout_failures");
     assert_eq!(set.expect("a setting").value, 7);
 }
 
@@ -295,7 +297,7 @@ async fn wrong_passwords_at_different_servers_are_counted_together() {
         other.connect_without_certificate().await,
         leader.connect_without_certificate().await,
     ];
-    let mut servers = servers.map(|it| accounts(&it));
+    let mut servers = servers.map(|server| accounts(&server));
     for login_name in ["ana", "nobody"] {
         // After the third wrong password, further logins are refused for some time.
         for (server, password) in ["123456", "password", "qwerty"].into_iter().enumerate() {

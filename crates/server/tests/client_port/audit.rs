@@ -42,7 +42,7 @@ fn steady(mut line: Value) -> Value {
     assert!(
         address
             .as_str()
-            .is_some_and(|it| it.starts_with("127.0.0.1:"))
+            .is_some_and(|text| text.starts_with("127.0.0.1:"))
     );
     for field in ["id", "revision", "request_id"] {
         if let Some(value) = fields.get_mut(field) {
@@ -50,7 +50,9 @@ fn steady(mut line: Value) -> Value {
         }
     }
     if let Some(actor) = fields.get_mut("actor")
-        && actor.as_str().is_some_and(|it| it.starts_with("account "))
+        && actor
+            .as_str()
+            .is_some_and(|text| text.starts_with("account "))
     {
         *actor = "account some".into();
     }
@@ -61,7 +63,10 @@ fn steady(mut line: Value) -> Value {
 async fn next(audit: &mut AuditLogTestReader, action: &str) -> Value {
     let mut lines = audit.until(|line| line["action"] == action).await;
     let line = lines.pop().expect("the one that was meant");
-    assert!(lines.iter().all(|it| it["action"] == "login"), "{lines:?}");
+    assert!(
+        lines.iter().all(|line| line["action"] == "login"),
+        "{lines:?}"
+    );
     steady(line)
 }
 

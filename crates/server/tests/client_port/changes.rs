@@ -148,7 +148,11 @@ async fn every_change_is_listed_once_and_in_order_with_what_was_there_before() {
     assert!(members.iter().all(|member| member.added));
     let gone = &all.changes[5];
     assert_eq!((gone.done(), gone.groups_left.len()), (Done::Deleted, 1));
-    assert!(gone.attributes.iter().all(|it| it.after.is_empty()));
+    assert!(
+        gone.attributes
+            .iter()
+            .all(|attribute| attribute.after.is_empty())
+    );
 
     let one = GetChangeRequest {
         revision: made[4],
@@ -222,7 +226,7 @@ async fn an_account_reads_its_own_history_and_no_others() {
         assert_eq!(revisions(&own), [made[4], made[3], made[0]]);
         assert!(!own[0].address.is_empty(), "of a change of her own");
         assert!(own[1].address.is_empty(), "of a change of the group");
-        let seen: Vec<_> = own[1].members.iter().map(|it| &it.id).collect();
+        let seen: Vec<_> = own[1].members.iter().map(|member| &member.id).collect();
         assert_eq!(seen, [&ana.id], "nobody else who joined");
 
         let one = |revision| GetChangeRequest {
@@ -480,7 +484,7 @@ async fn the_history_of_a_large_group_has_several_pages_with_every_change_and_me
     let second = changes(&operator).list_history(request).await;
     let mut all = [first.changes, second.expect("listed").into_inner().changes].concat();
 
-    assert_eq!(all.pop().map(|it| it.done()), Some(Done::Created));
+    assert_eq!(all.pop().map(|change| change.done()), Some(Done::Created));
     made.reverse();
     assert_eq!(revisions(&all), made);
     assert!(all.iter().all(|change| change.members.len() == 200));

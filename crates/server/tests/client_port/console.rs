@@ -95,7 +95,7 @@ async fn a_form_changes_only_the_fields_that_were_touched() {
 
     let filled = |page: &str, phone: &str| {
         let [seal, version, name, number] =
-            ["seal", "version", "was-a-locale", "was-a-phone"].map(|it| hidden(page, it));
+            ["seal", "version", "was-a-locale", "was-a-phone"].map(|name| hidden(page, name));
         format!(
             "seal={seal}&version={version}&was-a-locale={name}&a-locale=pt-PT\
              &was-a-phone={number}&a-phone={phone}"

@@ -25,7 +25,7 @@ async fn logged_in(channel: &Channel, login: &str) -> String {
         .into_inner()
         .accounts
         .into_iter()
-        .map(|it| it.login_name)
+        .map(|account| account.login_name)
         .collect();
     names.sort();
     names.join(" ")

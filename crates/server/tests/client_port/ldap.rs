@@ -370,8 +370,13 @@ async fn read_in_pages(client: &mut LdapTestClient, size: i64) -> (Vec<String>, 
         let answer = client
             .ask_with(LdapOp::SearchRequest(request), vec![page])
             .await;
-        assert!(answer.entries.iter().all(|it| it.attributes.is_empty()));
-        seen.extend(answer.entries.into_iter().map(|it| it.dn));
+        assert!(
+            answer
+                .entries
+                .iter()
+                .all(|entry| entry.attributes.is_empty())
+        );
+        seen.extend(answer.entries.into_iter().map(|entry| entry.dn));
         pages += 1;
         let next = answer.cookie.expect("a page");
         if next.is_empty() {

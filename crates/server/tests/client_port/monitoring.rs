@@ -84,6 +84,6 @@ fn every_alert_has_a_test_and_a_section_in_the_documentation() {
     let healthy = cases.find(|case| case.starts_with(HEALTHY));
     let healthy = metrics(healthy.expect("a healthy cluster"));
     let untried: Vec<_> = metrics(&rules).into_iter().collect();
-    let untried = untried.iter().filter(|it| !healthy.contains(*it));
+    let untried = untried.iter().filter(|name| !healthy.contains(*name));
     assert_eq!(untried.collect::<Vec<_>>(), [] as [&&str; 0]);
 }

@@ -263,7 +263,7 @@ pub(crate) async fn shake_hands(
         .expect("versions")
         .with_root_certificates(roots)
         .with_no_client_auth();
-    config.alpn_protocols = protocols.iter().map(|it| it.to_vec()).collect();
+    config.alpn_protocols = protocols.iter().map(|protocol| protocol.to_vec()).collect();
     let name = ServerName::try_from(name).expect("a name");
     let connector = TlsConnector::from(Arc::new(config));
     connector.connect(name, stream).await

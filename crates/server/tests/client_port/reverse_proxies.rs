@@ -88,7 +88,7 @@ impl ReverseProxyTestFixture {
         let until = async {
             loop {
                 let answer = self.ask(&format!("GET {path}"), headers, "").await;
-                if let Some(answer) = answer.filter(|it| it.starts_with("HTTP/1.1 200")) {
+                if let Some(answer) = answer.filter(|answer| answer.starts_with("HTTP/1.1 200")) {
                     return answer;
                 }
                 sleep(Duration::from_millis(50)).await;
@@ -125,7 +125,7 @@ async fn log_in_through(
     create_ana(&servers[0]).await;
     let addresses = servers.iter().zip(1..);
     let addresses =
-        addresses.map(|(it, number)| (format!("10.0.0.{number}:7480"), it.http.clone()));
+        addresses.map(|(server, number)| (format!("10.0.0.{number}:7480"), server.http.clone()));
     let proxy = ReverseProxyTestFixture::new();
     let process = start(&proxy, addresses.collect()).spawn();
     let _process = ReverseProxyTestProcess(process.expect("the program is installed"));

@@ -423,7 +423,7 @@ async fn validation_needs_the_rights_of_the_change_and_changes_nothing() {
         let mut changes = ["CreateAccount", "UpdateAccount", "DeleteAccount"]
             .into_iter()
             .chain(["CreateGroup", "UpdateGroup", "DeleteGroup", "ChangeMembers"]);
-        changes.any(|it| what.starts_with(it))
+        changes.any(|prefix| what.starts_with(prefix))
     };
     for (what, may) in TABLE.iter().filter(|(what, _)| is_change(what)) {
         for (number, (column, login)) in CALLERS.into_iter().enumerate() {
@@ -525,7 +525,7 @@ async fn staff_attributes_are_shown_to_staff_and_to_the_account_itself() {
         let seen = otto
             .attributes
             .iter()
-            .any(|it| it.name == "employee_number");
+            .any(|attribute| attribute.name == "employee_number");
         assert_eq!(seen, number, "{login:?}");
         assert_eq!(!otto.create_address.is_empty(), address, "{login:?}");
         assert_eq!(!otto.update_address.is_empty(), address, "{login:?}");

@@ -70,7 +70,8 @@ impl<'s> ScimTestClient<'s> {
         body: &str,
     ) -> ScimTestResponse {
         let authorization = self.authorization.as_ref();
-        let authorization = authorization.map(|it| format!("Authorization: {it}\r\n"));
+        let authorization =
+            authorization.map(|authorization| format!("Authorization: {authorization}\r\n"));
         let length = body.len();
         let request = format!(
             "{method} /scim/v2{path} HTTP/1.0\r\nHost: localhost\r\nContent-Length: {length}\r\n{}{headers}\r\n{body}",
@@ -115,9 +116,9 @@ impl<'s> ScimTestClient<'s> {
         let answer = self.get(path).await;
         assert_eq!(answer.status, 200, "{path}: {}", answer.body);
         let all = answer.body["Resources"].as_array().expect("a list").iter();
-        let names = all.map(|it| match it["userName"].as_str() {
+        let names = all.map(|resource| match resource["userName"].as_str() {
             Some(name) => name,
-            None => it["displayName"].as_str().expect("a name"),
+            None => resource["displayName"].as_str().expect("a name"),
         });
         names.collect::<Vec<_>>().join(" ")
     }

@@ -191,13 +191,20 @@ async fn reflection_describes_the_details_of_errors() {
             };
             for file in files.file_descriptor_proto {
                 let file = FileDescriptorProto::decode(&*file).expect("a descriptor");
-                messages.extend(file.message_type.iter().map(|it| it.name().to_owned()));
+                messages.extend(
+                    file.message_type
+                        .iter()
+                        .map(|message| message.name().to_owned()),
+                );
                 let needed = file.dependency.into_iter();
                 asked.extend(needed.map(MessageRequest::FileByFilename));
             }
         }
         let (_, name) = detail.rsplit_once('.').expect("a package");
-        assert!(messages.iter().any(|it| it == name), "{messages:?}");
+        assert!(
+            messages.iter().any(|message| message == name),
+            "{messages:?}"
+        );
     }
 }
 

@@ -209,7 +209,7 @@ async fn the_use_of_a_token_is_recorded_but_its_secret_is_not() {
     }
     let mut lines = audit.until(|line| line["action"] == "login").await;
     let login = lines.pop().expect("a login");
-    let told = ["outcome", "display_name", "token", "token_label"].map(|it| &login[it]);
+    let told = ["outcome", "display_name", "token", "token_label"].map(|key| &login[key]);
     assert_eq!(told, ["done", "gitea", &id, "web1"]);
 
     // The server records the use of an API token in the background, so the test waits for it.

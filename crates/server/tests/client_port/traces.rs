@@ -45,8 +45,8 @@ async fn take(stream: TcpStream) -> Vec<Span> {
     let scopes = export
         .resource_spans
         .into_iter()
-        .flat_map(|it| it.scope_spans);
-    scopes.flat_map(|it| it.spans).collect()
+        .flat_map(|resource| resource.scope_spans);
+    scopes.flat_map(|scope| scope.spans).collect()
 }
 
 /// Starts an OpenTelemetry collector for the test. Returns its URL and the trace spans that it

@@ -111,7 +111,7 @@ impl AccountInvitations<'_> {
                 return obstacle();
             }
             let invitation = view.invitation(&account.id)?;
-            if invitation.is_some_and(|it| it.revision == accepted.revision) {
+            if invitation.is_some_and(|invitation| invitation.revision == accepted.revision) {
                 return Ok(None);
             }
             Ok(obstacle()?.or(Some(InvitationObstacle::NotInvited)))
@@ -176,7 +176,7 @@ impl AccountInvitations<'_> {
                 found = view.invitations(stages, after.as_ref(), limit + 1)?;
                 if found.len() > limit {
                     found.pop();
-                    next = found.last().map(|it| it.account);
+                    next = found.last().map(|invitation| invitation.account);
                 }
             }
             InvitationQuery::Accounts(accounts) => {
@@ -189,7 +189,7 @@ impl AccountInvitations<'_> {
         }
         let shown = found
             .into_iter()
-            .map(|it| ShownInvitation::of(&view, now, it));
+            .map(|invitation| ShownInvitation::of(&view, now, invitation));
         let items = shown.collect::<Result<_, _>>()?;
         let list = InvitationList {
             page: ListPage { items, next },
@@ -261,7 +261,7 @@ impl ShownInvitation {
     fn of(view: &ReadView, now: Time, invitation: AccountInvitation) -> Result<Self, Fault> {
         let mut is_expired = invitation.state.stage() == InvitationStage::Sent;
         for id in &invitation.links {
-            is_expired = is_expired && view.token(id)?.is_none_or(|it| it.is_expired(now));
+            is_expired = is_expired && view.token(id)?.is_none_or(|token| token.is_expired(now));
         }
         let login_name = view.text_of(&invitation.account, LOGIN_NAME)?;
         Ok(Self {

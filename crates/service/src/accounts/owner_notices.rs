@@ -89,7 +89,7 @@ fn notices_of(
     let mail = record
         .attributes
         .get(&MAIL)
-        .filter(|it| !it.before.is_empty());
+        .filter(|diff| !diff.before.is_empty());
     let is_warning = record
         .attributes
         .get(&DORMANCY_DEADLINE)
@@ -110,14 +110,16 @@ fn notices_of(
     {
         change = None;
     }
-    let former = mail.map_or(&[][..], |it| &it.before);
-    let lost = former.iter().filter(|it| !account.has_address(it));
+    let former = mail.map_or(&[][..], |diff| &diff.before);
+    let lost = former
+        .iter()
+        .filter(|address| !account.has_address(address));
     let mut addresses: Vec<_> = lost
         .chain(former.first())
         .chain(account.values(MAIL).first())
         .map(ToString::to_string)
         .collect();
-    addresses.sort_by_key(|it| it.to_ascii_lowercase());
+    addresses.sort_by_key(|address| address.to_ascii_lowercase());
     addresses.dedup_by(|a, b| a.eq_ignore_ascii_case(b));
     let deadline = if is_warning {
         account.dormancy_deadline()
@@ -148,7 +150,9 @@ fn answers_invitation(
     revision: Revision,
     record: &ChangeRecord,
 ) -> Result<bool, Fault> {
-    let state = view.invitation(&record.id)?.map(|it| it.state);
+    let state = view
+        .invitation(&record.id)?
+        .map(|invitation| invitation.state);
     Ok(record.stamp.actor == ChangeAuthor::Account(record.id)
         && matches!(state, Some(InvitationState::Answered { revision: at, .. }) if at == revision))
 }
@@ -164,7 +168,7 @@ fn login_change(record: &ChangeRecord) -> Option<CredentialChange> {
         PasswordEffect::Removed { .. } | PasswordEffect::Kept => {}
     }
     if let Some(links) = record.attributes.get(&PROVIDER_LINK) {
-        let is_added = links.after.iter().any(|it| !links.before.contains(it));
+        let is_added = links.after.iter().any(|link| !links.before.contains(link));
         return Some(if is_added {
             CredentialChange::Linked
         } else {
@@ -178,8 +182,8 @@ fn login_change(record: &ChangeRecord) -> Option<CredentialChange> {
     let mut factors = record
         .tokens
         .iter()
-        .filter(|it| matches!(it.purpose, TokenPurpose::SecondFactor(_)));
-    let Some(added) = factors.clone().find(|it| it.created) else {
+        .filter(|token| matches!(token.purpose, TokenPurpose::SecondFactor(_)));
+    let Some(added) = factors.clone().find(|factor| factor.created) else {
         return factors.next().map(|_| CredentialChange::FactorRemoved);
     };
     // A record lists recovery codes after the factor with which they came.

@@ -348,7 +348,7 @@ fn operation_line(operation: &Operation, schema: &Schema, by: AuditLine) -> Audi
     let attributes = |edits: &[AttributeEdit]| {
         // A request may contain the same attribute several times, so a set removes the duplicates.
         let edited: BTreeSet<_> = edits.iter().map(|edit| edit.attribute).collect();
-        named_first(edited.iter().map(|it| schema.name(*it).name))
+        named_first(edited.iter().map(|attribute| schema.name(*attribute).name))
     };
     let (action, line) = match operation {
         Operation::Create {
@@ -505,7 +505,7 @@ fn operation_line(operation: &Operation, schema: &Schema, by: AuditLine) -> Audi
         Operation::LogIn(login) => {
             let mut line = account_id_line(login.account);
             let tokens = [&login.session].into_iter().chain(&login.device);
-            line.added = tokens.map(|it| format!("token {}", it.id)).collect();
+            line.added = tokens.map(|token| format!("token {}", token.id)).collect();
             line.display_name = format!("factor {}", login.proof.token);
             ("second_factor_login", line)
         }
@@ -515,7 +515,7 @@ fn operation_line(operation: &Operation, schema: &Schema, by: AuditLine) -> Audi
         Operation::AddFactors(factors) => {
             let added = factors
                 .iter()
-                .map(|it| format!("{} {}", it.kind.as_str(), it.id));
+                .map(|factor| format!("{} {}", factor.kind.as_str(), factor.id));
             let line = adding(named_first(added), AuditLine::default());
             ("add_factors", line)
         }
@@ -541,8 +541,9 @@ fn operation_line(operation: &Operation, schema: &Schema, by: AuditLine) -> Audi
             let ImportedCredentials { factors, links, .. } = &import.credentials;
             let factors = factors
                 .iter()
-                .map(|it| format!("{} {}", it.kind.as_str(), it.id));
-            let added = Vec::from_iter(factors.chain(links.iter().map(|it| format!("link {it}"))));
+                .map(|factor| format!("{} {}", factor.kind.as_str(), factor.id));
+            let added =
+                Vec::from_iter(factors.chain(links.iter().map(|link| format!("link {link}"))));
             let added = named_first(added.iter());
             match &import.account {
                 ImportedAccount::New {
@@ -618,7 +619,7 @@ fn made_by(line: AuditLine, by: AuditLine) -> AuditLine {
 /// number.
 fn named_first(mut all: impl ExactSizeIterator<Item = impl ToString>) -> Vec<String> {
     let first = all.by_ref().take(NAMES_MAX);
-    let mut names: Vec<_> = first.map(|it| it.to_string()).collect();
+    let mut names: Vec<_> = first.map(|name| name.to_string()).collect();
     if all.len() > 0 {
         names.push(format!("and {} more", all.len()));
     }

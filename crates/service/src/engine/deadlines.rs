@@ -37,16 +37,16 @@ impl DirectoryService {
             return Ok(LOOK);
         }
         let (deadlines, now) = (self.node.read()?.deadlines(AT_ONCE)?, self.clock.now());
-        let wait = deadlines.first().map_or(LOOK, |it| {
-            Duration::from_millis(it.time.0.saturating_sub(now.0))
+        let wait = deadlines.first().map_or(LOOK, |deadline| {
+            Duration::from_millis(deadline.time.0.saturating_sub(now.0))
         });
         let (mut groups, due) = (
             BTreeSet::new(),
-            deadlines.iter().filter(|it| it.time <= now),
+            deadlines.iter().filter(|deadline| deadline.time <= now),
         );
         let tasks = due
-            .map(|it| it.task)
-            .filter(|it| it.group().is_none_or(|group| groups.insert(group)));
+            .map(|deadline| deadline.task)
+            .filter(|task| task.group().is_none_or(|group| groups.insert(group)));
         let commands: Vec<_> = tasks.map(|task| self.pass_deadline(task)).collect();
         try_join_all(commands).await?;
         Ok(wait.min(LOOK))

@@ -36,7 +36,9 @@ fn needs_disk_space(operation: &Operation) -> bool {
                 | Operation::Import(_)
         );
     };
-    let adds_members = members.as_ref().is_some_and(|it| !it.add.is_empty());
+    let adds_members = members
+        .as_ref()
+        .is_some_and(|members| !members.add.is_empty());
     adds_members || edits.iter().map(added_bytes).sum::<usize>() > EDIT_BYTES_MAX
 }
 

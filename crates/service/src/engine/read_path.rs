@@ -124,7 +124,7 @@ impl DirectoryService {
             self.node.read_barrier_anywhere(policy, freshness).await?;
         }
         let certificate = caller.certificate.as_ref();
-        if certificate.is_some_and(|it| self.node.has_revoked(it)) {
+        if certificate.is_some_and(|certificate| self.node.has_revoked(certificate)) {
             Err(AccessDenied::CertificateRevoked.into())
         } else {
             Ok(())

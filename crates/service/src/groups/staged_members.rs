@@ -172,7 +172,7 @@ impl Groups<'_> {
             .read()?
             .staged_changes()?
             .iter()
-            .any(|it| it.id == change)
+            .any(|staged| staged.id == change)
         {
             let command = self.service.own_command(Operation::FinishStaged { change });
             self.service.propose_command(if_not_leader, command).await?;
@@ -223,7 +223,7 @@ fn members_of(operation: &Operation) -> [&[ObjectSelector]; 2] {
 fn split_by_kind(members: GroupMemberEdits) -> (GroupMemberEdits, GroupMemberEdits) {
     let [(add, add_groups), (remove, remove_groups)] = [members.add, members.remove].map(|all| {
         all.into_iter()
-            .partition(|it: &ObjectSelector| it.kind().is_account())
+            .partition(|member: &ObjectSelector| member.kind().is_account())
     });
     let groups = GroupMemberEdits {
         add: add_groups,
@@ -238,11 +238,11 @@ fn steps_of(accounts: GroupMemberEdits, additions_max: usize) -> Vec<GroupMember
     let additions = accounts
         .add
         .chunks(additions_max)
-        .map(|it| step(it.to_vec(), Vec::new()));
+        .map(|chunk| step(chunk.to_vec(), Vec::new()));
     let removals = accounts
         .remove
         .chunks(STEP_MEMBERS)
-        .map(|it| step(Vec::new(), it.to_vec()));
+        .map(|chunk| step(Vec::new(), chunk.to_vec()));
     additions.chain(removals).collect()
 }
 

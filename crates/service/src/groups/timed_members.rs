@@ -83,7 +83,7 @@ impl Groups<'_> {
                 });
             }
         }
-        found.sort_by_cached_key(|it| it.name.to_lowercase());
+        found.sort_by_cached_key(|group| group.name.to_lowercase());
         Ok(found)
     }
 

@@ -238,7 +238,7 @@ impl History<'_> {
             Some(login) if caller.operator.is_none() => by_token::claimed_account(&view, login)?
                 .filter(|id| {
                     let of_object = record.as_ref().and_then(HistoryRecord::object);
-                    of_object.is_some_and(|it| concerns(it, id))
+                    of_object.is_some_and(|change| concerns(change, id))
                 }),
             Some(_) | None => None,
         };
@@ -292,7 +292,7 @@ impl History<'_> {
             revision, record, ..
         } in changes
         {
-            let Some(record) = record.object().filter(|it| it.may_be_reverted()) else {
+            let Some(record) = record.object().filter(|change| change.may_be_reverted()) else {
                 continue;
             };
             let Some(left) = members_left.checked_sub(record.members.len()) else {
@@ -584,14 +584,14 @@ pub(crate) fn check_since(
 
 /// Whether the change belongs to the history of the object with this id.
 fn concerns(record: &ChangeRecord, id: &ObjectId) -> bool {
-    record.changed(id) || record.mentions().any(|it| it == *id)
+    record.changed(id) || record.mentions().any(|mentioned| mentioned == *id)
 }
 
 /// Lets other requests run if a change has many members, because reading their names takes milliseconds.
 async fn yield_if_large(record: &HistoryRecord, from: Option<SourceAddress>) {
     if record
         .object()
-        .is_some_and(|it| it.members.len() > MEMBERS_AT_ONCE_MAX)
+        .is_some_and(|change| change.members.len() > MEMBERS_AT_ONCE_MAX)
     {
         turn(&SEARCHES, from).await;
     }

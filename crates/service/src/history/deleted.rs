@@ -143,7 +143,7 @@ impl History<'_> {
         for (reserved, until) in reserved {
             let owner = view.object(&reserved.owner)?;
             names.push(ReservedLoginName {
-                owner: owner.map_or_else(String::new, |it| it.login_name().to_owned()),
+                owner: owner.map_or_else(String::new, |owner| owner.login_name().to_owned()),
                 reserved,
                 until,
             });

@@ -108,7 +108,7 @@ impl<'a> Objects<'a> {
                 .permissions()
                 .authorize_account_change(caller, &claim)
                 .await?;
-            let renames = change.edits.iter().any(|it| it.attribute == LOGIN_NAME);
+            let renames = change.edits.iter().any(|edit| edit.attribute == LOGIN_NAME);
             if renames
                 && proven.is_itself
                 && let Some(id) = proven.principal.account()

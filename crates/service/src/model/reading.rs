@@ -153,7 +153,7 @@ impl Objects<'_> {
                 .collect(),
         );
         let denial = reading.visibility.denial(&reading.view, &filter)?;
-        let after = cursor.map(|it| it.after);
+        let after = cursor.map(|cursor| cursor.after);
         let mut search = reading.search(filter, after).await?;
         let pages = PAGES.with(Arc::clone);
         let mut turn = None;
@@ -296,7 +296,7 @@ impl Reader {
         let found = self
             .view
             .object(id)?
-            .filter(|it| self.visibility.shows_object(it.kind, id));
+            .filter(|object| self.visibility.shows_object(object.kind, id));
         Ok(found.map(|object| self.visibility.of(&object).into_owned()))
     }
 
@@ -448,10 +448,10 @@ impl Reader {
             // The index of unique values may lead to an object that was deleted or has another
             // value now.
             let object = self.object(&id)?;
-            let object = object.filter(|it| {
+            let object = object.filter(|object| {
                 found
                     .iter()
-                    .all(|known: &DirectoryObject| known.id != it.id)
+                    .all(|known: &DirectoryObject| known.id != object.id)
             });
             if let Some(object) = object
                 && search.filter.matches(&self.view, &object)?

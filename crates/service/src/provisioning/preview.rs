@@ -51,7 +51,7 @@ impl Deliveries<'_> {
         let (_, id) = self.find(caller, app, protocol).await?;
         let view = self.view(id)?.ok_or_else(|| no_receiver(protocol))?;
         let invalid = || Error::Invalid("the page token does not belong to this list".to_owned());
-        let after = Some(after).filter(|it| !it.is_empty());
+        let after = Some(after).filter(|after| !after.is_empty());
         let preview = match protocol {
             Protocol::Scim => {
                 view.preview_scim(
@@ -91,7 +91,7 @@ impl ReceiverView {
                 break;
             }
         }
-        preview.next = after.map(|it| it.to_string()).unwrap_or_default();
+        preview.next = after.map(|last| last.to_string()).unwrap_or_default();
         Ok(preview)
     }
 
@@ -129,11 +129,11 @@ impl ReceiverView {
     }
 
     fn action(&self, step: &Step) -> Option<&'static str> {
-        let copy = step.copy.as_ref().filter(|it| !it.id.is_empty());
+        let copy = step.copy.as_ref().filter(|copy| !copy.id.is_empty());
         Some(match step.wanted {
             Wanted::Gone if self.app.is_set(SCIM_DELETES) => copy.map(|_| "delete")?,
             Wanted::Gone => copy
-                .filter(|it| !it.is_group && it.state != CopyState::Inactive)
+                .filter(|copy| !copy.is_group && copy.state != CopyState::Inactive)
                 .map(|_| "deactivate")?,
             Wanted::Unmanaged => return None,
             _ if step.is_confirmed() => return None,
@@ -156,15 +156,19 @@ impl ReceiverView {
                 Backlog::Lost(floor) => vec![intention("gap", "", floor)],
                 Backlog::Changes(changes) => {
                     let all = changes.iter();
-                    all.map(|(revision, it)| {
-                        intention("send", it.object().map_or("", |it| &it.name), *revision)
+                    all.map(|(revision, record)| {
+                        intention(
+                            "send",
+                            record.object().map_or("", |change| &change.name),
+                            *revision,
+                        )
                     })
                     .collect()
                 }
             };
         let next = intentions
             .last()
-            .map(|it| it.detail.clone())
+            .map(|intention| intention.detail.clone())
             .unwrap_or_default();
         Ok(Preview { intentions, next })
     }

@@ -96,15 +96,16 @@ impl Deliveries<'_> {
             urgent: Vec::new(),
             asked: Revision(0),
         };
-        for it in self
+        for target in self
             .views(&view)?
             .into_iter()
-            .filter(|it| it.stopped().is_none())
+            .filter(|target| target.stopped().is_none())
         {
-            outlook
-                .receivers
-                .push((it.receiver.id, it.receiver.version.max(it.app.version)));
-            outlook.asked = outlook.asked.max(it.receiver.asked);
+            outlook.receivers.push((
+                target.receiver.id,
+                target.receiver.version.max(target.app.version),
+            ));
+            outlook.asked = outlook.asked.max(target.receiver.asked);
         }
         if !outlook.receivers.is_empty() {
             // A new leader hurries with the last changes of its predecessor too.
@@ -115,7 +116,7 @@ impl Deliveries<'_> {
                     record
                         .into_object()
                         .filter(is_urgent)
-                        .map(|it| (revision, it)),
+                        .map(|change| (revision, change)),
                 );
                 if outlook.changes == LOOKED_AT_MAX {
                     outlook.seen = revision;
@@ -141,12 +142,12 @@ impl Deliveries<'_> {
     pub fn view(self, id: ReceiverId) -> Result<Option<ReceiverView>, Fault> {
         let view = self.service.node.read()?;
         view.receiver(&id)?
-            .map_or(Ok(None), |it| self.with_app(&view, it))
+            .map_or(Ok(None), |target| self.with_app(&view, target))
     }
 
     pub(super) fn views(self, view: &ReadView) -> Result<Vec<ReceiverView>, Fault> {
         let all = view.receivers()?.into_iter();
-        all.filter_map(|it| self.with_app(view, it).transpose())
+        all.filter_map(|target| self.with_app(view, target).transpose())
             .collect()
     }
 
@@ -206,7 +207,7 @@ impl Deliveries<'_> {
             cluster: self.service.node.cluster().borrow().cluster_id.clone(),
         };
         Ok(Some(target)
-            .filter(|it| !it.secrets.is_empty())
+            .filter(|target| !target.secrets.is_empty())
             .ok_or("the secret cannot be decrypted; set it again"))
     }
 
@@ -236,8 +237,8 @@ impl Deliveries<'_> {
             .node
             .read()?
             .receiver(&id)?
-            .map(|it| it.revision)
-            .filter(|it| *it == revision))
+            .map(|target| target.revision)
+            .filter(|stored| *stored == revision))
     }
 }
 
@@ -366,12 +367,12 @@ impl ReceiverView {
 
     /// Whether this is the id of a person, or of a deleted one that can be restored.
     pub fn is_person(&self, id: &ObjectId) -> Result<bool, Fault> {
-        let deleted = self.view.tombstone(id)?.map(|it| it.object);
+        let deleted = self.view.tombstone(id)?.map(|tombstone| tombstone.object);
         Ok(self
             .view
             .object(id)?
             .or(deleted)
-            .is_some_and(|it| it.kind == ObjectKind::Person))
+            .is_some_and(|object| object.kind == ObjectKind::Person))
     }
 
     /// Up to `limit` items that are sent again, the earliest first, each with its time.

@@ -150,28 +150,31 @@ impl Deliveries<'_> {
             )
             .await?;
         let view = self.service.node.read()?;
-        let app = app.map(|it| view.find(it)).transpose()?.transpose();
+        let app = app
+            .map(|selector| view.find(selector))
+            .transpose()?
+            .transpose();
         let app = app
             .map_err(|why| ServiceError::rejected(why, self.service.revision()))?
-            .map(|it| it.id);
+            .map(|app| app.id);
         let mut all = Vec::new();
-        for it in self
+        for target_view in self
             .views(&view)?
             .iter()
-            .filter(|it| app.is_none_or(|app| app == it.app.id))
+            .filter(|target| app.is_none_or(|app| app == target.app.id))
         {
-            let target = self.target(it)?.ok();
-            let secret = target.as_ref().and_then(|it| it.secrets.first());
+            let target = self.target(target_view)?.ok();
+            let secret = target.as_ref().and_then(|target| target.secrets.first());
             all.push(Status {
                 secret_fingerprint: secret
-                    .map(|(it, _)| crate::secret_fingerprint(it.as_bytes()))
+                    .map(|(secret, _)| crate::secret_fingerprint(secret.as_bytes()))
                     .unwrap_or_default(),
                 header_fingerprint: target
                     .as_ref()
                     .filter(|target| !target.header.is_empty())
                     .map(|target| crate::secret_fingerprint(target.header.as_bytes()))
                     .unwrap_or_default(),
-                ..it.status(app.map_or(0, |_| FAILED_MAX))?
+                ..target_view.status(app.map_or(0, |_| FAILED_MAX))?
             });
         }
         all.sort_by(|a, b| a.app.cmp(&b.app));
@@ -183,7 +186,7 @@ impl Deliveries<'_> {
         let views = self.views(&self.service.node.read()?)?;
         Ok(views
             .iter()
-            .map(|it| it.status(0))
+            .map(|target| target.status(0))
             .collect::<Result<_, _>>()?)
     }
 }
@@ -248,10 +251,13 @@ impl ReceiverView {
                 .view
                 .copies_of(self.receiver.since, &item.object)?
                 .remove(&item);
-            if let Some(error) = copy.map(|it| it.error).filter(|it| !it.is_empty()) {
+            if let Some(error) = copy
+                .map(|copy| copy.error)
+                .filter(|error| !error.is_empty())
+            {
                 let (name, group) = (
                     self.name(&item.object)?,
-                    item.group.map(|it| self.name(&it)).transpose()?,
+                    item.group.map(|group| self.name(&group)).transpose()?,
                 );
                 found.push(FailedItem {
                     id: item.object,
@@ -269,11 +275,15 @@ impl ReceiverView {
     }
 
     pub(super) fn name(&self, id: &ObjectId) -> Result<String, Fault> {
-        let deleted = || self.view.tombstone(id).map(|it| it.map(|it| it.object));
+        let deleted = || {
+            self.view
+                .tombstone(id)
+                .map(|found| found.map(|tombstone| tombstone.object))
+        };
         let object = self
             .view
             .object(id)?
-            .map_or_else(deleted, |it| Ok(Some(it)))?;
-        Ok(object.map_or_else(|| id.to_string(), |it| it.name().to_owned()))
+            .map_or_else(deleted, |object| Ok(Some(object)))?;
+        Ok(object.map_or_else(|| id.to_string(), |object| object.name().to_owned()))
     }
 }

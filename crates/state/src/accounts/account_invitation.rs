@@ -108,7 +108,7 @@ pub(crate) fn remove(batch: &mut TableWriteBatch<'_>, account: &ObjectId) -> Res
 }
 
 fn remove_from_index(batch: &mut TableWriteBatch<'_>, account: &ObjectId) -> Result<(), Fault> {
-    match find(batch, account)?.and_then(|it| index(it.state.stage())) {
+    match find(batch, account)?.and_then(|invitation| index(invitation.state.stage())) {
         Some(table) => batch.remove(table, account.as_bytes()),
         None => Ok(()),
     }
@@ -135,7 +135,7 @@ fn check_indexed(
     value: &[u8],
 ) -> Result<(), Fault> {
     let invitation = find(batch, &object_id(key)?)?;
-    if invitation.is_none_or(|it| it.state.stage() != stage) || !value.is_empty() {
+    if invitation.is_none_or(|invitation| invitation.state.stage() != stage) || !value.is_empty() {
         return invalid_row("an invitation is indexed under the wrong stage");
     }
     Ok(())

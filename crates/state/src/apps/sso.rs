@@ -213,4 +213,4 @@ stored! {
             .transpose();
     Box<SsoConfiguration> as proto::SsoConfiguration: |sso| SsoConfiguration::store(sso), |field| Ok(Self::new(load(field)?));
 }
-stored! { (TokenId, ObjectId) as Vec<u8>: |it| notice_key(&it.0, &it.1), |key| session_and_app(&key); }
+stored! { (TokenId, ObjectId) as Vec<u8>: |ids| notice_key(&ids.0, &ids.1), |key| session_and_app(&key); }

@@ -67,10 +67,10 @@ stored_struct! { NewSecondFactor as NewFactor { kind as purpose, id, label, dige
 
 stored! {
     FactorCredential as Option<proto::FactorCredential>:
-        |it| Some(it.store()), |field| load(field.unwrap_or_default());
+        |credential| Some(credential.store()), |field| load(field.unwrap_or_default());
     // The kind of a second factor is stored as the purpose of its token.
     SecondFactorKind as i32:
-        |it| TokenPurpose::SecondFactor(*it).store(),
+        |kind| TokenPurpose::SecondFactor(*kind).store(),
         |field| {
             let TokenPurpose::SecondFactor(kind) = load(field)? else {
                 return Err(missing("factor.purpose"));

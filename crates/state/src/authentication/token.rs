@@ -174,16 +174,16 @@ stored_struct! { ApiAccess as ApiAccess { api, scopes, is_optional } }
 stored_struct! { TokenEffect as TokenChange { id, purpose, label, created } }
 
 stored! {
-    TokenId as Vec<u8>: |it| it.as_bytes().to_vec(), |field| token_id(&field);
+    TokenId as Vec<u8>: |id| id.as_bytes().to_vec(), |field| token_id(&field);
     TokenSecretDigest as Vec<u8>:
-        |it| it.as_bytes().to_vec(), |field| field.as_slice().try_into().map(Self::from_bytes).or_fault(READING);
+        |digest| digest.as_bytes().to_vec(), |field| field.as_slice().try_into().map(Self::from_bytes).or_fault(READING);
     // A missing digest is stored as no bytes.
     Option<TokenSecretDigest> as Vec<u8>:
-        |it| it.as_ref().map_or_else(Vec::new, TokenSecretDigest::store),
+        |digest| digest.as_ref().map_or_else(Vec::new, TokenSecretDigest::store),
         |field| (!field.is_empty()).then(|| load(field)).transpose();
     TokenLabel as String:
-        |it| it.as_str().to_owned(), |field| Self::from_stored(field).ok_or_else(|| missing("token.label"));
-    TokenScope as i32: |it| Some(*it).store(), |field| Option::load(field)?.ok_or_else(|| missing("token.scope"));
+        |label| label.as_str().to_owned(), |field| Self::from_stored(field).ok_or_else(|| missing("token.label"));
+    TokenScope as i32: |scope| Some(*scope).store(), |field| Option::load(field)?.ok_or_else(|| missing("token.scope"));
 }
 
 stored_variants! {

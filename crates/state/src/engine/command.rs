@@ -163,15 +163,15 @@ stored_oneof! {
         Self::RevokeTokens { tokens: TokenSelector::AllOfAccount(account) } => Stored::RevokeTokensOf(account.store()),
     }
     load {
-        Stored::CreateToken(mut it) => Self::CreateToken { account: load(it.account.take())?, token: load(it)? },
+        Stored::CreateToken(mut stored) => Self::CreateToken { account: load(stored.account.take())?, token: load(stored)? },
         Stored::RevokeToken(id) => Self::RevokeTokens { tokens: TokenSelector::Id(load(id)?) },
         Stored::RevokeTokensOf(account) => Self::RevokeTokens { tokens: TokenSelector::AllOfAccount(load(account)?) },
-        Stored::Members(it) => Self::Change {
-            target: load(it.group)?,
-            expected_version: load(it.expected_version)?,
+        Stored::Members(stored) => Self::Change {
+            target: load(stored.group)?,
+            expected_version: load(stored.expected_version)?,
             edits: Vec::new(),
             verifier: HashChange::Keep,
-            members: Some(GroupMemberEdits { add: load(it.add)?, remove: load(it.remove)? }),
+            members: Some(GroupMemberEdits { add: load(stored.add)?, remove: load(stored.remove)? }),
         },
     }
 }
@@ -189,7 +189,7 @@ stored_struct! { GroupMemberEdits as MemberEdits, required as "members" { add, r
 
 stored! {
     SettingChange as proto::SettingChange:
-        |it| proto::SettingChange { setting: it.setting().store(), value: it.value() },
+        |change| proto::SettingChange { setting: change.setting().store(), value: change.value() },
         |field| Self::new(load(field.setting)?, field.value).or_fault("reading a stored settings \
             change");
 }

@@ -144,7 +144,9 @@ fn number(bytes: &[u8]) -> Result<u64, Fault> {
 fn check_row(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<(), Fault> {
     let Deadline { time, task } = decode(key)?;
     let fits = match task {
-        DueTask::EndMembership(it) => end(batch, &it.group, &it.member)? == Some(time),
+        DueTask::EndMembership(membership) => {
+            end(batch, &membership.group, &membership.member)? == Some(time)
+        }
         DueTask::PassValidity(_)
         | DueTask::ScheduleAccounts(_)
         | DueTask::ForgetCopies(_)

@@ -161,9 +161,9 @@ impl ReadView {
                 return Ok(Some("the groups of an object differ"));
             }
             let members = self.members_step(id, None, usize::MAX)?.members;
-            if !members
+            if !members.iter().eq(memberships
                 .iter()
-                .eq(memberships.iter().filter(|it| it.group == *id))
+                .filter(|membership| membership.group == *id))
             {
                 return Ok(Some("the members of a group differ"));
             }

@@ -11,7 +11,10 @@ use crate::proto;
 pub fn level_of_membership(membership: &[u8]) -> Result<FeatureLevel, Fault> {
     let membership = proto::Membership::decode(membership).or_fault("reading a membership")?;
     Ok(first_level(
-        membership.members.iter().map(|it| FeatureLevel(it.level)),
+        membership
+            .members
+            .iter()
+            .map(|member| FeatureLevel(member.level)),
     ))
 }
 

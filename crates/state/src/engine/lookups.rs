@@ -82,7 +82,8 @@ macro_rules! implement_readers {
         impl DirectoryHistoryReader for $Type {
             fn recorded(&self, revision: Revision) -> Result<Option<HistoryRecord>, Fault> {
                 let stored = change::find(self.rows(), revision)?;
-                let shown = stored.map(|it| $crate::history::redaction::shown(self.rows(), it));
+                let shown =
+                    stored.map(|record| $crate::history::redaction::shown(self.rows(), record));
                 shown.transpose()
             }
 
@@ -117,7 +118,7 @@ macro_rules! uncached_lookups {
             &self,
             revision: Revision,
         ) -> Result<Option<quorid_directory::ChangeRecord>, Fault> {
-            Ok(change::find(self.rows(), revision)?.and_then(|it| it.into_object()))
+            Ok(change::find(self.rows(), revision)?.and_then(|record| record.into_object()))
         }
 
         fn staged_members(

@@ -23,7 +23,7 @@ impl MembershipServerIds {
         let sets = membership.configs.into_iter();
         Ok(Self {
             voters: sets.map(|set| set.ids.into_iter().collect()).collect(),
-            members: membership.members.iter().map(|it| it.id).collect(),
+            members: membership.members.iter().map(|member| member.id).collect(),
         })
     }
 }

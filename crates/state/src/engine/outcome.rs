@@ -101,7 +101,7 @@ stored_struct! { ObjectChangeSummary as Change { change_kind as done, kind, id, 
 
 stored! {
     RequestFingerprint as Vec<u8>:
-        |it| it.as_bytes().to_vec(), |field| sixteen(&field, "fingerprint").map(Self::from_bytes);
+        |fingerprint| fingerprint.as_bytes().to_vec(), |field| sixteen(&field, "fingerprint").map(Self::from_bytes);
 }
 
 impl ProtobufFieldCodec<Option<proto::outcome::Result>> for Result<Effect, Rejection> {

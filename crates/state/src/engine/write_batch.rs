@@ -295,7 +295,9 @@ impl<'b, 't> StateWriteBatch<'b, 't> {
                 verifier::put(self.batch, id, verifier)
             }
             StateChangeEvent::VerifierRemoved { id } => verifier::remove(self.batch, id),
-            StateChangeEvent::InvitationStored(it) => account_invitation::put(self.batch, it),
+            StateChangeEvent::InvitationStored(invitation) => {
+                account_invitation::put(self.batch, invitation)
+            }
             StateChangeEvent::InvitationRemoved { account } => {
                 account_invitation::remove(self.batch, account)
             }
@@ -326,13 +328,14 @@ impl<'b, 't> StateWriteBatch<'b, 't> {
                 membership,
                 origins,
             } => crate::groups::origins::set(self.batch, membership, origins),
-            StateChangeEvent::DeadlineStored(it) => {
-                self.batch.insert(&deadline::TABLE, &deadline::key(it), &[])
+            StateChangeEvent::DeadlineStored(deadline) => {
+                self.batch
+                    .insert(&deadline::TABLE, &deadline::key(deadline), &[])
             }
-            StateChangeEvent::DeadlineRemoved(it) => {
-                self.batch.remove(&deadline::TABLE, &deadline::key(it))
-            }
-            StateChangeEvent::ReceiverStored(it) => provisioning::put(self.batch, it),
+            StateChangeEvent::DeadlineRemoved(deadline) => self
+                .batch
+                .remove(&deadline::TABLE, &deadline::key(deadline)),
+            StateChangeEvent::ReceiverStored(target) => provisioning::put(self.batch, target),
             StateChangeEvent::ReceiverRemoved(id) => self
                 .batch
                 .remove(&provisioning::TABLE, &provisioning::receiver_key(id)),
@@ -430,13 +433,13 @@ impl<'b, 't> StateWriteBatch<'b, 't> {
                 self.read_lease = single_values::read_lease(self.batch)?;
                 Ok(())
             }
-            StateChangeEvent::Revoked(it) => {
+            StateChangeEvent::Revoked(revocation) => {
                 self.revoked = true;
-                revocation::put(self.batch, it)
+                revocation::put(self.batch, revocation)
             }
-            StateChangeEvent::SsoConfigured(it) => {
-                self.current_secret = Some(it.secret);
-                sso::put(self.batch, it)
+            StateChangeEvent::SsoConfigured(config) => {
+                self.current_secret = Some(config.secret);
+                sso::put(self.batch, config)
             }
             StateChangeEvent::SourceSet { name, source } => {
                 crate::sources::set(self.batch, name, source.as_deref())
@@ -449,7 +452,7 @@ impl<'b, 't> StateWriteBatch<'b, 't> {
             StateChangeEvent::LogoutNoticeRemoved { session, app } => self
                 .batch
                 .remove(&sso::NOTICES, &sso::notice_key(session, app)),
-            StateChangeEvent::AssertionStored(it) => assertion::put(self.batch, it),
+            StateChangeEvent::AssertionStored(assertion) => assertion::put(self.batch, assertion),
             StateChangeEvent::AssertionRemoved { id } => {
                 self.batch.remove(&assertion::TABLE, id.as_bytes())
             }

@@ -96,7 +96,8 @@ fn commands(mut bytes: &[u8]) {
 /// Whether an encoded command states a feature level that this version supports. The store refuses others by that level,
 /// which the model does not see.
 fn is_supported(command: &[u8]) -> bool {
-    PartlyDecodedLogCommand::read(command).is_ok_and(|it| it.level() <= FeatureLevel::SUPPORTED)
+    PartlyDecodedLogCommand::read(command)
+        .is_ok_and(|command| command.level() <= FeatureLevel::SUPPORTED)
 }
 
 /// Initial inputs for the fuzzer: log entries, and the commands, objects, outcomes and changes that they contain.
@@ -169,7 +170,10 @@ pub fn seeds() -> Vec<Vec<u8>> {
         factor_commands::commands(),
         api_commands::commands(),
     ];
-    sequences.iter().flat_map(|it| seeds_of(it)).collect()
+    sequences
+        .iter()
+        .flat_map(|sequence| seeds_of(sequence))
+        .collect()
 }
 
 /// Returns fuzz inputs with a sequence of commands, and with the objects, outcomes and changes that it produces.
@@ -190,8 +194,8 @@ fn seeds_of(commands: &[Command]) -> Vec<Vec<u8>> {
     seeds.push([&[7], sequence.as_slice()].concat());
     seeds.extend(accounts.map(|account| [vec![4], object::encode(account)].concat()));
     let outcomes = replies.iter().map(|reply| &reply.outcome);
-    seeds.extend(outcomes.map(|it| [vec![5], outcome::encode(it)].concat()));
-    seeds.extend(records.map(|it| [vec![6], change::encode(it)].concat()));
+    seeds.extend(outcomes.map(|outcome| [vec![5], outcome::encode(outcome)].concat()));
+    seeds.extend(records.map(|record| [vec![6], change::encode(record)].concat()));
     seeds
 }
 

@@ -57,9 +57,11 @@ pub(crate) const SUSPENDED: StateTable = StateTable {
 /// `check_groups` checks the memberships of accounts whose group is missing.
 fn check_row(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<(), Fault> {
     let membership = membership(key)?;
-    let kind_of = |id| -> Result<_, Fault> { Ok(object::find(batch, id)?.map(|it| it.kind)) };
+    let kind_of =
+        |id| -> Result<_, Fault> { Ok(object::find(batch, id)?.map(|object| object.kind)) };
     let may_be_suspended = membership.kind.is_account();
-    let fits = kind_of(&membership.group)?.map_or(may_be_suspended, |it| it == ObjectKind::Group)
+    let fits = kind_of(&membership.group)?
+        .map_or(may_be_suspended, |kind| kind == ObjectKind::Group)
         && kind_of(&membership.member)? == Some(membership.kind);
     if !fits || !value.is_empty() {
         return invalid_row("a membership names a group or a member that does not exist");
@@ -168,7 +170,7 @@ pub(crate) fn groups_of(
     }
     for change in staged::committed(rows)? {
         for &kind in ObjectKind::ACCOUNTS {
-            let added = staged::member(rows, change.id, kind, member)?.map(|it| it.added);
+            let added = staged::member(rows, change.id, kind, member)?.map(|staged| staged.added);
             match (added, groups.binary_search(&change.group)) {
                 (Some(true), Err(at)) => groups.insert(at, change.group),
                 (Some(false), Ok(at)) => drop(groups.remove(at)),
@@ -209,7 +211,7 @@ pub(crate) fn step(
     assert!(limit > 0, "a step without members would not advance");
     match staged::committed(rows)?
         .iter()
-        .find(|it| it.group == *group)
+        .find(|change| change.group == *group)
     {
         Some(change) => merged_step(rows, group, change.id, after, limit),
         None => stored_step(rows, group, after, limit),
@@ -226,18 +228,32 @@ fn merged_step(
 ) -> Result<GroupMembersStep, Fault> {
     let rows_max = limit.max(MERGED_ROWS_MIN);
     let stored = stored_step(rows, group, after, rows_max)?;
-    let staged = staged::members(rows, change, after.map(|it| (it.kind, it.member)), rows_max)?;
-    let membership = |it: &GroupMemberChange| GroupMembership {
+    let staged = staged::members(
+        rows,
+        change,
+        after.map(|after| (after.kind, after.member)),
+        rows_max,
+    )?;
+    let membership = |change: &GroupMemberChange| GroupMembership {
         group: *group,
-        kind: it.kind,
-        member: it.member,
+        kind: change.kind,
+        member: change.member,
     };
     // Beyond the end of a full list, rows of its table may be missing.
     let staged_end = staged.get(rows_max - 1).map(membership);
     let mut next = [stored.next, staged_end].into_iter().flatten().min();
-    let mut merged = BTreeMap::from_iter(stored.members.into_iter().map(|it| (it, true)));
-    merged.extend(staged.iter().map(|it| (membership(it), it.added)));
-    merged.retain(|it, is_member| *is_member && next.is_none_or(|end| *it <= end));
+    let mut merged = BTreeMap::from_iter(
+        stored
+            .members
+            .into_iter()
+            .map(|membership| (membership, true)),
+    );
+    merged.extend(
+        staged
+            .iter()
+            .map(|change| (membership(change), change.added)),
+    );
+    merged.retain(|key, is_member| *is_member && next.is_none_or(|end| *key <= end));
     let mut members = Vec::from_iter(merged.into_keys());
     if members.len() > limit {
         members.truncate(limit);

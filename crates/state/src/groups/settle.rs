@@ -13,7 +13,7 @@ pub fn settle_committed_changes(state: &DirectoryStore) -> Result<(), Fault> {
     loop {
         let view = state.read()?;
         let mut changes = view.staged_changes()?.into_iter();
-        let change = changes.find(|it| it.phase == StagedChangePhase::Committed);
+        let change = changes.find(|change| change.phase == StagedChangePhase::Committed);
         let (Some(change), Some(last)) = (change, view.position()?.applied) else {
             return Ok(());
         };

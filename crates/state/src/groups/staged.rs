@@ -32,10 +32,10 @@ fn check_row(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<()
     if change.phase != StagedChangePhase::Committed {
         return Ok(());
     }
-    let kind = object::find(batch, &change.group)?.map(|it| it.kind);
+    let kind = object::find(batch, &change.group)?.map(|group| group.kind);
     let has_other = committed(batch)?
         .iter()
-        .any(|it| it.group == change.group && it.id != change.id);
+        .any(|other| other.group == change.group && other.id != change.id);
     if kind != Some(ObjectKind::Group) || has_other {
         invalid_row("the group of a committed change does not exist, or has two committed changes")
     } else {
@@ -48,7 +48,7 @@ fn check_member(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result
     let GroupMemberChange { kind, member, .. } = decode_member(key, value)?;
     let (change, _) = key.split_at_checked(size_of::<u64>()).unwrap_or_default();
     let fits = kind.is_account()
-        && object::find(batch, &member)?.is_some_and(|it| it.kind == kind)
+        && object::find(batch, &member)?.is_some_and(|object| object.kind == kind)
         && batch.get(&TABLE, change, |_| Ok(()))?.is_some();
     if fits {
         Ok(())
@@ -65,7 +65,7 @@ pub(crate) fn all(rows: &impl StateTableReader) -> Result<Vec<StagedChange>, Fau
 /// The staged changes whose members override the stored memberships.
 pub(crate) fn committed(rows: &impl StateTableReader) -> Result<Vec<StagedChange>, Fault> {
     let mut changes = all(rows)?;
-    changes.retain(|it| it.phase == StagedChangePhase::Committed);
+    changes.retain(|change| change.phase == StagedChangePhase::Committed);
     Ok(changes)
 }
 
@@ -154,7 +154,7 @@ fn decode_member(key: &[u8], value: &[u8]) -> Result<GroupMemberChange, Fault> {
     })
 }
 
-stored! { StagedChangeId as u64: |it| it.0, |field| Ok(Self(field)); }
+stored! { StagedChangeId as u64: |id| id.0, |field| Ok(Self(field)); }
 
 stored_struct! { StagedChange as StagedChange { id, group, stamp, phase } }
 

@@ -52,7 +52,7 @@ fn check_row(_: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<(), Fa
 fn check_mention(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<(), Fault> {
     let (id, revision) = mention_of(key)?;
     let record = find(batch, revision)?;
-    let mentions = record.is_some_and(|record| record.mentions().any(|it| it == id));
+    let mentions = record.is_some_and(|record| record.mentions().any(|mentioned| mentioned == id));
     if !mentions || !value.is_empty() {
         return invalid_row("a change is listed for an object that it does not concern");
     }
@@ -97,7 +97,9 @@ fn check_whole(view: &StateReadView) -> Result<(), Fault> {
         let object = object::decode(object)?;
         has_record(object.id, object.version)
     })?;
-    tombstone::scan(view, None, |it, _| has_record(it.object.id, it.revision))?;
+    tombstone::scan(view, None, |tombstone, _| {
+        has_record(tombstone.object.id, tombstone.revision)
+    })?;
     match lacking {
         Some(id) => inconsistent(format!("the last change of {id} is missing")),
         None => Ok(()),
@@ -152,14 +154,16 @@ pub(crate) fn last_missing_in(
     other: &StateReadView,
 ) -> Result<Option<Revision>, Fault> {
     let applied = |view: &StateReadView| Ok::<_, Fault>(view.applied()?.map_or(0, |at| at.index));
-    let last = last_until(own, Revision(applied(own)?))?.map_or(0, |it| it.0);
+    let last = last_until(own, Revision(applied(own)?))?.map_or(0, |until| until.0);
     if last <= other.number(CHANGES_FLOOR)? || last > applied(other)? {
         return Ok(None);
     }
     // A purge removes names and values from a record, but keeps its time and its object.
     let identity = |view| {
         let record = find(view, Revision(last))?;
-        Ok::<_, Fault>(record.map(|it| (it.stamp().time, it.object().map(|object| object.id))))
+        Ok::<_, Fault>(
+            record.map(|record| (record.stamp().time, record.object().map(|object| object.id))),
+        )
     };
     Ok((identity(own)? != identity(other)?).then_some(Revision(last)))
 }
@@ -329,10 +333,10 @@ pub(crate) fn decode(bytes: &[u8]) -> Result<HistoryRecord, Fault> {
         return Ok(HistoryRecord::Directory(record));
     }
     let mut attributes = BTreeMap::new();
-    for it in message.attributes {
-        let (before, after) = (load(it.before)?, load(it.after)?);
+    for attribute in message.attributes {
+        let (before, after) = (load(attribute.before)?, load(attribute.after)?);
         let change = AttributeValuesChange { before, after };
-        attributes.insert(AttributeNumber(it.number), change);
+        attributes.insert(AttributeNumber(attribute.number), change);
     }
     Ok(HistoryRecord::Object(ChangeRecord {
         stamp,
@@ -400,8 +404,12 @@ impl ProtobufFieldCodec<Option<proto::PasswordRecord>> for PasswordEffect {
         use proto::password_record::Password as Stored;
         Ok(match message.and_then(|message| message.password) {
             None => Self::Kept,
-            Some(Stored::Set(it)) => Self::Set { before: load(it)? },
-            Some(Stored::Removed(it)) => Self::Removed { before: load(it)? },
+            Some(Stored::Set(before)) => Self::Set {
+                before: load(before)?,
+            },
+            Some(Stored::Removed(before)) => Self::Removed {
+                before: load(before)?,
+            },
         })
     }
 }

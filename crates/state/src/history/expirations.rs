@@ -58,7 +58,7 @@ fn check_reserved(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Resu
 fn check_row(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<(), Fault> {
     let due = due_of(key)?;
     let ends = match &due.item {
-        ExpiringItem::Tombstone(id) => tombstone::find(batch, id)?.map(|it| it.until),
+        ExpiringItem::Tombstone(id) => tombstone::find(batch, id)?.map(|tombstone| tombstone.until),
         ExpiringItem::Reservation(reserved) => reserved_until(batch, reserved)?,
     };
     if ends != Some(due.time) || !value.is_empty() {

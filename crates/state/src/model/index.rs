@@ -33,7 +33,9 @@ fn check_row(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<()
     let object = object::find(batch, &ObjectId::from_bytes(*id))?.ok_or_else(wrong)?;
     let schema = schema::of(batch, &object)?;
     let keys = object.index_keys(&schema);
-    let fits = keys.iter().any(|it| row_key(it, object.id) == key);
+    let fits = keys
+        .iter()
+        .any(|index_key| row_key(index_key, object.id) == key);
     if !fits || !value.is_empty() {
         return Err(wrong());
     }
@@ -67,7 +69,9 @@ pub(crate) fn keep(
     after: Option<&DirectoryObject>,
 ) -> Result<(), Fault> {
     let keys = |object: Option<&DirectoryObject>| -> BTreeSet<SearchKey> {
-        object.map(|it| it.index_keys(schema)).unwrap_or_default()
+        object
+            .map(|object| object.index_keys(schema))
+            .unwrap_or_default()
     };
     let before = keys(before);
     let after = keys(after);
@@ -137,8 +141,8 @@ pub(crate) fn holders_with_prefix(
                 return Ok(true);
             }
             let found = key.strip_prefix(&attribute).and_then(<[u8]>::first_chunk);
-            next_length =
-                found.and_then(|it| Some(u16::from_be_bytes(*it).max(length.checked_add(1)?)));
+            next_length = found
+                .and_then(|bytes| Some(u16::from_be_bytes(*bytes).max(length.checked_add(1)?)));
             Ok(false)
         })?;
     }

@@ -97,7 +97,10 @@ pub(crate) fn texts_of<const N: usize>(
         let read = proto::ObjectAttributes::decode(bytes).or_fault("reading a stored object")?;
         let mut texts = [const { Vec::new() }; N];
         for stored in read.attributes {
-            let Some(at) = attributes.iter().position(|it| it.0 == stored.number) else {
+            let Some(at) = attributes
+                .iter()
+                .position(|attribute| attribute.0 == stored.number)
+            else {
                 continue;
             };
             for value in stored.values {
@@ -341,7 +344,7 @@ stored_oneof! {
 
 stored_struct! { AttributeLabel as AttributeName, required as "attribute" { number, name } }
 
-stored! { Cow<'static, str> as String: |it| it.to_string(), |field| Ok(field.into()); }
+stored! { Cow<'static, str> as String: |text| text.to_string(), |field| Ok(field.into()); }
 
 impl ProtobufFieldCodec<Vec<proto::Attribute>> for BTreeMap<AttributeNumber, Vec<AttributeValue>> {
     fn store(&self) -> Vec<proto::Attribute> {
@@ -354,8 +357,8 @@ impl ProtobufFieldCodec<Vec<proto::Attribute>> for BTreeMap<AttributeNumber, Vec
 
     fn load(messages: Vec<proto::Attribute>) -> Result<Self, Fault> {
         let mut attributes = Self::new();
-        for it in messages {
-            attributes.insert(AttributeNumber(it.number), load(it.values)?);
+        for message in messages {
+            attributes.insert(AttributeNumber(message.number), load(message.values)?);
         }
         Ok(attributes)
     }

@@ -71,7 +71,11 @@ pub(crate) fn of(rows: &impl StateTableReader, object: &DirectoryObject) -> Resu
         return read(rows);
     }
     let mut schema = Schema::default();
-    for number in object.attributes.keys().filter(|it| it.is_site_attribute()) {
+    for number in object
+        .attributes
+        .keys()
+        .filter(|number| number.is_site_attribute())
+    {
         let key = number.0.to_be_bytes();
         let row = rows.get(&TABLE, &key, |value| decode(&key, value))?;
         if let Some(row) = row {
@@ -107,9 +111,9 @@ stored_struct! {
 
 stored! {
     Definition as proto::AttributeRow:
-        |it| it.properties().store(), |field| Self::new(load(field)?).or_fault(READING);
+        |definition| definition.properties().store(), |field| Self::new(load(field)?).or_fault(READING);
     WriteAccess as String:
-        |it| it.as_str().to_owned(), |field| Self::parse(&field).ok_or_else(|| missing("changed_by"));
+        |access| access.as_str().to_owned(), |field| Self::parse(&field).ok_or_else(|| missing("changed_by"));
     ReadAccess as String:
-        |it| it.as_str().to_owned(), |field| Self::parse(&field).ok_or_else(|| missing("read_by"));
+        |access| access.as_str().to_owned(), |field| Self::parse(&field).ok_or_else(|| missing("read_by"));
 }

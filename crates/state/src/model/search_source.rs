@@ -263,7 +263,7 @@ impl ReadView {
                     && self
                         .schema()
                         .by_number(*attribute)
-                        .is_some_and(|it| it.unique) =>
+                        .is_some_and(|row| row.unique) =>
             {
                 let ids = self.holders_of_unique(*attribute, HOLDERS_MAX.min(*left))?;
                 ids.map_or(SearchCandidateSource::All, |ids| {

@@ -475,7 +475,10 @@ fn no_step_of_a_search_depends_on_a_hidden_attribute() {
                     };
                     let page = view.objects(&search.source, after, limits, |_| Ok(true));
                     let (candidates, next) = page.expect("read");
-                    steps.push((Vec::from_iter(candidates.iter().map(|it| it.id)), next));
+                    steps.push((
+                        Vec::from_iter(candidates.iter().map(|candidate| candidate.id)),
+                        next,
+                    ));
                     after = next;
                     if after.is_none() {
                         return steps;

@@ -346,13 +346,14 @@ fn broken_deleted(sender: &DirectoryStore) -> [InvalidSnapshotRowTestCase; 13] {
         change(&mut changed);
         encoded(&changed)
     };
-    let there = with(&|it| it.object.id = object_id(0));
-    let no_verifier = with(&|it| it.verifier = None);
-    let nameless = with(&|it| it.object.attributes.clear());
-    let later = with(&|it| it.until.0 += 1);
-    let of_another = with(&|it| {
+    let there = with(&|tombstone| tombstone.object.id = object_id(0));
+    let no_verifier = with(&|tombstone| tombstone.verifier = None);
+    let nameless = with(&|tombstone| tombstone.object.attributes.clear());
+    let later = with(&|tombstone| tombstone.until.0 += 1);
+    let of_another = with(&|tombstone| {
         let name = vec![AttributeValue::Text("name0".to_owned())];
-        it.object
+        tombstone
+            .object
             .attributes
             .insert(quorid_directory::LOGIN_NAME, name);
     });

@@ -63,7 +63,7 @@ fn staged_members_are_read_as_in_the_model_and_pass_the_checks_of_a_snapshot() {
         Vec::from_iter(
             (0..ACCOUNTS)
                 .filter(is_wanted)
-                .map(|it| ObjectSelector::AccountId(account_id(it))),
+                .map(|number| ObjectSelector::AccountId(account_id(number))),
         )
     };
     let step = |earlier_steps| StagedChangeStep {
@@ -79,15 +79,15 @@ fn staged_members_are_read_as_in_the_model_and_pass_the_checks_of_a_snapshot() {
             edits: Vec::new(),
             verifier: HashChange::Keep,
             members: Some(GroupMemberEdits {
-                add: accounts(|it| *it < 450 || it % 3 == 0),
+                add: accounts(|number| *number < 450 || number % 3 == 0),
                 remove: Vec::new(),
             }),
         },
         Operation::StageMembers {
             step: step(0),
             members: GroupMemberEdits {
-                add: accounts(|it| it % 3 == 1),
-                remove: accounts(|it| (5..430).contains(it) || it % 6 == 0),
+                add: accounts(|number| number % 3 == 1),
+                remove: accounts(|number| (5..430).contains(number) || number % 6 == 0),
             },
         },
         Operation::CommitStaged(StagedChangeCommit {

@@ -64,7 +64,7 @@ impl RowMap {
     }
 
     pub(crate) fn iter(&self) -> impl Iterator<Item = Row<'_>> {
-        self.leaves.iter().flat_map(|it| it.leaf.rows(0))
+        self.leaves.iter().flat_map(|entry| entry.leaf.rows(0))
     }
 
     /// The rows of a table whose keys follow `after`, or all its rows.
@@ -76,7 +76,7 @@ impl RowMap {
         let start = (table, after.unwrap_or_default());
         let mut leaves = self.leaves[self.leaf_for(start)..]
             .iter()
-            .map(|it| &it.leaf);
+            .map(|entry| &entry.leaf);
         let first = leaves.next().map(|leaf| match leaf.find(start) {
             Ok(at) => leaf.rows(at + usize::from(after.is_some())),
             Err(at) => leaf.rows(at),
@@ -112,7 +112,7 @@ impl RowMap {
 
     pub(crate) fn remove(&mut self, key: RowKey<'_>) {
         let index = self.leaf_for(key);
-        if let Some(Ok(at)) = self.leaves.get(index).map(|it| it.leaf.find(key)) {
+        if let Some(Ok(at)) = self.leaves.get(index).map(|entry| entry.leaf.find(key)) {
             self.change(index, |leaf| {
                 leaf.slots.remove(at);
             });
@@ -124,7 +124,7 @@ impl RowMap {
         let mut taken = Self::default();
         let mut leaves = self.leaves.iter().enumerate().skip(self.leaf_for(key));
         let next = leaves.find_map(|(index, Entry { leaf, .. })| {
-            let kept = leaf.slots.partition_point(|it| leaf.row(*it).0 <= key);
+            let kept = leaf.slots.partition_point(|slot| leaf.row(*slot).0 <= key);
             (kept < leaf.slots.len()).then(|| (index, kept, Leaf::of(leaf.rows(kept))))
         });
         if let Some((index, kept, rest)) = next {
@@ -137,8 +137,8 @@ impl RowMap {
     /// Index of the leaf that has a key or would get it; 0 if the map is empty.
     fn leaf_for(&self, key: RowKey<'_>) -> usize {
         let sought = prefix(key);
-        let before = self.leaves.partition_point(|it| {
-            it.prefix < sought || (it.prefix == sought && it.leaf.first_key() <= key)
+        let before = self.leaves.partition_point(|entry| {
+            entry.prefix < sought || (entry.prefix == sought && entry.leaf.first_key() <= key)
         });
         before.saturating_sub(1)
     }
@@ -204,7 +204,8 @@ impl Leaf {
     }
 
     fn find(&self, key: RowKey<'_>) -> Result<usize, usize> {
-        self.slots.binary_search_by(|it| self.row(*it).0.cmp(&key))
+        self.slots
+            .binary_search_by(|slot| self.row(*slot).0.cmp(&key))
     }
 
     fn has_no_room_for(&self, bytes: usize) -> bool {

@@ -61,7 +61,7 @@ fn change(store: &StateStore, model: &mut Model, seed: &mut u64, defers: bool) {
                 let value = vec![*seed as u8; draw(seed, 30) as usize];
                 batch.insert(table, &key, &value)?;
                 assert_eq!(
-                    batch.get(table, &key, |it| Ok(it.to_vec()))?.unwrap(),
+                    batch.get(table, &key, |bytes| Ok(bytes.to_vec()))?.unwrap(),
                     value
                 );
                 model.insert((table.number, key), value);
@@ -170,8 +170,8 @@ fn records(store: &StateStore) -> Option<Vec<usize>> {
     let reading = store.database().begin_read().unwrap();
     let journal = reading.open_table(JOURNAL).ok()?;
     let records = journal.iter().unwrap();
-    let records = records.map(|it| decode(it.unwrap().1.value()).unwrap());
-    Some(records.map(|it| it.changes.len()).collect())
+    let records = records.map(|record| decode(record.unwrap().1.value()).unwrap());
+    Some(records.map(|record| record.changes.len()).collect())
 }
 
 #[test]

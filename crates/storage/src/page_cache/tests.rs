@@ -67,7 +67,9 @@ impl Image {
     fn damage_first_entry(&self) {
         let path = self.0.path().join("disk/image");
         let content = fs::read(&path).expect("read");
-        let at = content.windows(100).position(|it| it == [b'x'; 100]);
+        let at = content
+            .windows(100)
+            .position(|window| window == [b'x'; 100]);
         let file = disk::private().open(path).expect("opened");
         let written = file.write_all_at(b"y", at.expect("an entry") as u64);
         written.expect("written");

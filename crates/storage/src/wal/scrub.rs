@@ -26,7 +26,10 @@ pub(super) fn next_file(log: &Mutex<OpenLog>) -> io::Result<Option<LogDamage>> {
         log.begin_file()?;
     }
     // The file may have been purged while it was read.
-    let found = log.full_files.iter().find(|(it, _)| it.start == file.start);
+    let found = log
+        .full_files
+        .iter()
+        .find(|(full_file, _)| full_file.start == file.start);
     let damage = found.map(|(_, last)| LogDamage {
         file: file.path.clone(),
         error,

@@ -84,8 +84,9 @@ impl LogTail {
                 Ok(())
             })?;
             let end = file.start + at as u64;
-            let is_torn = |it: &_| is_last && file.check_is_torn(at, it, mark.offset).is_ok();
-            let Some(damage) = damage.filter(|it| !is_torn(it)) else {
+            let is_torn =
+                |damage: &_| is_last && file.check_is_torn(at, damage, mark.offset).is_ok();
+            let Some(damage) = damage.filter(|damage| !is_torn(damage)) else {
                 self.is_end_proven &= at >= file.zeros_from;
                 return Ok(end);
             };

@@ -162,7 +162,7 @@ async fn clients(reading: &Reader) -> Result<Vec<(SsoAppListItem, DirectoryObjec
 
 fn find(reading: &Reader, named: &ObjectSelector) -> Result<DirectoryObject, ServiceError> {
     let found = reading.find(named)?;
-    let found = found.filter(|it| it.kind == ObjectKind::Service);
+    let found = found.filter(|object| object.kind == ObjectKind::Service);
     found.ok_or_else(|| subject::missing(reading, named))
 }
 

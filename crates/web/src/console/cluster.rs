@@ -49,8 +49,8 @@ pub(super) async fn show(visit: &Visit) -> Result<Reply, ServiceError> {
     let own = all
         .members
         .iter()
-        .find(|it| it.member.id == all.cluster.this);
-    if let Some(Ok(ServerStatusReport { status, .. })) = own.map(|it| &it.status_report) {
+        .find(|member| member.member.id == all.cluster.this);
+    if let Some(Ok(ServerStatusReport { status, .. })) = own.map(|member| &member.status_report) {
         let directory = PageSection::new("The directory")
             .fact("Objects", status.accounts + status.groups)
             .fact("Revision", status.applied_index)
@@ -77,8 +77,12 @@ fn leads(all: &ClusterStatusReport) -> String {
     let silent = all
         .members
         .iter()
-        .filter(|it| it.member.voter && it.status_report.is_err());
-    let voters = all.members.iter().filter(|it| it.member.voter).count();
+        .filter(|member| member.member.voter && member.status_report.is_err());
+    let voters = all
+        .members
+        .iter()
+        .filter(|member| member.member.voter)
+        .count();
     match all.cluster.leader_member() {
         Some(leader) => format!("{} is the leader in term {term}.", leader.server.name),
         None if 2 * silent.count() < voters => {
@@ -95,8 +99,11 @@ fn leads(all: &ClusterStatusReport) -> String {
 
 /// Says how many more servers may fail before the majority is lost.
 fn health(all: &ClusterStatusReport) -> String {
-    let voters = all.members.iter().filter(|it| it.member.voter);
-    let running = voters.clone().filter(|it| it.status_report.is_ok()).count();
+    let voters = all.members.iter().filter(|member| member.member.voter);
+    let running = voters
+        .clone()
+        .filter(|member| member.status_report.is_ok())
+        .count();
     let majority = voters.count() / 2 + 1;
     let all_respond = all
         .members
@@ -166,18 +173,18 @@ fn card(all: &ClusterStatusReport, server: &ClusterMemberStatusReport) -> Card {
 
 fn role(
     all: &ClusterStatusReport,
-    it: &ClusterMemberStatusReport,
+    member: &ClusterMemberStatusReport,
     status: &ServerStatus,
 ) -> &'static str {
     match status.role() {
         ServerRole::Leader if status.leader_id == 0 => "Leader without a majority",
         // A server that has lost its connection to the other servers may still consider itself the Raft leader.
-        ServerRole::Leader if all.cluster.leader == Some(it.member.id) => "Leader",
+        ServerRole::Leader if all.cluster.leader == Some(member.member.id) => "Leader",
         ServerRole::Leader => "Former leader (not yet aware)",
         ServerRole::Candidate => "Candidate",
         ServerRole::Learner => "Learner (non-voter)",
         ServerRole::Follower | ServerRole::Unspecified => {
-            if it.member.voter {
+            if member.member.voter {
                 "Follower (voter)"
             } else {
                 "Learner (non-voter)"
@@ -220,14 +227,16 @@ fn differences(all: &ClusterStatusReport) -> Option<String> {
     let said = || {
         all.members
             .iter()
-            .filter_map(|it| Some((it, it.status_report.as_ref().ok()?)))
+            .filter_map(|member| Some((member, member.status_report.as_ref().ok()?)))
     };
-    let versions: BTreeSet<_> = said().map(|(_, it)| it.status.version.as_str()).collect();
+    let versions: BTreeSet<_> = said()
+        .map(|(_, report)| report.status.version.as_str())
+        .collect();
     let mut lines = Vec::new();
     if versions.len() > 1 {
         lines.push("The servers have different versions.".to_owned());
     }
-    let levels = said().map(|(_, it)| (it.status.level, it.status.supported_level));
+    let levels = said().map(|(_, report)| (report.status.level, report.status.supported_level));
     let level = levels.clone().map(|(level, _)| level).max()?;
     let common = levels.map(|(_, supported)| supported).min()?;
     if common > level && said().count() == all.members.len() {
@@ -236,17 +245,17 @@ fn differences(all: &ClusterStatusReport) -> Option<String> {
              raise it now, run: quorid cluster raise-level."
         ));
     }
-    for (it, said) in said() {
+    for (member, said) in said() {
         if said.status.clock_is_wrong {
-            let name = &it.member.server.name;
+            let name = &member.member.server.name;
             lines.push(format!(
                 "The clock of {name} is wrong. Until it is corrected, {name} cannot become the leader."
             ));
         }
     }
-    let advising = said().map(|(_, it)| &it.status);
-    let advising = advising.filter(|it| !it.advised_timing.is_empty());
-    if let Some(status) = advising.max_by_key(|it| it.round_trip_ms) {
+    let advising = said().map(|(_, report)| &report.status);
+    let advising = advising.filter(|status| !status.advised_timing.is_empty());
+    if let Some(status) = advising.max_by_key(|status| status.round_trip_ms) {
         lines.push(format!(
             "A round trip between the servers takes up to {} ms, too long for their timeouts. Set timing = \"{}\" on \
              all of them.",
@@ -254,7 +263,7 @@ fn differences(all: &ClusterStatusReport) -> Option<String> {
             status.advised_timing,
         ));
     }
-    if said().any(|(_, it)| it.status.creates_refused) {
+    if said().any(|(_, report)| report.status.creates_refused) {
         let line = "New users, groups and members are rejected until a majority of the servers has \
                     enough free disk space.";
         lines.push(line.to_owned());
@@ -265,13 +274,13 @@ fn differences(all: &ClusterStatusReport) -> Option<String> {
 /// Web console page with the status of one server.
 pub(super) async fn server(visit: &Visit, name: &str) -> Result<Reply, ServiceError> {
     let all = visit.web.all_servers().await?;
-    let Some(it) = all.named(name) else {
+    let Some(member) = all.named(name) else {
         return Ok(Reply::Page(not_found_page(visit)));
     };
-    let server = &it.member.server;
+    let server = &member.member.server;
     let mut page = Page::new(name).link("All servers", Url::Cluster);
     if visit.has(Role::Operator) {
-        if it.member.voter && all.cluster.leader != Some(it.member.id) {
+        if member.member.voter && all.cluster.leader != Some(member.member.id) {
             page = page.link("Make leader", Url::LeadServer(name));
         }
         let replace = Url::Invite.with_query(format!("replace={name}"));
@@ -282,8 +291,8 @@ pub(super) async fn server(visit: &Visit, name: &str) -> Result<Reply, ServiceEr
     let addresses = PageSection::new("Addresses")
         .fact("For clients", &server.client_address)
         .fact("For other servers", &server.peer_address);
-    let said = match &it.status_report {
-        Ok(said) => facts(&all, it, &said.status),
+    let said = match &member.status_report {
+        Ok(said) => facts(&all, member, &said.status),
         Err(why) => PageSection::new("Not responding").lead(super::problem::sentence(why)),
     };
     Ok(Reply::Page(Page {
@@ -294,10 +303,10 @@ pub(super) async fn server(visit: &Visit, name: &str) -> Result<Reply, ServiceEr
 
 fn facts(
     all: &ClusterStatusReport,
-    it: &ClusterMemberStatusReport,
+    member: &ClusterMemberStatusReport,
     status: &ServerStatus,
 ) -> PageSection {
-    let yes = |it| if it { "yes" } else { "no" };
+    let yes = |flag| if flag { "yes" } else { "no" };
     let hours = status.uptime_seconds / 3600;
     let up = match hours {
         0 => format!("{} minutes", status.uptime_seconds / 60),
@@ -307,7 +316,7 @@ fn facts(
     let ahead = status.clock_ahead_ms.unwrap_or(0);
     let behind = all.committed().saturating_sub(status.applied_index);
     let section = PageSection::new("Status")
-        .fact("Role", role(all, it, status))
+        .fact("Role", role(all, member, status))
         .fact("Term", status.term)
         .fact("Revision", status.applied_index)
         .fact("Changes behind", behind)
@@ -340,13 +349,13 @@ pub(super) fn elections(visit: &Visit) -> Reply {
     let reigns = visit.web.metrics.reigns();
     let before = reigns.iter().skip(1).map(Some).chain([None]);
     let rows = reigns.iter().zip(before).map(|(reign, before)| {
-        let without = before.filter(|it| it.leader.is_none());
+        let without = before.filter(|previous| previous.leader.is_none());
         let mut what = vec![match &reign.leader {
             Some(leader) => format!("{leader} is the leader"),
             None => "no leader: changes on hold".to_owned(),
         }];
-        what.extend(without.map(|it| {
-            let ms = reign.since.0.saturating_sub(it.since.0);
+        what.extend(without.map(|previous| {
+            let ms = reign.since.0.saturating_sub(previous.since.0);
             format!("after {ms} ms without a leader")
         }));
         vec![

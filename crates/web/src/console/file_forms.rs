@@ -47,7 +47,8 @@ pub(super) fn has_file(parts: &Parts) -> bool {
 
 fn kind(parts: &Parts) -> &str {
     let kind = parts.headers.get(header::CONTENT_TYPE);
-    kind.and_then(|it| it.to_str().ok()).unwrap_or_default()
+    kind.and_then(|value| value.to_str().ok())
+        .unwrap_or_default()
 }
 
 impl FileForm {
@@ -102,7 +103,7 @@ impl FileForm {
             let why = "Nothing was changed: the form belongs to another session. Submit it again.";
             return Err(self.refuse(&visit, StatusCode::FORBIDDEN, why));
         }
-        Ok((visit, file.filter(|it| !it.name.is_empty())))
+        Ok((visit, file.filter(|file| !file.name.is_empty())))
     }
 
     /// Responds with the form's page and an error message.

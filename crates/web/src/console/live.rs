@@ -95,7 +95,7 @@ struct LivePageEventStream {
 /// Whether the browser requests the server-sent events of a live page.
 pub(super) fn is_asked(parts: &Parts) -> bool {
     let accepts = parts.headers.get(header::ACCEPT);
-    parts.method == Method::GET && accepts.is_some_and(|it| it.as_bytes() == KIND.as_bytes())
+    parts.method == Method::GET && accepts.is_some_and(|value| value.as_bytes() == KIND.as_bytes())
 }
 
 /// Responds with the event stream of a live page. For other pages, the response is the page itself.
@@ -230,7 +230,7 @@ mod tests {
     #[test]
     fn live_pages_are_limited_for_each_account() {
         let followers = LivePages::default();
-        let [ana, ben] = [1, 2].map(|it| ObjectId::from_bytes([it; 16]));
+        let [ana, ben] = [1, 2].map(|byte| ObjectId::from_bytes([byte; 16]));
         let all = |by| -> Vec<_> { (0..OF_ALL).map_while(|_| followers.begin(by)).collect() };
         let mut pages = all(ana);
         assert_eq!(pages.len(), OF_ONE);

@@ -70,7 +70,7 @@ async fn only_operator_group(
 ) -> Result<Option<ObjectId>, ServiceError> {
     let own = reading.memberships(&visit.visitor.account.id)?;
     let mut groups = groups(reading, &[Role::Operator]).await?;
-    groups.retain(|group| own.iter().any(|it| it.id == group.id));
+    groups.retain(|group| own.iter().any(|own_group| own_group.id == group.id));
     Ok(match groups.as_slice() {
         [only] => Some(only.id),
         _ => None,

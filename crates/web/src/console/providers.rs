@@ -69,12 +69,15 @@ pub(super) async fn list(visit: &Visit) -> Result<Reply, Error> {
         .list(&visit.caller, None)
         .await?
         .value;
-    let rows = providers.iter().map(|it| {
+    let rows = providers.iter().map(|provider| {
         vec![
-            HtmlTableCell::link(&it.settings.name, Url::Provider(&it.settings.name).into()),
-            HtmlTableCell::text(&it.settings.issuer),
-            HtmlTableCell::badge(badge(&it.state)),
-            HtmlTableCell::text(links(it)),
+            HtmlTableCell::link(
+                &provider.settings.name,
+                Url::Provider(&provider.settings.name).into(),
+            ),
+            HtmlTableCell::text(&provider.settings.issuer),
+            HtmlTableCell::badge(badge(&provider.state)),
+            HtmlTableCell::text(links(provider)),
         ]
     });
     let table = HtmlTable::new(
@@ -82,10 +85,10 @@ pub(super) async fn list(visit: &Visit) -> Result<Reply, Error> {
         "There are no identity providers yet.",
         rows,
     );
-    let choices = Preset::ALL.map(|it| {
+    let choices = Preset::ALL.map(|preset| {
         PageLink::new(
-            form::title(it),
-            Url::NewProvider.with_query(format!("preset={}", it.as_str())),
+            form::title(preset),
+            Url::NewProvider.with_query(format!("preset={}", preset.as_str())),
         )
     });
     Ok(Page::new("Identity providers")

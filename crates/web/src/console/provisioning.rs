@@ -63,13 +63,13 @@ pub(super) async fn list(visit: &Visit) -> Result<Page, ServiceError> {
         .list(&visit.caller, None)
         .await?
         .value;
-    let rows = receivers.iter().map(|it| {
+    let rows = receivers.iter().map(|target| {
         vec![
-            HtmlTableCell::link(&it.app, Url::Receivers(it.id.app).into()),
-            HtmlTableCell::text(label(it.id.protocol)),
-            HtmlTableCell::badge(badge(it)),
-            HtmlTableCell::text(format!("{} s", it.lag_ms / 1_000)),
-            HtmlTableCell::text(problem::sentence(&it.explanation())),
+            HtmlTableCell::link(&target.app, Url::Receivers(target.id.app).into()),
+            HtmlTableCell::text(label(target.id.protocol)),
+            HtmlTableCell::badge(badge(target)),
+            HtmlTableCell::text(format!("{} s", target.lag_ms / 1_000)),
+            HtmlTableCell::text(problem::sentence(&target.explanation())),
         ]
     });
     let table = HtmlTable::new(
@@ -245,7 +245,10 @@ pub(super) async fn app_page(visit: &Visit, app: ObjectId) -> Result<Page, Servi
         .with_success(done)
         .link("Service account", subject::path(ObjectKind::Service, app));
     for protocol in Protocol::ALL {
-        match receivers.iter().find(|it| it.id.protocol == protocol) {
+        match receivers
+            .iter()
+            .find(|target| target.id.protocol == protocol)
+        {
             Some(status) => page = with_receiver(page, visit, status),
             None => {
                 let query = form_urlencoded::Serializer::new(String::new())
@@ -278,7 +281,7 @@ fn with_receiver(page: Page, visit: &Visit, status: &Status) -> Page {
     if protocol == Protocol::Scim {
         let compared = progress
             .read
-            .map_or("not yet".to_owned(), |it| visit.time(it));
+            .map_or("not yet".to_owned(), |time| visit.time(time));
         section = section
             .fact("Active users", status.accounts)
             .fact("Failed objects", status.failed)
@@ -309,10 +312,15 @@ fn with_receiver(page: Page, visit: &Visit, status: &Status) -> Page {
     if status.failed_items.is_empty() {
         return page;
     }
-    let rows = status.failed_items.iter().map(|it| {
-        [&it.name, &it.group, &it.error, &visit.time(it.retry)]
-            .map(HtmlTableCell::text)
-            .into()
+    let rows = status.failed_items.iter().map(|item| {
+        [
+            &item.name,
+            &item.group,
+            &item.error,
+            &visit.time(item.retry),
+        ]
+        .map(HtmlTableCell::text)
+        .into()
     });
     let mut table = HtmlTable::new(&["Name", "In group", "Error", "Next attempt"], "", rows);
     let shown = status.failed_items.len() as u64;

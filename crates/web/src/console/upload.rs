@@ -23,7 +23,9 @@ pub(super) fn boundary(content_type: &str) -> Option<&str> {
     if !kind.trim().eq_ignore_ascii_case("multipart/form-data") {
         return None;
     }
-    let mut parameters = rest.split(';').filter_map(|it| it.trim().split_once('='));
+    let mut parameters = rest
+        .split(';')
+        .filter_map(|parameter| parameter.trim().split_once('='));
     let (_, boundary) = parameters.find(|(name, _)| name.eq_ignore_ascii_case("boundary"))?;
     let boundary = boundary.trim_matches('"');
     (1..=70).contains(&boundary.len()).then_some(boundary)
@@ -68,7 +70,8 @@ fn parameter(said: &str, name: &str) -> Option<String> {
 }
 
 fn find(text: &[u8], wanted: &[u8]) -> Option<usize> {
-    text.windows(wanted.len()).position(|it| it == wanted)
+    text.windows(wanted.len())
+        .position(|window| window == wanted)
 }
 
 /// Fuzz target for HTML forms with a file.
@@ -95,7 +98,7 @@ pub mod fuzzing {
         let form = "--b0\r\nContent-Disposition: form-data; name=\"seal\"\r\n\r\n12\r\n--b0\r\nContent-Disposition: \
                     form-data; name=\"file\"; filename=\"a.csv\"\r\nContent-Type: text/csv\r\n\r\nlogin_name\r\n\r\n--b0--\r\n";
         let kind = "multipart/form-data; boundary=b0";
-        [form, kind].map(|it| it.as_bytes().to_vec()).into()
+        [form, kind].map(|text| text.as_bytes().to_vec()).into()
     }
 
     #[test]
@@ -117,7 +120,7 @@ mod tests {
         let parts = parts(form, boundary).expect("whole");
         let said: Vec<_> = parts
             .iter()
-            .map(|it| (it.name.as_str(), it.file.as_deref(), it.content))
+            .map(|part| (part.name.as_str(), part.file.as_deref(), part.content))
             .collect();
         let file: &[u8] = b"a\r\n--x\r\n\xff\r\n";
         assert_eq!(

@@ -72,7 +72,7 @@ mod tests {
     #[test]
     fn the_script_gets_the_texts_that_it_names() {
         let parts = include_str!("script.js").split('"');
-        let named: BTreeSet<_> = parts.filter(|it| it.starts_with("script-")).collect();
+        let named: BTreeSet<_> = parts.filter(|part| part.starts_with("script-")).collect();
         assert_eq!(named, SCRIPT_TEXTS.iter().copied().collect());
     }
 }

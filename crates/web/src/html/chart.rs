@@ -33,7 +33,11 @@ impl BarChart {
     fn new(name: &'static str, unit: &str, values: &[f64]) -> Self {
         let most = values.iter().copied().fold(0.0, f64::max);
         let now = values.last().copied().unwrap_or(0.0);
-        let ago = values.iter().rev().position(|it| *it >= most).unwrap_or(0);
+        let ago = values
+            .iter()
+            .rev()
+            .position(|value| *value >= most)
+            .unwrap_or(0);
         let when = match ago {
             _ if most <= 0.0 => "; none in the last hour".to_owned(),
             0 => ", the maximum in the last hour".to_owned(),
@@ -117,14 +121,14 @@ pub(crate) fn of_last_hour(minutes: &[OneMinuteServerStatistics]) -> Vec<BarChar
     let values = |value: fn(&OneMinuteServerStatistics) -> f64| {
         minutes.iter().map(value).collect::<Vec<_>>()
     };
-    let elections = values(|it| f64::from(u32::try_from(it.elections).unwrap_or(u32::MAX)));
+    let elections = values(|minute| f64::from(u32::try_from(minute.elections).unwrap_or(u32::MAX)));
     vec![
-        BarChart::new("Changes", "per second", &values(|it| it.changes)),
-        BarChart::new("Look-ups", "per second", &values(|it| it.look_ups)),
+        BarChart::new("Changes", "per second", &values(|minute| minute.changes)),
+        BarChart::new("Look-ups", "per second", &values(|minute| minute.look_ups)),
         BarChart::new(
             "Lookup time, 99th percentile",
             "ms",
-            &values(|it| it.look_up_ms.unwrap_or(0.0)),
+            &values(|minute| minute.look_up_ms.unwrap_or(0.0)),
         ),
         BarChart::new("Elections", "this minute", &elections),
     ]
@@ -158,7 +162,7 @@ mod tests {
         ] {
             let chart = BarChart::new("Changes", "per second", values);
             assert_eq!(chart.said, said);
-            let bars = values.iter().filter(|it| **it > 0.0).count();
+            let bars = values.iter().filter(|value| **value > 0.0).count();
             assert_eq!(chart.bars.matches('M').count(), bars, "{}", chart.bars);
         }
     }

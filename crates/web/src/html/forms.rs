@@ -70,13 +70,15 @@ pub(crate) fn is_same_origin(headers: &HeaderMap, uri: &Uri) -> bool {
     let Some(from) = headers.get(header::ORIGIN).or(headers.get(header::REFERER)) else {
         return true;
     };
-    let host = headers.get(header::HOST).and_then(|it| it.to_str().ok());
-    let host = host.or(uri.authority().map(|it| it.as_str()));
+    let host = headers
+        .get(header::HOST)
+        .and_then(|value| value.to_str().ok());
+    let host = host.or(uri.authority().map(|authority| authority.as_str()));
     let from = from
         .to_str()
         .ok()
-        .and_then(|it| it.strip_prefix("https://"));
-    let from = from.and_then(|it| it.split('/').next());
+        .and_then(|origin| origin.strip_prefix("https://"));
+    let from = from.and_then(|origin| origin.split('/').next());
     from.is_some() && from == host
 }
 

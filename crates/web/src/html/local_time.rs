@@ -16,7 +16,9 @@ impl VisitorTimeZone {
         let mut zones = names
             .into_iter()
             .filter_map(|name| TimeZone::get(name).ok());
-        zones.find(|it| !it.is_unknown()).map_or(Self::UTC, Self)
+        zones
+            .find(|zone| !zone.is_unknown())
+            .map_or(Self::UTC, Self)
     }
 
     pub(crate) fn name(&self) -> &str {
@@ -35,7 +37,7 @@ impl VisitorTimeZone {
             .and_then(|ms| Timestamp::from_millisecond(ms).ok());
         timestamp.map_or_else(
             || time.to_string(),
-            |it| self.format_timestamp(language, it),
+            |timestamp| self.format_timestamp(language, timestamp),
         )
     }
 
@@ -53,7 +55,7 @@ impl VisitorTimeZone {
     pub(crate) fn format_value(&self, value: &str) -> String {
         value.parse().map_or_else(
             |_| value.to_owned(),
-            |it| self.format_timestamp(Language::ENGLISH, it),
+            |timestamp| self.format_timestamp(Language::ENGLISH, timestamp),
         )
     }
 
@@ -89,8 +91,8 @@ impl VisitorTimeZone {
             return text.to_owned();
         }
         let local = text.parse::<DateTime>().ok();
-        let timestamp = local.and_then(|it| self.0.to_timestamp(it).ok());
-        timestamp.map_or_else(|| text.to_owned(), |it| it.to_string())
+        let timestamp = local.and_then(|datetime| self.0.to_timestamp(datetime).ok());
+        timestamp.map_or_else(|| text.to_owned(), |timestamp| timestamp.to_string())
     }
 }
 

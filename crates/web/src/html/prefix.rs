@@ -48,12 +48,13 @@ impl ProxyPathPrefix {
 pub fn is_plain_path(path: &str) -> bool {
     let is_plain = |step: &str| {
         let mut bytes = step.bytes();
-        !step.is_empty() && bytes.all(|it| it.is_ascii_alphanumeric() || b"-._~".contains(&it))
+        !step.is_empty()
+            && bytes.all(|byte| byte.is_ascii_alphanumeric() || b"-._~".contains(&byte))
     };
     path.len() <= BYTES_MAX
         && path
             .strip_prefix('/')
-            .is_some_and(|it| it.split('/').all(is_plain))
+            .is_some_and(|rest| rest.split('/').all(is_plain))
 }
 
 #[cfg(test)]
@@ -76,7 +77,9 @@ mod tests {
                 HeaderValue::from_static(header),
             )]);
             assert_eq!(
-                ProxyPathPrefix::of(&headers).map(|it| it.0).as_deref(),
+                ProxyPathPrefix::of(&headers)
+                    .map(|prefix| prefix.0)
+                    .as_deref(),
                 expected,
                 "{header}"
             );

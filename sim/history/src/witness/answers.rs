@@ -138,11 +138,11 @@ impl DirectoryModelFromCommittedLog {
         // answer's revision can be later than that of the change.
         let reads_after = matches!(operation.request, TestClientRequest::ChangeRetention { .. })
             && matches!(answered, TestClientResponse::Directory { .. });
-        let is_told = |it: &&ModelCommandOutcome| {
+        let is_told = |outcome: &&ModelCommandOutcome| {
             if reads_after {
-                Some(it.revision.0) <= answered.revision()
+                Some(outcome.revision.0) <= answered.revision()
             } else {
-                Some(it.revision.0) == answered.revision()
+                Some(outcome.revision.0) == answered.revision()
             }
         };
         // An earlier attempt may have had a rejection that is not stored for retries.

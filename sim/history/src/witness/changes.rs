@@ -157,7 +157,9 @@ impl DirectoryModelFromCommittedLog {
                 Some(last) => previous == Some(last),
                 // The subscriber received no earlier change of this account or group. The previous change is older than
                 // the subscription, or its record was discarded.
-                None => previous.is_none_or(|it| it <= since || self.forgotten.contains_key(&it)),
+                None => previous.is_none_or(|previous| {
+                    previous <= since || self.forgotten.contains_key(&previous)
+                }),
             };
             if !holds {
                 return Err(format!(
@@ -200,7 +202,13 @@ fn told_of_directory(revision: u64, record: &DirectoryWideHistoryRecord) -> Chan
             change::Done::Changed,
             settings
                 .iter()
-                .map(|it| value(it.setting.as_str(), some(it.before), some(it.after)))
+                .map(|setting| {
+                    value(
+                        setting.setting.as_str(),
+                        some(setting.before),
+                        some(setting.after),
+                    )
+                })
                 .collect(),
         ),
         DirectoryWideChange::AttributeDefined(attribute) => (
@@ -221,14 +229,14 @@ fn told_of_directory(revision: u64, record: &DirectoryWideHistoryRecord) -> Chan
             change::Done::Deleted,
             vec![value("owner", Some(format!("accounts/{owner}")), None)],
         ),
-        DirectoryWideChange::Revoked(it) => (
+        DirectoryWideChange::Revoked(revocation) => (
             "certificates".to_owned(),
-            format!("certificates of {}", it.holder),
+            format!("certificates of {}", revocation.holder),
             change::Done::Deleted,
             vec![value(
                 "issued_until",
                 None,
-                Some(it.issued_until.to_string()),
+                Some(revocation.issued_until.to_string()),
             )],
         ),
         DirectoryWideChange::SsoConfigured {
@@ -266,7 +274,7 @@ fn told_of_object(revision: u64, record: &ChangeRecord, schema: &Schema) -> Chan
     let groups: Vec<String> = record
         .groups
         .iter()
-        .map(|it| format!("groups/{}", it.group))
+        .map(|membership| format!("groups/{}", membership.group))
         .collect();
     let (groups_left, groups_joined) = match record.done {
         ObjectChangeKind::Restored => (Vec::new(), groups),
@@ -318,11 +326,11 @@ fn told_of_object(revision: u64, record: &ChangeRecord, schema: &Schema) -> Chan
         members: record
             .members
             .iter()
-            .map(|it| MemberChange {
-                name: name(it.kind, &it.member),
-                id: it.member.to_string(),
+            .map(|member| MemberChange {
+                name: name(member.kind, &member.member),
+                id: member.member.to_string(),
                 display_name: String::new(),
-                added: it.added,
+                added: member.added,
             })
             .collect(),
         groups_left,
@@ -330,11 +338,11 @@ fn told_of_object(revision: u64, record: &ChangeRecord, schema: &Schema) -> Chan
         tokens: record
             .tokens
             .iter()
-            .map(|it| TokenChange {
-                id: it.id.to_string(),
-                label: it.label.as_str().to_owned(),
-                created: it.created,
-                purpose: it.purpose.as_str().to_owned(),
+            .map(|token| TokenChange {
+                id: token.id.to_string(),
+                label: token.label.as_str().to_owned(),
+                created: token.created,
+                purpose: token.purpose.as_str().to_owned(),
             })
             .collect(),
         reverts: record.reverts.map_or(0, |reverted| reverted.0),
@@ -342,8 +350,8 @@ fn told_of_object(revision: u64, record: &ChangeRecord, schema: &Schema) -> Chan
         ends: record
             .ends
             .iter()
-            .map(|it| EndChange {
-                id: it.member.to_string(),
+            .map(|end| EndChange {
+                id: end.member.to_string(),
                 ..EndChange::default()
             })
             .collect(),

@@ -113,7 +113,9 @@ impl DirectoryModelFromCommittedLog {
     ) -> Result<(), String> {
         let answer = &operation.answer;
         let kept_out = |account: Option<&DirectoryObject>| {
-            account.map(shown).is_some_and(|it| it.is_disabled())
+            account
+                .map(shown)
+                .is_some_and(|object| object.is_disabled())
         };
         match answer {
             TestClientResponse::Account { revision, .. }
@@ -187,7 +189,9 @@ impl DirectoryModelFromCommittedLog {
                 ObjectChangeKind::Changed,
             ) => {
                 let members = self.members_at(group, revision).unwrap_or_default();
-                let member = self.at(account, revision).map(|it| it.id.to_string());
+                let member = self
+                    .at(account, revision)
+                    .map(|object| object.id.to_string());
                 is(group) && member.is_some_and(|id| members.contains(&id) == *joins)
             }
             _ => false,

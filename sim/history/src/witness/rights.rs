@@ -24,7 +24,7 @@ impl DirectoryModelFromCommittedLog {
     fn has_role(&self, id: &ObjectId, roles: &[&str], revision: u64) -> bool {
         let row = Schema::builtin().by_name("role").expect("it is built in");
         self.members.iter().any(|(group, members)| {
-            let is_member = as_of(Some(members), revision).is_some_and(|it| it.contains(id));
+            let is_member = as_of(Some(members), revision).is_some_and(|ids| ids.contains(id));
             let group = as_of(self.objects.get(group), revision);
             is_member && group.is_some_and(|group| roles.contains(&group.text(row.number)))
         })
@@ -46,10 +46,10 @@ impl DirectoryModelFromCommittedLog {
             return None;
         }
         let now = u64::MAX;
-        let lets_in = |it: &&DirectoryObject| {
-            it.kind == ObjectKind::Person
-                && it.password_version == Some(*password)
-                && !has(it, "disabled", Some("true"))
+        let lets_in = |object: &&DirectoryObject| {
+            object.kind == ObjectKind::Person
+                && object.password_version == Some(*password)
+                && !has(object, "disabled", Some("true"))
         };
         if as_of(self.objects.get(id), now).filter(lets_in).is_none() {
             return Some(format!(
@@ -60,7 +60,7 @@ impl DirectoryModelFromCommittedLog {
             self.model
                 .tokens()
                 .get(token)
-                .is_some_and(|it| it.account == *id)
+                .is_some_and(|token| token.account == *id)
         };
         let may = match &command.operation {
             Asks::Create { .. } => self.has_role(id, MANAGER, now),
@@ -83,7 +83,7 @@ impl DirectoryModelFromCommittedLog {
                 let mut tokens = self.model.tokens().values();
                 token.purpose == TokenPurpose::Session
                     && *account == ObjectSelector::AccountId(*id)
-                    && !tokens.any(|it| it.account == *id && it.second_factor().is_some())
+                    && !tokens.any(|token| token.account == *id && token.second_factor().is_some())
             }
             Asks::LogIn(login) => login.account == *id && is_own(&login.proof.token),
             Asks::CountWrongCode { factor } => is_own(factor),
@@ -201,7 +201,8 @@ impl DirectoryModelFromCommittedLog {
     fn has_no_right(&self, by: &TestClientCredentials, asked: &TestClientRequest, at: u64) -> bool {
         let id = self.id_of(by, at);
         let account = id.and_then(|id| as_of(self.objects.get(id), at));
-        let Some(account) = account.filter(|it| !has(it, "disabled", Some("true"))) else {
+        let Some(account) = account.filter(|account| !has(account, "disabled", Some("true")))
+        else {
             return true;
         };
         let id = account.id;

@@ -153,7 +153,7 @@ impl DirectoryModelFromCommittedLog {
         let (id, session) = (token.id, login.session);
         let is_valid = |id: &TokenId| self.model.tokens().contains_key(id);
         let person = as_of(self.objects.get(&token.account), u64::MAX);
-        if person.is_none_or(|it| has(it, "disabled", Some("true"))) {
+        if person.is_none_or(|user| has(user, "disabled", Some("true"))) {
             let account = token.account;
             return Some(format!(
                 "account {account} is disabled or deleted, but an app gets the login {id}"
@@ -183,9 +183,9 @@ impl DirectoryModelFromCommittedLog {
         };
         let (app, step, session) = (login.proof.token, login.proof.step, login.session.id);
         let is_totp = self.model.tokens().get(&app)?.second_factor()? == SecondFactorKind::Totp;
-        let begins_session = events
-            .iter()
-            .any(|event| matches!(event, StateChangeEvent::TokenStored(it) if it.id == session));
+        let begins_session = events.iter().any(
+            |event| matches!(event, StateChangeEvent::TokenStored(token) if token.id == session),
+        );
         if !is_totp || !begins_session {
             return None;
         }
@@ -235,12 +235,16 @@ impl DirectoryModelFromCommittedLog {
                     });
                     let left = held.find(|key| holder(key) == Some(&id));
                     let mut memberships = self.memberships.iter();
-                    let is_suspended = |it: &GroupMembership| {
-                        let mark = StateChangeEvent::MembershipsSuspended { group: it.group };
-                        it.kind.is_account() && events.contains(&mark)
+                    let is_suspended = |membership: &GroupMembership| {
+                        let mark = StateChangeEvent::MembershipsSuspended {
+                            group: membership.group,
+                        };
+                        membership.kind.is_account() && events.contains(&mark)
                     };
-                    let joined = memberships
-                        .find(|it| it.member == id || it.group == id && !is_suspended(it));
+                    let joined = memberships.find(|membership| {
+                        membership.member == id
+                            || membership.group == id && !is_suspended(membership)
+                    });
                     left.map(|key| format!("{key:?} still belongs to the deleted object {id}"))
                         .or_else(|| {
                             joined.map(|joined| {

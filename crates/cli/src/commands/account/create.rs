@@ -76,7 +76,7 @@ pub(crate) async fn run(args: CreateAccountArgs, context: &Context) -> CommandRe
     if let Some(given) = args
         .real_name
         .as_ref()
-        .filter(|it| looks_like_assignment(it))
+        .filter(|name| looks_like_assignment(name))
     {
         let why = format!("`{given}` would become the full name, but looks like ATTRIBUTE=VALUE");
         return Err(CommandFailure::usage(why).hint(format!("--set {given}")));

@@ -53,7 +53,11 @@ pub(crate) struct ModifyAccountArgs {
 }
 
 pub(crate) async fn run(args: ModifyAccountArgs, context: &Context) -> CommandResult {
-    if let Some(name) = args.new_login_name.as_ref().filter(|it| it.contains('=')) {
+    if let Some(name) = args
+        .new_login_name
+        .as_ref()
+        .filter(|name| name.contains('='))
+    {
         let why = format!("`{name}` cannot be the new username, because it contains `=`");
         return Err(CommandFailure::usage(why).hint(format!("--set {name}")));
     }

@@ -105,7 +105,7 @@ cy:x:1002:1002:& Young:/home/cy:/bin/sh
             (1003, None),
         ] {
             let user = user_of(uid, PASSWD);
-            assert_eq!(user.map(|it| it.full_name).as_deref(), name, "{uid}");
+            assert_eq!(user.map(|user| user.full_name).as_deref(), name, "{uid}");
         }
     }
 }

@@ -34,7 +34,7 @@ pub(crate) async fn run(args: ShowSshKeysArgs, context: &Context) -> CommandResu
     let now = humantime::format_rfc3339_seconds(SystemTime::now()).to_string();
     // To the machine, `admin` and `admİn` are two users.
     let is_namesake =
-        matches!(&name, AccountName::Login(it) if normal_name(it) != account.login_name);
+        matches!(&name, AccountName::Login(login) if normal_name(login) != account.login_name);
     let keys = if may_log_in(&account, &now) && !is_namesake {
         values(&account.attributes, "ssh_public_key")
     } else {
@@ -50,7 +50,9 @@ pub(crate) async fn run(args: ShowSshKeysArgs, context: &Context) -> CommandResu
 /// because all are in UTC with whole seconds.
 fn may_log_in(account: &Account, now: &str) -> bool {
     let any = |name, fits: &dyn Fn(&str) -> bool| {
-        values(&account.attributes, name).iter().any(|it| fits(it))
+        values(&account.attributes, name)
+            .iter()
+            .any(|value| fits(value))
     };
     let disabled = any("disabled", &is_true);
     let early = any("valid_from", &|from| now < from);

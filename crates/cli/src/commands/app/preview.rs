@@ -100,7 +100,9 @@ impl Preview {
         let lines = [&verdict, &self.refusal]
             .into_iter()
             .chain(&self.requirements);
-        let lines = lines.filter(|it| !it.is_empty()).map(|it| escape(it));
+        let lines = lines
+            .filter(|line| !line.is_empty())
+            .map(|line| escape(line));
         let mut text = Vec::from_iter(lines).join("\n");
         for (title, claims) in [
             ("SAML assertion", &self.assertion),

@@ -61,7 +61,7 @@ pub(super) async fn run(args: ShowAppArgs, context: &Context) -> CommandResult {
     let secrets = secrets::list(&app, read, context).await?;
     let url = values(&app, APP_ADDRESS).first();
     let url = url
-        .and_then(|it| spec::address(it).ok())
+        .and_then(|url| spec::address(url).ok())
         .unwrap_or_default();
     let presets = presets(&app, &url, args.preset.as_deref())?;
     // Reading the issuer takes an operator and a majority. The rest is shown without them.
@@ -74,7 +74,7 @@ pub(super) async fn run(args: ShowAppArgs, context: &Context) -> CommandResult {
     };
     let fill = |preset: &&SsoAppPreset| Some(issuer.as_ref()?.fill(preset, &app, &url, ""));
     let snippets: Vec<_> = presets.iter().filter_map(fill).collect();
-    let presets: Vec<_> = presets.iter().map(|it| it.name).collect();
+    let presets: Vec<_> = presets.iter().map(|preset| preset.name).collect();
     let names = Names::read(&context.client, read).await?;
     let apis = called_apis(&app, read, &names, &context.client).await?;
     let mut saml = None;
@@ -93,7 +93,7 @@ pub(super) async fn run(args: ShowAppArgs, context: &Context) -> CommandResult {
     let mut text = rows.to_text();
     text.extend(record.acceptance().map(|advice| format!("\n\n{advice}")));
     text.extend(snippets.iter().map(snippet::to_text));
-    text.extend(saml.iter().map(|it| format!("\n\n{}", it.to_text())));
+    text.extend(saml.iter().map(|saml| format!("\n\n{}", saml.to_text())));
     let [snippet] = <[Snippet; 1]>::try_from(snippets).unwrap_or_default();
     context.show(
         &Output {

@@ -59,7 +59,11 @@ async fn repeated(
     timeout: Option<Duration>,
 ) -> Result<ClusterView, Error> {
     let began = Instant::now();
-    let time_left = || timeout.map_or(REQUEST_TIMEOUT, |it| it.saturating_sub(began.elapsed()));
+    let time_left = || {
+        timeout.map_or(REQUEST_TIMEOUT, |timeout| {
+            timeout.saturating_sub(began.elapsed())
+        })
+    };
     loop {
         match request(time_left()).await {
             Err(error) if is_catching_up(&error) && !time_left().is_zero() => {}
@@ -97,8 +101,11 @@ async fn progress_note(client: &Client, name: &str) -> Option<String> {
     let learner = view
         .servers
         .iter()
-        .rfind(|it| !it.voter && it.name == name)?;
-    let leader = view.servers.iter().find(|it| it.id == view.leader_id)?;
+        .rfind(|server| !server.voter && server.name == name)?;
+    let leader = view
+        .servers
+        .iter()
+        .find(|server| server.id == view.leader_id)?;
     let learner = client.server_status(&learner.client_address, false, 0);
     let leader = client.server_status(&leader.client_address, false, 0);
     let (learner, leader) = tokio::try_join!(learner, leader).ok()?;

@@ -94,7 +94,7 @@ fn collect(members: &[ClusterMemberStatus], revision: u64) -> DirectoryDigestsBy
     let mut digests = DirectoryDigestsByServer {
         revision,
         of: Vec::new(),
-        are_sums: answers(members).any(|(_, it)| it.applied_index != revision),
+        are_sums: answers(members).any(|(_, status)| status.applied_index != revision),
         differ_later: false,
         missing: Vec::new(),
     };

@@ -92,7 +92,7 @@ enum JoinMode {
 
 impl JoinMode {
     fn of(args: &InviteServerArgs, view: &ClusterView) -> CommandResult<Self> {
-        let is_there = |name: &str| view.servers.iter().any(|it| it.name == name);
+        let is_there = |name: &str| view.servers.iter().any(|server| server.name == name);
         let name = &args.name;
         match &args.replace {
             Some(lost) if !is_there(lost) => {

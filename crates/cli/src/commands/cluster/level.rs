@@ -91,9 +91,15 @@ async fn would_rise(wanted: Option<u32>, context: &Context) -> CommandResult<boo
 /// is no error: it may have just stopped, and requests wait for the next one.
 async fn of_leader(client: &Client) -> CommandResult<Option<(u32, u32)>> {
     let view = client.cluster().await?;
-    let Some(leader) = view.servers.iter().find(|it| it.id == view.leader_id) else {
+    let Some(leader) = view
+        .servers
+        .iter()
+        .find(|server| server.id == view.leader_id)
+    else {
         return Ok(None);
     };
     let status = client.server_status(&leader.client_address, false, 0).await;
-    Ok(status.ok().map(|it| (it.level, it.supported_level)))
+    Ok(status
+        .ok()
+        .map(|status| (status.level, status.supported_level)))
 }

@@ -141,7 +141,7 @@ pub(super) async fn remove(args: RemoveServerArgs, context: &Context) -> Command
     if cost.is_some() && !args.confirmation.yes && can_ask() {
         let question = format!("Remove {} anyway?", args.name);
         require_confirmation(ask_interruptibly(question).await?, "nothing was changed")?;
-    } else if view.servers.iter().any(|it| it.name == args.name) {
+    } else if view.servers.iter().any(|server| server.name == args.name) {
         let consequence = format!(
             "{} will stop, and its data directory and certificates cannot be used again",
             args.name
@@ -183,7 +183,11 @@ pub(crate) async fn confirm_replacement(
 /// Whether a voter of this name answers under its server id. An empty server that waits at the same address does not.
 async fn is_working(name: &str, context: &Context) -> CommandResult<bool> {
     let view = context.client.cluster().await?;
-    let Some(server) = view.servers.iter().find(|it| it.name == name && it.voter) else {
+    let Some(server) = view
+        .servers
+        .iter()
+        .find(|server| server.name == name && server.voter)
+    else {
         return Ok(false);
     };
     let status = timeout(
@@ -194,7 +198,7 @@ async fn is_working(name: &str, context: &Context) -> CommandResult<bool> {
     )
     .await;
     Ok(
-        matches!(status, Ok(Ok(status)) if status.server.as_ref().is_some_and(|it| it.id == server.id)),
+        matches!(status, Ok(Ok(status)) if status.server.as_ref().is_some_and(|reported| reported.id == server.id)),
     )
 }
 

@@ -125,12 +125,16 @@ fn issued_before(file: &Path, holder: &str) -> CommandResult<u64> {
 }
 
 fn show(revoked: &[Revocation], context: &Context) -> CommandResult {
-    let rows = revoked.iter().filter_map(|it| {
-        let (role, name) = match it.holder.as_ref()? {
+    let rows = revoked.iter().filter_map(|certificate| {
+        let (role, name) = match certificate.holder.as_ref()? {
             Holder::Server(name) => ("server", name),
             Holder::Operator(name) => ("operator", name),
         };
-        Some((role, name, time_of_seconds(it.issued_until_ms / 1_000)))
+        Some((
+            role,
+            name,
+            time_of_seconds(certificate.issued_until_ms / 1_000),
+        ))
     });
     if context.out.is_json() {
         let rows = rows.map(

@@ -34,10 +34,10 @@ pub(crate) struct SettingsArgs {
 }
 
 const COLUMNS: &[TextColumn<Setting>] = &[
-    ("setting", |it| it.name.clone()),
-    ("value", |it| shown(it, it.value)),
-    ("default", |it| shown(it, it.default_value)),
-    ("meaning", |it| it.description.clone()),
+    ("setting", |setting| setting.name.clone()),
+    ("value", |setting| shown(setting, setting.value)),
+    ("default", |setting| shown(setting, setting.default_value)),
+    ("meaning", |setting| setting.description.clone()),
 ];
 
 pub(super) async fn run(args: SettingsArgs, context: &Context) -> CommandResult {
@@ -116,7 +116,10 @@ mod tests {
         ] {
             let changes = changes(args(name, text), &known).expect("read");
             assert_eq!(changes[0].value, Some(value), "{text}");
-            let of = known.iter().find(|it| it.name == name).expect("known");
+            let of = known
+                .iter()
+                .find(|setting| setting.name == name)
+                .expect("known");
             assert_eq!(shown(of, value), again);
         }
         for (name, text) in [

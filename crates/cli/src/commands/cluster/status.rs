@@ -78,7 +78,11 @@ pub(super) async fn run(args: ClusterStatusArgs, context: &Context) -> CommandRe
         None
     };
     let mut text = to_text(&view, &members, context.authority_dir());
-    text.extend(digests.iter().map(|it| format!("\n{}", it.to_text())));
+    text.extend(
+        digests
+            .iter()
+            .map(|digest| format!("\n{}", digest.to_text())),
+    );
     let json = to_json(&view, &members, digests.as_ref());
     context.out.result(&json, text)?;
     digests.map_or(Ok(()), |digests| digests.check_equal())
@@ -204,7 +208,7 @@ pub(super) fn answers(
 ) -> impl Iterator<Item = (&Server, &ServerStatus)> {
     members
         .iter()
-        .filter_map(|it| Some((&it.server, it.status.as_ref().ok()?)))
+        .filter_map(|member| Some((&member.server, member.status.as_ref().ok()?)))
 }
 
 /// Highest log index that any server knows to be committed.
@@ -221,7 +225,9 @@ pub(crate) fn to_text(
     authority_dir: &Path,
 ) -> String {
     let committed = committed(members);
-    let versions: BTreeSet<_> = answers(members).map(|(_, it)| version_text(it)).collect();
+    let versions: BTreeSet<_> = answers(members)
+        .map(|(_, status)| version_text(status))
+        .collect();
     // If all servers have the same version, it is shown above the table of servers, which then fits into 80 columns.
     let version = if versions.len() == 1 {
         versions.first()
@@ -276,7 +282,7 @@ pub(crate) fn to_text(
             lines.push(format!("{name} is {}: {reason}", member.silence()));
         }
     }
-    for (server, status) in answers(members).filter(|(_, it)| it.clock_is_wrong) {
+    for (server, status) in answers(members).filter(|(_, status)| status.clock_is_wrong) {
         let (name, ahead) = (escape(&server.name), status.clock_ahead_ms());
         lines.push(format!(
             "the clock of {name} is {} s {} compared with the other servers; {name} cannot become leader until its \
@@ -285,7 +291,7 @@ pub(crate) fn to_text(
             if ahead < 0 { "behind" } else { "ahead" },
         ));
     }
-    lines.extend(explain_missing_leader(view, members).map(|it| it.to_text()));
+    lines.extend(explain_missing_leader(view, members).map(|explanation| explanation.to_text()));
     lines.extend(lease_line(members));
     lines.extend(timing_warning(members));
     lines.extend(disk_warnings(members));
@@ -322,8 +328,8 @@ fn lease_line(members: &[ClusterMemberStatus]) -> Option<String> {
 
 /// Warning about time-outs that are too short for the distance between the servers, with the preset to take.
 fn timing_warning(members: &[ClusterMemberStatus]) -> Option<String> {
-    let advising = answers(members).filter(|(_, it)| !it.advised_timing.is_empty());
-    let (server, status) = advising.max_by_key(|(_, it)| it.round_trip_ms)?;
+    let advising = answers(members).filter(|(_, status)| !status.advised_timing.is_empty());
+    let (server, status) = advising.max_by_key(|(_, status)| status.round_trip_ms)?;
     Some(format!(
         "a round trip from {} to another server takes {} ms; this is too long for the configured \
          timeouts and can cause unnecessary elections; set timing = \"{}\" on all servers",
@@ -337,7 +343,7 @@ fn timing_warning(members: &[ClusterMemberStatus]) -> Option<String> {
 /// Empty if all disks have space.
 fn disk_warnings(members: &[ClusterMemberStatus]) -> Vec<String> {
     let mut warnings = Vec::new();
-    for (server, status) in answers(members).filter(|(_, it)| it.disk_is_low) {
+    for (server, status) in answers(members).filter(|(_, status)| status.disk_is_low) {
         let name = escape(&server.name);
         let (free, reserve) = (
             bytes(status.disk_free_bytes),

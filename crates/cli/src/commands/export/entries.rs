@@ -140,7 +140,8 @@ impl<'a> LdifExporter<'a> {
             self.services.insert(account.login_name.clone());
         }
         let attributes = account.attributes.iter();
-        let attributes = attributes.map(|it| (it.name.as_str(), it.values.as_slice()));
+        let attributes =
+            attributes.map(|attribute| (attribute.name.as_str(), attribute.values.as_slice()));
         let (said, own) = self.ldap_attributes(kind, attributes).await?;
         let has = |name: &str| said.iter().any(|(there, _)| there == name);
         let is_posix = has("uidNumber");

@@ -169,7 +169,9 @@ impl StoredLoginRequirement {
                 }
             };
             let (name, settings) = (setting.as_str(), client.settings().await?);
-            let is_set = settings.iter().any(|it| it.name == name && it.value != 0);
+            let is_set = settings
+                .iter()
+                .any(|setting| setting.name == name && setting.value != 0);
             (holder, is_set)
         };
         Ok(Self {

@@ -257,7 +257,10 @@ fn each_kind_has_a_seed_with_an_account() {
     for kind in [0, 1, 2, FOREIGN_KIND, MAPPED_KINDS, MAPPED_KINDS + 1] {
         let files = seeds.iter().filter(|seed| seed[0] == kind);
         let mut lines = files.flat_map(|seed| read(&seed[2..], kind)).flatten();
-        assert!(lines.any(|it| matches!(it, Ok((_, _, Ok(_))))), "{kind}");
+        assert!(
+            lines.any(|line| matches!(line, Ok((_, _, Ok(_))))),
+            "{kind}"
+        );
     }
 }
 

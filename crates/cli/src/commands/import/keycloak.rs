@@ -471,10 +471,10 @@ fn other_passkey_hosts(
             .unwrap_or_default()
             .to_ascii_lowercase()
     };
-    let parties = [false, true].map(|it| {
+    let parties = [false, true].map(|is_passwordless| {
         export
             .realm
-            .relying_party(it)
+            .relying_party(is_passwordless)
             .or(args.keycloak_host.as_deref())
     });
     if parties

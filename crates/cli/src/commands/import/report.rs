@@ -344,7 +344,9 @@ impl ImportProgressReporter {
         } else {
             let rate = self.accounts.created as f64 / seconds.max(0.001);
             let counts = self.counts();
-            let invited = invited.map(|it| format!("\n{it}")).unwrap_or_default();
+            let invited = invited
+                .map(|summary| format!("\n{summary}"))
+                .unwrap_or_default();
             format!("{counts} in {seconds:.1} s ({rate:.0} created/s){invited}")
         };
         self.show(&summary)?;

@@ -59,7 +59,11 @@ impl ImportBlockStorage for EncryptedSpool {
             .seal_in_place_append_tag(nonce(self.blocks.len()), Aad::empty(), &mut block)
             .expect("a block is far below the cipher's limit of 256 GiB");
         let (offset, bytes) = (self.file_bytes, block.len());
-        match self.file.as_ref().map(|it| it.write_all_at(&block, offset)) {
+        match self
+            .file
+            .as_ref()
+            .map(|file| file.write_all_at(&block, offset))
+        {
             Some(Ok(())) => {
                 self.file_bytes += bytes as u64;
                 self.blocks.push(EncryptedBlock::InFile { offset, bytes });
@@ -99,7 +103,7 @@ mod tests {
 
     fn filled(file: Option<File>) -> EncryptedSpool {
         let mut spool = EncryptedSpool::in_file(file);
-        BLOCKS.iter().for_each(|it| spool.append(it.to_vec()));
+        BLOCKS.iter().for_each(|block| spool.append(block.to_vec()));
         spool
     }
 
@@ -114,7 +118,7 @@ mod tests {
         assert_eq!(blocks(&mut spool).expect("read"), BLOCKS);
         let stored = std::fs::read(file.path()).expect("read");
         assert_eq!(stored.len(), 22 + 3 * CHACHA20_POLY1305.tag_len());
-        assert!(!stored.windows(6).any(|it| it == b"sesame"));
+        assert!(!stored.windows(6).any(|window| window == b"sesame"));
         assert_ne!(stored[..11], stored[43..54], "equal blocks differ");
     }
 

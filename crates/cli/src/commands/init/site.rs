@@ -65,7 +65,8 @@ impl PublicNameOptions {
 pub(crate) fn site_name(text: &str) -> Result<String, String> {
     let bytes_max = SsoConfiguration::APPEARANCE_BYTES_MAX;
     let name = AttributeSyntax::Line { bytes_max }.parse(text);
-    name.map(|it| it.to_string()).map_err(|why| why.to_string())
+    name.map(|name| name.to_string())
+        .map_err(|why| why.to_string())
 }
 
 #[derive(Args, Debug)]

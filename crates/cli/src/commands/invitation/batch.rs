@@ -171,7 +171,10 @@ impl Skipped {
                 "quorid user modify NAME --set email=ADDRESS",
             ),
         ];
-        let hints = hints.into_iter().filter(|it| has(it.0)).map(|it| it.1);
+        let hints = hints
+            .into_iter()
+            .filter(|hint| has(hint.0))
+            .map(|hint| hint.1);
         Err(CommandFailure::partly_done(Cause::NotInvited, message).hints(hints))
     }
 }

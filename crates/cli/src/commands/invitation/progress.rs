@@ -61,18 +61,18 @@ pub(super) async fn follow(ids: BTreeSet<String>, context: &Context) -> CommandR
         let window: Vec<_> = pending.drain(..WINDOW.min(pending.len())).collect();
         let found = context.client.invitations_of(&window, Read::Linearizable);
         let (mut queued, mut deferral) = (Vec::new(), None);
-        for it in found.await? {
-            let account = AccountName::meant_by(&it.account_id);
-            match InvitationStage::parse_unanswered(&it.state) {
+        for invitation in found.await? {
+            let account = AccountName::meant_by(&invitation.account_id);
+            match InvitationStage::parse_unanswered(&invitation.state) {
                 Some(InvitationStage::Waiting) => queued.push(account),
                 Some(InvitationStage::Deferred) => {
                     pending.push_back(account);
-                    deferral = Some(it.reason);
+                    deferral = Some(invitation.reason);
                 }
                 Some(InvitationStage::Failed) => {
                     progress.failed += 1;
-                    let (name, address) = (it.login_name, it.mail_address);
-                    warn(format!("{name} ({address}): {}", it.reason));
+                    let (name, address) = (invitation.login_name, invitation.mail_address);
+                    warn(format!("{name} ({address}): {}", invitation.reason));
                 }
                 Some(InvitationStage::Sent | InvitationStage::Answered) | None => {
                     progress.sent += 1;
@@ -109,5 +109,8 @@ pub(super) async fn follow(ids: BTreeSet<String>, context: &Context) -> CommandR
 async fn hold(context: &Context) -> CommandResult<Option<String>> {
     let stage = InvitationStage::Deferred.as_str();
     let deferred = context.client.invitations(stage, Read::Linearizable);
-    Ok(pin!(deferred).try_next().await?.map(|it| it.reason))
+    Ok(pin!(deferred)
+        .try_next()
+        .await?
+        .map(|invitation| invitation.reason))
 }

@@ -48,11 +48,14 @@ impl Selection {
             members(client, group).await?
         } else if self.unanswered {
             let invitations = client.invitations("", read);
-            invitations.map_ok(|it| it.account_id).try_collect().await?
+            invitations
+                .map_ok(|invitation| invitation.account_id)
+                .try_collect()
+                .await?
         } else if self.all || self.filter.is_some() {
             let filter = self.filter.unwrap_or_default();
             let persons = client.accounts_of(AccountKinds::Persons, &filter, read);
-            persons.map_ok(|it| it.id).try_collect().await?
+            persons.map_ok(|user| user.id).try_collect().await?
         } else {
             self.names.into_iter().collect()
         };

@@ -136,13 +136,22 @@ impl AddArgs {
         if self.tenant.is_some() && preset != Preset::Entra {
             return Err(CommandFailure::usage("only Entra ID uses --tenant").hint("--preset entra"));
         }
-        let domains = self.domains.iter().map(|it| preset.domain(it));
+        let domains = self.domains.iter().map(|domain| preset.domain(domain));
         let mut admits: Vec<_> = domains
-            .chain(self.organisations.iter().map(|it| preset.organisation(it)))
+            .chain(
+                self.organisations
+                    .iter()
+                    .map(|organisation| preset.organisation(organisation)),
+            )
             .chain(self.admits)
             .collect();
         // A new domain must not lift the restriction to an organisation.
-        let claim = |it: &str| it.split('=').next().map(|it| it.trim().to_owned());
+        let claim = |mapping: &str| {
+            mapping
+                .split('=')
+                .next()
+                .map(|claim| claim.trim().to_owned())
+        };
         let kept: Vec<_> = stored
             .admits
             .into_iter()
@@ -215,7 +224,7 @@ pub(super) async fn add(
     }
     let stored = before
         .as_ref()
-        .and_then(|it| it.settings.clone())
+        .and_then(|provider| provider.settings.clone())
         .unwrap_or_default();
     let preset = args.preset(&stored);
     if before.is_none()
@@ -253,7 +262,7 @@ pub(super) async fn add(
         .client
         .save_provider(
             settings,
-            secret.as_ref().map_or("", |it| it.reveal().trim()),
+            secret.as_ref().map_or("", |secret| secret.reveal().trim()),
         )
         .await?;
     if !edits.is_empty() {
@@ -266,7 +275,7 @@ pub(super) async fn add(
     let output = Output::read(saved, &names, context).await?;
     if let Some(before) = before
         .as_ref()
-        .filter(|it| it.links > 0 && former_issuer != output.settings().issuer)
+        .filter(|provider| provider.links > 0 && former_issuer != output.settings().issuer)
     {
         context.out.warn(&format!(
             "{} linked accounts work only with the previous issuer, {}",

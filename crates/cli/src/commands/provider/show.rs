@@ -206,12 +206,12 @@ pub(super) async fn links(args: PersonArgs, context: &Context) -> CommandResult 
     let printed = context.out.table(
         stream::iter(links.into_iter().map(Ok)),
         &[
-            ("provider", |it| {
-                if_empty(&it.provider, &it.provider_id).to_owned()
+            ("provider", |link| {
+                if_empty(&link.provider, &link.provider_id).to_owned()
             }),
-            ("account", |it| it.label.clone()),
-            ("usable", |it| {
-                if it.usable { "yes" } else { "no" }.to_owned()
+            ("account", |link| link.label.clone()),
+            ("usable", |link| {
+                if link.usable { "yes" } else { "no" }.to_owned()
             }),
         ],
     );

@@ -82,12 +82,12 @@ impl NetEffect {
         }
         let members = change.members.iter();
         self.members
-            .extend(members.map(|it| (it.id.clone(), it.clone())));
+            .extend(members.map(|member| (member.id.clone(), member.clone())));
         self.ends.extend(
             change
                 .ends
                 .iter()
-                .map(|it| (it.id.clone(), it.after.is_some())),
+                .map(|end| (end.id.clone(), end.after.is_some())),
         );
         for token in &change.tokens {
             // A token that the changes create and revoke never reached the cluster.

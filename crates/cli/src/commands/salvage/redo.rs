@@ -33,7 +33,7 @@ pub(super) async fn redo(
 ) -> CommandResult<Vec<String>> {
     let effects = net_effect::of(copy.schema(), &difference.lost);
     let created = effects.iter().filter(|effect| effect.is_created);
-    let of_directory = difference.lost.iter().filter(|it| it.id.is_empty());
+    let of_directory = difference.lost.iter().filter(|change| change.id.is_empty());
     let mut redo = LostChangeWriter {
         client,
         copy,
@@ -122,7 +122,7 @@ impl<'a> LostChangeWriter<'a> {
             }
             (Some(_) | None, _, _) => {}
         }
-        if effect.is_purged && !later.is_some_and(|it| it.is_purged) {
+        if effect.is_purged && !later.is_some_and(|later| later.is_purged) {
             self.warn(
                 effect,
                 &format!("it was purged, which cannot be undone; repeat that manually for ID {id}"),
@@ -156,10 +156,11 @@ impl<'a> LostChangeWriter<'a> {
 
     /// Creates an object again, without its references to other new objects.
     async fn create(&mut self, effect: &NetEffect) -> CommandResult {
-        let is_plain = |values: &[String]| !values.iter().any(|it| self.new_ids.contains_key(it));
+        let is_plain =
+            |values: &[String]| !values.iter().any(|value| self.new_ids.contains_key(value));
         let values: BTreeMap<_, _> = (effect.attributes.iter())
-            .filter(|(_, it)| !it.after.is_empty() && is_plain(&it.after))
-            .map(|(attribute, it)| (attribute.clone(), it.after.clone()))
+            .filter(|(_, change)| !change.after.is_empty() && is_plain(&change.after))
+            .map(|(attribute, change)| (attribute.clone(), change.after.clone()))
             .collect();
         // Each run of the command derives the same request ids, so it gets the object that an earlier run has created.
         let (_, random) = object_id(effect)?.uuid().as_u64_pair();
@@ -266,7 +267,7 @@ impl<'a> LostChangeWriter<'a> {
         }
         let mut password = PasswordChange::Keep;
         if effect.has_other_password && !effect.is_created {
-            if self.later(id).is_some_and(|it| it.has_new_password) {
+            if self.later(id).is_some_and(|later| later.has_new_password) {
                 self.warn(
                     effect,
                     "its password is unchanged, because it has since been set in the cluster by a \
@@ -296,7 +297,8 @@ impl<'a> LostChangeWriter<'a> {
         };
         let (mut edits, mut conflicts) = (Vec::new(), Vec::new());
         let later = self.later(present.id);
-        let is_untouched = |attribute| !later.is_some_and(|it| it.attributes.contains(attribute));
+        let is_untouched =
+            |attribute| !later.is_some_and(|later| later.attributes.contains(attribute));
         for (attribute, values) in &effect.attributes {
             let now = present.values.get(attribute).cloned().unwrap_or_default();
             match values
@@ -411,7 +413,7 @@ impl<'a> LostChangeWriter<'a> {
             };
             if let Some(&is_member) = self
                 .later(group)
-                .and_then(|it| it.members.get(&id.to_string()))
+                .and_then(|later| later.members.get(&id.to_string()))
             {
                 if is_member != member.added {
                     let name = &member.display_name;
@@ -491,7 +493,9 @@ impl PresentObject {
     ) -> Self {
         let names = names.into_iter().filter(|(_, name)| !name.is_empty());
         let names = names.map(|(attribute, name)| (attribute.to_owned(), vec![name]));
-        let others = attributes.into_iter().map(|it| (it.name, it.values));
+        let others = attributes
+            .into_iter()
+            .map(|attribute| (attribute.name, attribute.values));
         Self {
             id: Uuid::try_parse(id).unwrap_or_default(),
             etag,

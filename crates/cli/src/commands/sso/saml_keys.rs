@@ -63,7 +63,7 @@ async fn add(_: NoArgs, context: &Context) -> CommandResult {
 
 async fn remove(RemoveArgs { id }: RemoveArgs, context: &Context) -> CommandResult {
     let (client, read) = (&context.client, Read::Linearizable);
-    let ids = Vec::from_iter(client.sso().await?.saml_keys.into_iter().map(|it| it.id));
+    let ids = Vec::from_iter(client.sso().await?.saml_keys.into_iter().map(|key| key.id));
     if !ids.contains(&id) || ids.len() == 1 {
         let why = format!("`{id}` is not a SAML key, or is the only SAML key");
         return Err(CommandFailure::usage(why).hint("quorid sso show"));
@@ -78,11 +78,15 @@ async fn remove(RemoveArgs { id }: RemoveArgs, context: &Context) -> CommandResu
     let uses_it = |app: &&Account| {
         let chosen = values(&app.attributes, names.of(SAML_KEY))
             .iter()
-            .find(|it| ids.contains(it));
+            .find(|value| ids.contains(value));
         *chosen.unwrap_or(&ids[0]) == id
     };
-    let users = Vec::from_iter(apps.iter().filter(uses_it).map(|it| it.login_name.as_str()));
-    if let (Some(first), Some(other)) = (users.first(), ids.iter().find(|it| **it != id)) {
+    let users = Vec::from_iter(
+        apps.iter()
+            .filter(uses_it)
+            .map(|app| app.login_name.as_str()),
+    );
+    if let (Some(first), Some(other)) = (users.first(), ids.iter().find(|other| **other != id)) {
         let why = format!("the key is still used by {}", users.join(", "));
         return Err(CommandFailure::usage(why)
             .hint(format!("quorid app modify {first} --saml-key {other}")));

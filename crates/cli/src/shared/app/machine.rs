@@ -24,7 +24,10 @@ pub(crate) fn snippet(
     secret: &str,
 ) -> Snippet {
     let name = &machine.login_name;
-    let mut notes: Vec<_> = apis.iter().flat_map(|it| joins(name, it, access)).collect();
+    let mut notes: Vec<_> = apis
+        .iter()
+        .flat_map(|api| joins(name, api, access))
+        .collect();
     if !notes.is_empty() {
         let lead = "An M2M app gets its scopes from its groups, just like a user.";
         notes.insert(0, lead.to_owned());
@@ -51,7 +54,7 @@ pub(crate) fn snippet(
         ));
         form += ASSERTION;
     }
-    let addresses = apis.iter().flat_map(|it| values(it, API_ADDRESS));
+    let addresses = apis.iter().flat_map(|api| values(api, API_ADDRESS));
     let commands = addresses.map(|address| {
         let resource = quoted(&format!("resource={address}"));
         let url = quoted(&issuer.token_url());
@@ -90,7 +93,7 @@ fn joins(machine: &str, api: &Account, access: &AppGroups) -> Vec<String> {
 
 /// Quotes a word for a POSIX shell, if it needs that.
 fn quoted(word: &str) -> String {
-    let is_plain = |it: char| it.is_ascii_alphanumeric() || "-._/:=@".contains(it);
+    let is_plain = |c: char| c.is_ascii_alphanumeric() || "-._/:=@".contains(c);
     if word.chars().all(is_plain) {
         return word.to_owned();
     }

@@ -174,7 +174,7 @@ impl SsoAppSettingsOutput {
                 machine::snippet(account, apis, access, issuer, &secret)
             }
             None => Snippet {
-                notes: Vec::from_iter(plan.spec.saml.preset.map(|it| it.steps.to_owned())),
+                notes: Vec::from_iter(plan.spec.saml.preset.map(|preset| preset.steps.to_owned())),
                 ..Snippet::default()
             },
         };

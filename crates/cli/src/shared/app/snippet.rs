@@ -58,7 +58,7 @@ impl Issuer {
             name: &app.login_name,
             client_id: client_id(app),
             url,
-            secret: Some(secret).filter(|it| !it.is_empty()),
+            secret: Some(secret).filter(|secret| !secret.is_empty()),
             id_token_lifetime: values(app, ID_TOKEN_LIFETIME).first().map(String::as_str),
             takes_logout_notices: !values(app, LOGOUT_NOTICE_ADDRESS).is_empty(),
             issuer: &self.url,
@@ -92,7 +92,7 @@ pub(crate) fn to_text(snippet: &Snippet) -> String {
     if settings.is_empty() {
         return String::new();
     }
-    let notes = notes.iter().map(|it| format!("\n{}", escape(it)));
+    let notes = notes.iter().map(|note| format!("\n{}", escape(note)));
     let notes: String = notes.collect();
     let gap = if notes.is_empty() { "" } else { "\n" };
     // The settings need no escaping: they consist of a built-in template and validated values.

@@ -48,7 +48,7 @@ impl ListenAddresses {
     /// Like [`like`](Self::like) for a list, without duplicates.
     pub(super) fn like_all(&self, theirs: &[String]) -> Vec<String> {
         let mut all = Vec::new();
-        for address in theirs.iter().map(|it| self.like(it)) {
+        for address in theirs.iter().map(|address| self.like(address)) {
             if !all.contains(&address) {
                 all.push(address);
             }
@@ -71,7 +71,10 @@ impl ListenAddresses {
 }
 
 fn ip_of(address: &str) -> Option<IpAddr> {
-    address.parse::<SocketAddr>().ok().map(|it| it.ip())
+    address
+        .parse::<SocketAddr>()
+        .ok()
+        .map(|address| address.ip())
 }
 
 #[cfg(test)]

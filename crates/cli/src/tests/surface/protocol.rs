@@ -29,8 +29,8 @@ pub(super) fn facts_with_reserved(descriptors: &[u8], package: &str) -> PublicAp
         for message in &file.message_type {
             of_message(message, package, &mut facts);
         }
-        for it in &file.enum_type {
-            of_enum(it, package, &mut facts);
+        for enumeration in &file.enum_type {
+            of_enum(enumeration, package, &mut facts);
         }
     }
     assert!(!facts.is_empty(), "there is no package {package}");
@@ -62,7 +62,9 @@ fn of_message(message: &DescriptorProto, parent: &str, facts: &mut PublicApiSnap
             field.oneof_index
         };
         let choice = choice.and_then(|index| message.oneof_decl.get(usize::try_from(index).ok()?));
-        let choice = choice.map_or(String::new(), |it| format!(" in oneof {}", it.name()));
+        let choice = choice.map_or(String::new(), |choice| {
+            format!(" in oneof {}", choice.name())
+        });
         facts.insert(format!(
             "{name} {} {} {}{}{choice}",
             field.number(),
@@ -82,12 +84,12 @@ fn of_message(message: &DescriptorProto, parent: &str, facts: &mut PublicApiSnap
     }
 }
 
-fn of_enum(it: &EnumDescriptorProto, parent: &str, facts: &mut PublicApiSnapshotLines) {
-    let name = format!("{parent}.{}", it.name());
-    let values = it.value.iter();
+fn of_enum(enumeration: &EnumDescriptorProto, parent: &str, facts: &mut PublicApiSnapshotLines) {
+    let name = format!("{parent}.{}", enumeration.name());
+    let values = enumeration.value.iter();
     facts.extend(values.map(|value| format!("{name} {} {}", value.number(), value.name())));
     // In a protobuf descriptor, the reserved ranges of an enum include their end, unlike those of a message.
-    let reserved = it.reserved_range.iter();
+    let reserved = enumeration.reserved_range.iter();
     let numbers = reserved.flat_map(|range| range.start()..=range.end());
     facts.extend(numbers.map(|number| format!("{name} {number} reserved")));
 }

@@ -33,7 +33,7 @@ fn assert_has(page: &Response, text: &str) {
 async fn a_manager_invites_everybody_but_no_account_with_a_role_and_cancels() {
     let (site, mail, mut browser) = with_manager().await;
     let at = Server(&site.cluster, 0);
-    import(&site, (0..30).map(|it| format!("p{it}")));
+    import(&site, (0..30).map(|i| format!("p{i}")));
     succeed(&site, "group add managers p0");
     let everybody = format!("{PAGE}?do=everybody");
     assert_has(&browser.open(at, PAGE).await, &everybody);
@@ -48,7 +48,7 @@ async fn a_manager_invites_everybody_but_no_account_with_a_role_and_cancels() {
     mail.wait_for(29).await;
 
     // The button of a row also has the login name, for screen readers.
-    let page = page.map(|it| it.replacen(">Cancel<span", ">Cancel</button><span", 1));
+    let page = page.map(|page| page.replacen(">Cancel<span", ">Cancel</button><span", 1));
     let page = browser.press(at, &page, "Cancel", &[]).await;
     assert_has(&page, "1 canceled.");
     let page = browser.open(at, &format!("{PAGE}?do=cancel")).await;
@@ -112,7 +112,9 @@ async fn a_person_without_a_role_neither_reads_nor_changes_invitations() {
     assert!(!page.body().contains("Sent to"), "{page:?}");
     for to in [PAGE.to_owned(), format!("{account}/invitation")] {
         // The form for the logout has a valid seal.
-        let form = page.clone().map(|it| it.replace("/console/logout", &to));
+        let form = page
+            .clone()
+            .map(|page| page.replace("/console/logout", &to));
         let fields = [("do", "cancel"), ("confirmed", "yes")];
         assert_eq!(
             browser.press(at, &form, "Log out", &fields).await.status(),

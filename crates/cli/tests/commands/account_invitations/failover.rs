@@ -31,7 +31,7 @@ async fn ten_thousand_persons_are_invited_while_the_leader_is_killed_twice() {
 #[allow(clippy::print_stdout, reason = "the figures are the result")]
 async fn invite_under_kills(persons: usize, kills: &[usize]) {
     let (mut site, mail) = start(3).await;
-    import(&site, (0..persons).map(|it| format!("p{it}")));
+    import(&site, (0..persons).map(|i| format!("p{i}")));
     mail.fall_silent_at(kills[0]);
     let began = Instant::now();
     let mut command = Command::from(site.operator(&["invitation", "send", "--all"]));
@@ -51,12 +51,12 @@ async fn invite_under_kills(persons: usize, kills: &[usize]) {
     assert_eq!((code, out), (0, summary), "{errors}");
 
     let mails = mail.wait_for(persons).await;
-    let recipients: BTreeSet<_> = mails.iter().map(|it| &it.to).collect();
+    let recipients: BTreeSet<_> = mails.iter().map(|email| &email.to).collect();
     assert_eq!(recipients.len(), persons);
     let leader = site.cluster.wait_ready(PATIENCE).await.expect("a leader");
-    let checks = stream::iter(&mails).map(|it| works(Server(&site.cluster, leader), it));
+    let checks = stream::iter(&mails).map(|email| works(Server(&site.cluster, leader), email));
     let working: Vec<_> = checks.buffered(8).collect().await;
-    let working = working.into_iter().filter(|it| *it).count();
+    let working = working.into_iter().filter(|works| *works).count();
     let (all, duplicates) = (mails.len(), mails.len() - persons);
     println!(
         "{persons} persons, {} kills: {all} mails in {seconds:.0} s, {duplicates} duplicates, {working} links work",

@@ -74,7 +74,7 @@ async fn encrypted_backups_fail_without_the_secret_and_each_advice_helps() {
     directory.set_up_sso();
     let (recipient, key) = age_key(&directory);
     let [file, folder, config, other] =
-        ["backup", "backups", "s1.toml", "other"].map(|it| path(&directory, it));
+        ["backup", "backups", "s1.toml", "other"].map(|name| path(&directory, name));
     let backup = ["backup", &file, "--recipient", &recipient, "--replace"];
     let verify = ["backup", "verify", &file, "--identity", &key];
     let made = json_of(&directory, &backup);
@@ -90,8 +90,8 @@ async fn encrypted_backups_fail_without_the_secret_and_each_advice_helps() {
     start(&mut directory).await;
 
     let cluster = &directory.cluster;
-    let ended = cluster.wait_event(SystemTime::UNIX_EPOCH, PATIENCE, |it| {
-        it.is("backup_failed") || it.is("backup_made")
+    let ended = cluster.wait_event(SystemTime::UNIX_EPOCH, PATIENCE, |line| {
+        line.is("backup_failed") || line.is("backup_made")
     });
     let message = ended.await.expect("a scheduled backup").message;
     assert!(message.contains("lack the cluster secret"), "{message}");

@@ -39,7 +39,9 @@ fn affected(directory: &CliTestCluster, options: &str) -> String {
         &words(&format!("mfa require {options} --dry-run")),
     );
     let persons = planned["persons"].as_array().expect("a list").iter();
-    let names: Vec<_> = persons.filter_map(|it| it["login_name"].as_str()).collect();
+    let names: Vec<_> = persons
+        .filter_map(|user| user["login_name"].as_str())
+        .collect();
     names.join(" ")
 }
 

@@ -50,8 +50,8 @@ impl CliTestCluster {
         let answer = device.assert(ISSUER, &options.replace("&#34;", "\""));
         let (button, _) = form.split_once("</button>").expect("a button");
         let button = button.rsplit('>').next().expect("its text").to_owned();
-        let page =
-            page.map(|it| it.replace("<input type=\"hidden\" name=\"passkey\" value=\"\">", ""));
+        let page = page
+            .map(|page| page.replace("<input type=\"hidden\" name=\"passkey\" value=\"\">", ""));
         browser
             .press(at, &page, &button, &[("passkey", &answer)])
             .await;
@@ -123,10 +123,10 @@ async fn the_hashes_of_every_version_admit_the_password_and_no_other() {
         user
     }));
     directory.migrate_realm(&realm(), &users, &[]);
-    for name in users.iter().map(|it| text(it, "username")) {
-        let logins = ["correct horse battery!", PASSWORD].map(|it| {
+    for name in users.iter().map(|user| text(user, "username")) {
+        let logins = ["correct horse battery!", PASSWORD].map(|password| {
             directory
-                .run_as(name, it, &["lookup", name])
+                .run_as(name, password, &["lookup", name])
                 .status
                 .success()
         });

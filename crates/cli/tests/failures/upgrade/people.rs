@@ -76,7 +76,7 @@ impl People {
             .await;
         // Setting up waits only for a majority to have the keys.
         let deadline = Instant::now() + PATIENCE;
-        for at in cluster.running().map(|it| Server(cluster, it)) {
+        for at in cluster.running().map(|server| Server(cluster, server)) {
             while at.send("/oauth2/userinfo", &[], &[]).await.status() != 401 {
                 assert!(Instant::now() < deadline, "server {} has no keys", at.1);
                 sleep(Duration::from_millis(20)).await;
@@ -151,13 +151,13 @@ impl People {
             join_all(
                 self.active
                     .iter_mut()
-                    .map(|it| it.assert_works(at, notes, cli)),
+                    .map(|user| user.assert_works(at, notes, cli)),
             )
             .await;
             join_all(
                 self.ended
                     .iter()
-                    .map(|it| it.assert_refused(at, notes, cli)),
+                    .map(|user| user.assert_refused(at, notes, cli)),
             )
             .await;
         }

@@ -34,10 +34,18 @@ impl Browser {
         fields: Fields<'_>,
     ) -> Response {
         let button = format!(">{button}</button>");
-        let form = page.body().split("<form ").find(|it| it.contains(&button));
+        let form = page
+            .body()
+            .split("<form ")
+            .find(|form| form.contains(&button));
         let form = form.unwrap_or_else(|| panic!("no {button} in {page:?}"));
         let hidden = form.split("<input type=\"hidden\" ").skip(1);
-        let hidden = hidden.map(|it| (between(it, "name=\"", "\""), between(it, "value=\"", "\"")));
+        let hidden = hidden.map(|input| {
+            (
+                between(input, "name=\"", "\""),
+                between(input, "value=\"", "\""),
+            )
+        });
         let sent: Vec<_> = hidden.chain(fields.iter().copied()).collect();
         self.navigate(at, between(form, "action=\"", "\""), &sent)
             .await
@@ -121,7 +129,9 @@ impl Browser {
             let headers = [("cookie", &*cookies), ("sec-fetch-site", "same-origin")];
             let response = at.send(&url, &headers, form).await;
             self.cookies.update(&response);
-            match redirect(&response).filter(|it| it.starts_with('/') || it.starts_with(ISSUER)) {
+            match redirect(&response)
+                .filter(|location| location.starts_with('/') || location.starts_with(ISSUER))
+            {
                 Some(next) => (url, form) = (next, &[]),
                 None => return response,
             }

@@ -66,7 +66,9 @@ impl Cookies {
     pub(crate) fn update(&mut self, response: &Response) {
         for cookie in response.headers().get_all(header::SET_COOKIE) {
             let pair = cookie.to_str().expect("text").split(';').next();
-            let (name, value) = pair.and_then(|it| it.split_once('=')).expect("a cookie");
+            let (name, value) = pair
+                .and_then(|pair| pair.split_once('='))
+                .expect("a cookie");
             self.0.insert(name.to_owned(), value.to_owned());
         }
         self.0.retain(|_, value| !value.is_empty());

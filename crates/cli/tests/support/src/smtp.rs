@@ -44,7 +44,7 @@ impl Mail {
         let mut links = self
             .text
             .lines()
-            .filter_map(|it| it.strip_prefix("https://"));
+            .filter_map(|line| line.strip_prefix("https://"));
         let link = links.next().expect("a link");
         &link[link.find('/').expect("a path")..]
     }
@@ -125,16 +125,16 @@ impl MailServer {
                 .read_line(&mut text)
                 .await
                 .ok()
-                .filter(|it| *it > 0)?;
+                .filter(|length| *length > 0)?;
             reply = if reply.starts_with("354") {
                 while !text.ends_with("\r\n.\r\n") {
                     stream
                         .read_line(&mut text)
                         .await
                         .ok()
-                        .filter(|it| *it > 0)?;
+                        .filter(|length| *length > 0)?;
                 }
-                let is_first = self.mails.borrow().iter().all(|it| it.to != to);
+                let is_first = self.mails.borrow().iter().all(|email| email.to != to);
                 self.keep(to.clone(), text.replace("=\r\n", "")).await;
                 if is_first && to.starts_with("cut") {
                     return None;
@@ -172,7 +172,11 @@ impl MailServer {
             number = mails.len();
         });
         let mut silent_from = self.silent_from.subscribe();
-        drop(silent_from.wait_for(|it| number < *it).await);
+        drop(
+            silent_from
+                .wait_for(|first_silent| number < *first_silent)
+                .await,
+        );
     }
 }
 

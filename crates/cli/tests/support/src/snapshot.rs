@@ -73,13 +73,19 @@ fn compare(
     };
     let vanished = recorded.difference(present);
     PublicApiSnapshotDiff {
-        vanished: vanished.filter(|it| !is_reserved(it)).cloned().collect(),
+        vanished: vanished
+            .filter(|fact| !is_reserved(fact))
+            .cloned()
+            .collect(),
         added: present.difference(recorded).cloned().collect(),
     }
 }
 
 fn lines(facts: &PublicApiSnapshotLines, indent: &str) -> String {
-    facts.iter().map(|it| format!("{indent}{it}\n")).collect()
+    facts
+        .iter()
+        .map(|fact| format!("{indent}{fact}\n"))
+        .collect()
 }
 
 #[test]
@@ -87,7 +93,7 @@ fn vanished_changed_and_new_facts_are_told_apart() {
     let facts = |lines: &[&str]| {
         lines
             .iter()
-            .map(|&it| it.to_owned())
+            .map(|&line| line.to_owned())
             .collect::<PublicApiSnapshotLines>()
     };
     let recorded = facts(&["M 1 a string", "M 2 b string", "M 3 c string"]);

@@ -38,7 +38,7 @@ pub fn invitation_obstacle<V: StateView>(
     account: &DirectoryObject,
     again: bool,
 ) -> Result<Option<InvitationObstacle>, V::Error> {
-    let is_invited = |it: AccountInvitation| match it.state.stage() {
+    let is_invited = |invitation: AccountInvitation| match invitation.state.stage() {
         InvitationStage::Waiting | InvitationStage::Deferred => true,
         InvitationStage::Sent => !again,
         InvitationStage::Failed | InvitationStage::Answered => false,
@@ -67,14 +67,18 @@ pub fn cancellation_obstacle<V: StateView>(
     principal: &Principal,
     account: &DirectoryObject,
 ) -> Result<Option<InvitationObstacle>, V::Error> {
-    let stage = view.invitation(&account.id)?.map(|it| it.state.stage());
-    Ok(if stage.is_none_or(|it| it == InvitationStage::Answered) {
-        Some(InvitationObstacle::NotInvited)
-    } else if !may_make_link(view, now, principal, account)? {
-        Some(InvitationObstacle::NotPermitted)
-    } else {
-        None
-    })
+    let stage = view
+        .invitation(&account.id)?
+        .map(|invitation| invitation.state.stage());
+    Ok(
+        if stage.is_none_or(|stage| stage == InvitationStage::Answered) {
+            Some(InvitationObstacle::NotInvited)
+        } else if !may_make_link(view, now, principal, account)? {
+            Some(InvitationObstacle::NotPermitted)
+        } else {
+            None
+        },
+    )
 }
 
 /// The event by which an invitation follows a change of its account, whichever operation made that change. The rules of
@@ -148,7 +152,7 @@ impl<V: StateView> OperationExecution<'_, V> {
         let mut found = BTreeMap::new();
         for named in accounts.iter().take(AccountInvitation::BATCH_MAX) {
             let account = named.find_in(self.view, |id| self.view.object(id))?;
-            found.extend(account.ok().map(|it| (it.id, it)));
+            found.extend(account.ok().map(|account| (account.id, account)));
         }
         Ok(found.into_values().collect())
     }
@@ -164,7 +168,9 @@ impl<V: StateView> OperationExecution<'_, V> {
             address: account.text(MAIL).to_owned(),
             requested: self.stamp.clone(),
             revision: self.revision,
-            links: earlier.map(|it| it.links).unwrap_or_default(),
+            links: earlier
+                .map(|invitation| invitation.links)
+                .unwrap_or_default(),
             state: InvitationState::Waiting,
         };
         let event = StateChangeEvent::InvitationStored(Box::new(invitation));
@@ -177,7 +183,7 @@ impl<V: StateView> OperationExecution<'_, V> {
             return Ok(Vec::new());
         };
         let links = stored_links(self.view, &invitation)?;
-        let mut events: Vec<_> = links.iter().map(|it| removed(it.id)).collect();
+        let mut events: Vec<_> = links.iter().map(|link| removed(link.id)).collect();
         let account = account.id;
         events.push(StateChangeEvent::InvitationRemoved { account });
         Ok(events)
@@ -203,12 +209,12 @@ impl<V: StateView> OperationExecution<'_, V> {
         }
         let (mut ended, mut valid): (Vec<_>, Vec<_>) = stored_links(view, &invitation)?
             .into_iter()
-            .partition(|it| it.is_expired(time));
+            .partition(|link| link.is_expired(time));
         let surplus = (valid.len() + 1).saturating_sub(AccountInvitation::LINKS_MAX);
         ended.extend(valid.drain(..surplus));
-        invitation.links = valid.iter().map(|it| it.id).chain([link.id]).collect();
+        invitation.links = valid.iter().map(|link| link.id).chain([link.id]).collect();
         let token = link_token(link, &invitation.requested, time);
-        let mut events: Vec<_> = ended.iter().map(|it| removed(it.id)).collect();
+        let mut events: Vec<_> = ended.iter().map(|link| removed(link.id)).collect();
         events.push(StateChangeEvent::TokenStored(Box::new(token)));
         events.push(StateChangeEvent::InvitationStored(Box::new(invitation)));
         Ok(events)
@@ -217,7 +223,9 @@ impl<V: StateView> OperationExecution<'_, V> {
     /// Stores the result of a mail. A link that has not left the cluster is removed, so that retries displace none that has.
     fn store_delivery(&self, delivery: &InvitationDelivery) -> Events<V> {
         let invitation = self.view.invitation(&delivery.account)?;
-        let invitation = invitation.filter(|it| is_queued(it) && it.links.contains(&delivery.link));
+        let invitation = invitation.filter(|invitation| {
+            is_queued(invitation) && invitation.links.contains(&delivery.link)
+        });
         let Some(mut invitation) = invitation else {
             return Ok(Vec::new());
         };
@@ -228,7 +236,10 @@ impl<V: StateView> OperationExecution<'_, V> {
         };
         let (state, keeps_link) = match &delivery.outcome {
             DeliveryOutcome::Accepted => {
-                let expires = token.as_ref().and_then(|it| it.expires).unwrap_or(time);
+                let expires = token
+                    .as_ref()
+                    .and_then(|token| token.expires)
+                    .unwrap_or(time);
                 (InvitationState::Sent { time, expires }, true)
             }
             DeliveryOutcome::Refused(error) => {
@@ -248,7 +259,7 @@ impl<V: StateView> OperationExecution<'_, V> {
         let mut events = Vec::new();
         if !keeps_link {
             invitation.links.retain(|id| *id != delivery.link);
-            events.extend(token.map(|it| removed(it.id)));
+            events.extend(token.map(|token| removed(token.id)));
         }
         events.push(stored(invitation, state));
         Ok(events)

@@ -147,9 +147,10 @@ impl Command {
             Operation::RedeemGrant { grant } => hash.tag(30).bytes(grant.as_bytes()),
             Operation::ReleaseGrant { grant } => hash.tag(31).bytes(grant.as_bytes()),
             Operation::EndStaleLogins { account } => hash.tag(32).bytes(account.as_bytes()),
-            Operation::UseAssertion(it) => {
-                hash.tag(33).bytes(it.id.as_bytes()).number(it.expires.0)
-            }
+            Operation::UseAssertion(assertion) => hash
+                .tag(33)
+                .bytes(assertion.id.as_bytes())
+                .number(assertion.expires.0),
             // The fingerprint omits the signing keys, because a server generates new ones for a
             // retry. Clients give this command no request id, so the parts of feature level 14 are left out too.
             Operation::ConfigureSso(sso) => {
@@ -182,7 +183,7 @@ impl Command {
             Operation::CountWrongCode { factor } => hash.tag(22).bytes(factor.as_bytes()),
             Operation::AddFactors(factors) => hash
                 .tag(23)
-                .each(factors, |hash, it| hash.bytes(it.digest.as_bytes())),
+                .each(factors, |hash, factor| hash.bytes(factor.digest.as_bytes())),
             Operation::AddFirstPasskey(first) => {
                 hash.tag(34).bytes(first.passkey.digest.as_bytes());
                 hash.bytes(first.session.digest.as_bytes())
@@ -192,13 +193,13 @@ impl Command {
                 hash.tag(24).selector(account);
                 hash.each(factor, |hash, id| hash.bytes(id.as_bytes()))
             }
-            Operation::AddTimedMembers(it) => {
+            Operation::AddTimedMembers(addition) => {
                 hash.tag(41)
-                    .selector(&it.group)
-                    .version(it.expected_version);
-                hash.selectors(&it.members)
-                    .optional_number(it.duration_ms)
-                    .text(&it.reason)
+                    .selector(&addition.group)
+                    .version(addition.expected_version);
+                hash.selectors(&addition.members)
+                    .optional_number(addition.duration_ms)
+                    .text(&addition.reason)
             }
             Operation::ChangeSourceMembers(request) => {
                 hash.tag(56)
@@ -210,9 +211,9 @@ impl Command {
             }
             // The server chooses the request ids of these commands, so none is ever reused.
             Operation::Source(step) => hash.tag(57).text(step.name()),
-            Operation::Join(it) => {
-                hash.tag(42).bytes(it.group.as_bytes());
-                hash.number(it.duration_ms).text(&it.reason)
+            Operation::Join(join) => {
+                hash.tag(42).bytes(join.group.as_bytes());
+                hash.number(join.duration_ms).text(&join.reason)
             }
             Operation::Delegation(step) => hash.tag(53).delegation_step(step),
             Operation::NoteSweep(cursor) => hash
@@ -222,9 +223,11 @@ impl Command {
                 .number(cursor.passed.0)
                 .bytes(cursor.account.as_bytes()),
             Operation::PassDeadline => hash.tag(43),
-            Operation::ControlReceiver(it) => {
-                hash.tag(44).selector(&it.app).text(it.protocol.as_str());
-                match it.control {
+            Operation::ControlReceiver(control) => {
+                hash.tag(44)
+                    .selector(&control.app)
+                    .text(control.protocol.as_str());
+                match control.control {
                     Control::Pause => hash.tag(1),
                     Control::Resume => hash.tag(2),
                     Control::Compare => hash.tag(3),
@@ -235,7 +238,7 @@ impl Command {
                     Control::SetHeader(_) => hash.tag(7),
                 }
             }
-            Operation::ReportDeliveries(it) => hash.tag(45).number(it.after.0),
+            Operation::ReportDeliveries(report) => hash.tag(45).number(report.after.0),
             Operation::AskReceivers(question) => hash.tag(50).bytes(question.account.as_bytes()),
             Operation::TickOff(tick) => hash
                 .tag(51)
@@ -249,12 +252,14 @@ impl Command {
                     } => hash.tag(47).edits(edits).flag(verifier.is_some()),
                     ImportedAccount::Existing(account) => hash.tag(48).selector(account),
                 };
-                hash.each(&import.credentials.factors, |hash, it| {
-                    hash.bytes(it.digest.as_bytes())
+                hash.each(&import.credentials.factors, |hash, factor| {
+                    hash.bytes(factor.digest.as_bytes())
                 })
-                .each(&import.credentials.links, |hash, it| hash.text(&it.key()))
-                .each(&import.credentials.unlinked, |hash, it| {
-                    hash.bytes(it.as_bytes())
+                .each(&import.credentials.links, |hash, link| {
+                    hash.text(&link.key())
+                })
+                .each(&import.credentials.unlinked, |hash, provider| {
+                    hash.bytes(provider.as_bytes())
                 })
             }
             Operation::Provider(step) => hash.tag(46).provider_step(step),
@@ -395,10 +400,10 @@ impl RequestFieldHasher {
             InvitationStep::Cancel(accounts) => self.tag(2).selectors(accounts),
             InvitationStep::Issue(links) => self
                 .tag(3)
-                .each(links, |hash, it| hash.bytes(it.id.as_bytes())),
-            InvitationStep::Report(deliveries) => self
-                .tag(4)
-                .each(deliveries, |hash, it| hash.bytes(it.link.as_bytes())),
+                .each(links, |hash, link| hash.bytes(link.id.as_bytes())),
+            InvitationStep::Report(deliveries) => self.tag(4).each(deliveries, |hash, delivery| {
+                hash.bytes(delivery.link.as_bytes())
+            }),
         }
     }
 

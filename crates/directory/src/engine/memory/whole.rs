@@ -88,7 +88,10 @@ impl MemoryState {
         }
         for token in self.tokens.values() {
             let account = self.objects.get(&token.account);
-            assert!(account.is_some_and(|it| it.kind.is_account()), "{token:?}");
+            assert!(
+                account.is_some_and(|account| account.kind.is_account()),
+                "{token:?}"
+            );
         }
         for GroupMembership {
             group,

@@ -23,7 +23,7 @@ impl ValueError {
     ) -> Result<AttributeValue, Self> {
         let mut stored = stored.iter();
         stored
-            .find(|it| matches!(it, AttributeValue::Text(it) if it == text))
+            .find(|value| matches!(value, AttributeValue::Text(stored) if stored == text))
             .cloned()
             .ok_or(self)
     }
@@ -57,7 +57,7 @@ fn is_joiner_or_selector(character: char) -> bool {
 
 /// Removes white space and invisible characters from both ends of a text.
 pub(super) fn trim(text: &str) -> &str {
-    text.trim_matches(|it: char| it.is_whitespace() || is_invisible(it))
+    text.trim_matches(|c: char| c.is_whitespace() || is_invisible(c))
 }
 
 /// Refuses a name that would look like another one because of an invisible character or an unusual space.

@@ -307,7 +307,7 @@ fn is_scope_character(c: char) -> bool {
 
 fn public_key(text: &str) -> Result<String, ValueError> {
     let armoured = text.strip_prefix("-----BEGIN PUBLIC KEY-----");
-    let body = armoured.and_then(|it| it.strip_suffix("-----END PUBLIC KEY-----"));
+    let body = armoured.and_then(|rest| rest.strip_suffix("-----END PUBLIC KEY-----"));
     let body: String = body.unwrap_or(text).split_ascii_whitespace().collect();
     let der = BASE64_STANDARD.decode(&body).unwrap_or_default();
     let is_p256 = der.len() == 91 && der.starts_with(P256_PREFIX);

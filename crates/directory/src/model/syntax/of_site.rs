@@ -113,7 +113,7 @@ fn most_preferred(list: &str) -> &str {
     let weighted = list.split(',').map(|item| {
         let (language, weight) = item.split_once(';').unwrap_or((item, "q=1"));
         let weight = weight.trim().strip_prefix("q=");
-        let weight = weight.and_then(|it| it.parse::<f32>().ok());
+        let weight = weight.and_then(|weight| weight.parse::<f32>().ok());
         (language.trim(), weight.unwrap_or_default())
     });
     // `max_by` returns the last of several equal weights, so the list is read backwards.

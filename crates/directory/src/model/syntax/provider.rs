@@ -57,7 +57,7 @@ pub(super) fn linking_claim(text: &str) -> Result<String, ValueError> {
     let claim = text.split('=').next().unwrap_or_default();
     let is_changeable = CHANGEABLE_CLAIMS
         .iter()
-        .any(|it| it.eq_ignore_ascii_case(claim));
+        .any(|changeable| changeable.eq_ignore_ascii_case(claim));
     shape(!is_changeable, LASTING_CLAIM)?;
     Ok(text)
 }
@@ -96,7 +96,7 @@ fn pair(text: &str, expected: &'static str) -> Result<String, ValueError> {
     all(text, expected, |c| !c.is_control())?;
     let (claim, value) = text.split_once('=').unwrap_or_default();
     let (claim, value) = (claim.trim(), value.trim());
-    let is_claim = !claim.is_empty() && claim.bytes().all(|it| it.is_ascii_graphic());
+    let is_claim = !claim.is_empty() && claim.bytes().all(|byte| byte.is_ascii_graphic());
     shape(is_claim && !value.is_empty(), expected)?;
     Ok(format!("{claim}={value}"))
 }

@@ -38,7 +38,7 @@ pub(super) fn absolute(text: &str, expected: &'static str) -> Result<String, Val
             .all(|c| c.is_ascii_alphanumeric() || "+-.".contains(c));
     let is_refused = REFUSED_SCHEMES
         .iter()
-        .any(|it| scheme.eq_ignore_ascii_case(it));
+        .any(|known| scheme.eq_ignore_ascii_case(known));
     shape(is_scheme && !is_refused, expected)?;
     shape(!is_web(scheme) || has_host(rest), expected)?;
     Ok(text.to_owned())
@@ -54,15 +54,17 @@ pub(super) fn web_address(text: &str) -> Result<String, ValueError> {
 fn is_web(scheme: &str) -> bool {
     ["https", "http"]
         .iter()
-        .any(|it| scheme.eq_ignore_ascii_case(it))
+        .any(|known| scheme.eq_ignore_ascii_case(known))
 }
 
 /// Whether a web address, given without its scheme, names a host and neither user nor password.
 fn has_host(rest: &str) -> bool {
     let authority = rest
         .strip_prefix("//")
-        .and_then(|it| it.split(['/', '?']).next());
-    authority.is_some_and(|it| !it.is_empty() && !it.starts_with(':') && !it.contains('@'))
+        .and_then(|rest| rest.split(['/', '?']).next());
+    authority.is_some_and(|authority| {
+        !authority.is_empty() && !authority.starts_with(':') && !authority.contains('@')
+    })
 }
 
 #[cfg(test)]

@@ -37,7 +37,7 @@ pub(super) fn client_address(
     let lists = lists.iter().filter(|list| !list.is_empty());
     let mut clients = lists.map(|list| first_untrusted(list, proxies));
     let client = clients.next().ok_or(ForwardedError::Unnamed)?;
-    let ip = |address: Option<SocketAddr>| address.map(|it| it.ip());
+    let ip = |address: Option<SocketAddr>| address.map(|address| address.ip());
     if clients.any(|other| ip(other) != ip(client)) {
         return Err(ForwardedError::Ambiguous);
     }
@@ -48,12 +48,17 @@ pub(super) fn client_address(
 pub(super) fn is_without_tls(headers: &HeaderMap) -> bool {
     let scheme = match headers.get(X_FORWARDED_PROTO) {
         Some(schemes) => {
-            let first = schemes.to_str().ok().and_then(|it| it.split(',').next());
-            first.map(|it| it.trim().to_owned())
+            let first = schemes
+                .to_str()
+                .ok()
+                .and_then(|value| value.split(',').next());
+            first.map(|scheme| scheme.trim().to_owned())
         }
-        None => forwarded(headers).into_iter().find_map(|it| it?.proto),
+        None => forwarded(headers)
+            .into_iter()
+            .find_map(|element| element?.proto),
     };
-    scheme.is_some_and(|it| it.eq_ignore_ascii_case("http"))
+    scheme.is_some_and(|scheme| scheme.eq_ignore_ascii_case("http"))
 }
 
 /// Returns the rightmost address in a forwarding header that is not a trusted proxy. If all are
@@ -64,7 +69,7 @@ fn first_untrusted(list: &[Option<SocketAddr>], proxies: &[IpNetwork]) -> Option
     for entry in list.iter().rev() {
         let Some(address) = entry else { break };
         client = Some(*address);
-        if !proxies.iter().any(|it| it.contains(address.ip())) {
+        if !proxies.iter().any(|proxy| proxy.contains(address.ip())) {
             break;
         }
     }
@@ -76,20 +81,24 @@ fn x_forwarded_for(headers: &HeaderMap) -> Vec<Option<SocketAddr>> {
     // The header is split at commas before it is decoded as UTF-8, so that invalid bytes from a
     // client cannot make the proxy's entry unreadable.
     let entries = lines.flat_map(|line| line.as_bytes().split(|byte| *byte == b','));
-    let entries = entries.map(<[u8]>::trim_ascii).filter(|it| !it.is_empty());
+    let entries = entries
+        .map(<[u8]>::trim_ascii)
+        .filter(|entry| !entry.is_empty());
     let address = |entry| std::str::from_utf8(entry).ok().and_then(address);
     entries.map(address).collect()
 }
 
 fn forwarded_for(headers: &HeaderMap) -> Vec<Option<SocketAddr>> {
     let elements = forwarded(headers).into_iter();
-    elements.map(|it| address(&it?.client?)).collect()
+    elements.map(|element| address(&element?.client?)).collect()
 }
 
 /// Parses an address as proxies write it: with or without a port, an IPv6 address with or without
 /// brackets.
 fn address(text: &str) -> Option<SocketAddr> {
-    let inner = text.strip_prefix('[').and_then(|it| it.strip_suffix(']'));
+    let inner = text
+        .strip_prefix('[')
+        .and_then(|rest| rest.strip_suffix(']'));
     let alone = inner.unwrap_or(text).parse::<IpAddr>();
     let address = match alone {
         Ok(ip) => SocketAddr::new(ip, 0),
@@ -211,7 +220,7 @@ pub mod fuzzing {
     pub fn seeds() -> Vec<Vec<u8>> {
         let list = "198.51.100.1, [2001:db8::7]:50000, unknown";
         let elements = "for=\"[2001:db8::7]:4711\";proto=http;by=_x, for=198.51.100.1";
-        [list, elements].map(|it| it.as_bytes().to_vec()).into()
+        [list, elements].map(|text| text.as_bytes().to_vec()).into()
     }
 
     #[test]
@@ -237,8 +246,9 @@ mod tests {
 
     /// Returns the client of a request that came from a proxy in `10.0.0.0/8` or `2001:db8:1::5`.
     fn client(lines: &[(&'static str, &[u8])]) -> Result<String, ForwardedError> {
-        let proxies = ["10.0.0.0/8", "2001:db8:1::5"].map(|it| it.parse().expect("a network"));
-        client_address(&headers(lines), &proxies).map(|it| it.to_string())
+        let proxies =
+            ["10.0.0.0/8", "2001:db8:1::5"].map(|network| network.parse().expect("a network"));
+        client_address(&headers(lines), &proxies).map(|address| address.to_string())
     }
 
     #[test]

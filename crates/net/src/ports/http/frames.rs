@@ -301,7 +301,7 @@ mod tests {
         let ping = frame(6, &[0; 8]);
         let flood = [PREFACE, &ping.repeat(20_000)].concat();
         let (total, stopped) = read(flood.clone(), b"").await;
-        assert!(stopped.is_some_and(|it| it.contains("100 frames")));
+        assert!(stopped.is_some_and(|error| error.contains("100 frames")));
         assert!(total < 200 * ping.len(), "{total}");
         // A ping frame from the server does not count as a response.
         assert!(read(flood.clone(), &ping).await.1.is_some());

@@ -130,7 +130,11 @@ pub async fn serve_reverse_proxies(
             next = next => next,
         };
         let runtime = threads.connection_runtime();
-        if port.proxies.iter().any(|it| it.contains(address.ip())) {
+        if port
+            .proxies
+            .iter()
+            .any(|proxy| proxy.contains(address.ip()))
+        {
             let served = Arc::clone(&port).connection(accepted, address);
             drop(runtime.spawn(async move {
                 served.await;

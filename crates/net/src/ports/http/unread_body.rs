@@ -28,7 +28,7 @@ pub(super) struct UnreadRequestBody(Option<oneshot::Receiver<Incoming>>);
 /// streams stay open; so are clients that wait for `100 Continue`.
 pub(super) fn watch(request: Request<Incoming>) -> (Request<Body>, UnreadRequestBody) {
     let kind = request.headers().get(header::CONTENT_TYPE);
-    let is_grpc = kind.is_some_and(|it| it.as_bytes().starts_with(b"application/grpc"));
+    let is_grpc = kind.is_some_and(|kind| kind.as_bytes().starts_with(b"application/grpc"));
     if is_grpc || request.body().is_end_stream() || request.headers().contains_key(header::EXPECT) {
         return (request.map(Body::new), UnreadRequestBody(None));
     }
@@ -39,7 +39,7 @@ pub(super) fn watch(request: Request<Incoming>) -> (Request<Body>, UnreadRequest
 
 impl UnreadRequestBody {
     pub(super) async fn discard(self) {
-        let Some(Ok(mut body)) = self.0.map(|mut it| it.try_recv()) else {
+        let Some(Ok(mut body)) = self.0.map(|mut receiver| receiver.try_recv()) else {
             return;
         };
         let mut bytes = 0;

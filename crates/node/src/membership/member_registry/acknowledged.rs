@@ -62,18 +62,18 @@ pub(super) fn has_other_start(said: &ExpectedProgress, known: &ExpectedProgress)
         && marks.any(|(start, mark)| start == known.starts && mark != 0 && mark != known.mark)
 }
 
-pub(super) fn acknowledged_message(it: &ExpectedProgress) -> proto::Acknowledged {
+pub(super) fn acknowledged_message(progress: &ExpectedProgress) -> proto::Acknowledged {
     proto::Acknowledged {
-        starts: it.starts,
-        mark: it.mark,
-        earlier_marks: it
+        starts: progress.starts,
+        mark: progress.mark,
+        earlier_marks: progress
             .earlier_marks
             .into_iter()
             .take_while(|mark| *mark != 0)
             .collect(),
-        committed_term: it.committed_term,
-        term: it.term,
-        index: it.index,
+        committed_term: progress.committed_term,
+        term: progress.term,
+        index: progress.index,
     }
 }
 

@@ -22,14 +22,14 @@ impl ClusterMemberList {
         let nodes = stored.membership().nodes();
         Self {
             index: stored.log_id().map(|at| at.index),
-            servers: nodes.map(|(id, it)| (*id, it.server.clone())).collect(),
+            servers: nodes.map(|(id, node)| (*id, node.server.clone())).collect(),
         }
     }
 
     /// Replaces the addresses of members that have moved.
     pub(super) fn found(mut self, moves: &BTreeMap<u64, AddressChange>) -> Self {
         for (id, server) in &mut self.servers {
-            if let Some(to) = moves.get(id).and_then(|it| it.of(server)) {
+            if let Some(to) = moves.get(id).and_then(|change| change.of(server)) {
                 *server = to.clone();
             }
         }

@@ -151,9 +151,12 @@ impl Peer for PeerService {
         let (leader, engine) = (Arc::clone(&self.inner.leader), raft.clone());
         let (supports, divergence) = (self.inner.supports, running.divergence.clone());
         let requests = request.into_inner().scan((), move |(), message| {
-            let request = message.ok().and_then(|it| entries(it, supports).ok());
-            let request = request.filter(|it| check_vote(&engine, from, &it.vote).is_ok());
-            let request = request.filter(|it| divergence.check_append(it).is_ok());
+            let request = message
+                .ok()
+                .and_then(|message| entries(message, supports).ok());
+            let request =
+                request.filter(|request| check_vote(&engine, from, &request.vote).is_ok());
+            let request = request.filter(|request| divergence.check_append(request).is_ok());
             if let Some(request) = &request {
                 leader.record_message(&engine, request);
             }

@@ -89,7 +89,7 @@ impl Comparison {
                 .worker
                 .progress
                 .read
-                .is_none_or(|it| it.after(DAY_MS) <= now)
+                .is_none_or(|time| time.after(DAY_MS) <= now)
         {
             self.lists = Some(Lists::new());
             sender.worker.progress.is_comparing = true;
@@ -192,7 +192,7 @@ impl Comparison {
                 && step
                     .copy
                     .as_ref()
-                    .is_none_or(|it| it.state != CopyState::Unknown)
+                    .is_none_or(|copy| copy.state != CopyState::Unknown)
         };
         for (id, plan) in self.others.next(sender, true)? {
             if plan.activates() && sender.brakes_creation() {

@@ -109,7 +109,9 @@ impl<'a> Sender<'a> {
                 if !steps.is_empty() {
                     tasks.push(*task);
                 }
-                round.open.extend(steps.into_iter().map(|it| (it.item, it)));
+                round
+                    .open
+                    .extend(steps.into_iter().map(|step| (step.item, step)));
             }
         }
         if round.open.is_empty() {
@@ -124,7 +126,7 @@ impl<'a> Sender<'a> {
         self.postpone_members(&mut round);
         self.remote.save(&mut self.worker.progress);
         let is_open = |task: &&Task| {
-            round.again.contains(&task.id) || round.open.keys().any(|it| it.object == task.id)
+            round.again.contains(&task.id) || round.open.keys().any(|item| item.object == task.id)
         };
         tasks
             .iter()
@@ -187,7 +189,7 @@ impl<'a> Sender<'a> {
             self.needed(tasks)?
                 .into_iter()
                 .flatten()
-                .map(|it| (it.item, it.wanted)),
+                .map(|step| (step.item, step.wanted)),
         );
         for (item, mut step) in std::mem::take(&mut round.open) {
             match wanted.remove(&item) {
@@ -206,10 +208,10 @@ impl<'a> Sender<'a> {
             round
                 .open
                 .values()
-                .filter(|it| it.item.group.is_none())
+                .filter(|step| step.item.group.is_none())
                 .cloned(),
         );
-        steps.sort_by_key(|it| !it.revokes());
+        steps.sort_by_key(|step| !step.revokes());
         let mut left = steps.len();
         for step in steps {
             left -= 1;
@@ -295,7 +297,7 @@ impl<'a> Sender<'a> {
             round
                 .open
                 .values()
-                .filter(|it| it.item.group.is_some())
+                .filter(|step| step.item.group.is_some())
                 .cloned(),
         ) {
             let own = Item::from(step.item.object);
@@ -450,14 +452,14 @@ impl<'a> Sender<'a> {
         let was_unknown = step
             .copy
             .as_ref()
-            .is_some_and(|it| it.state == CopyState::Unknown);
+            .is_some_and(|copy| copy.state == CopyState::Unknown);
         match sent {
             Ok(()) => {
                 let repeats = was_unknown && !is_planted(PlantedBug::LateRequestStays);
                 copy.due = if repeats {
                     Some(self.repetition())
                 } else {
-                    copy.due.filter(|it| *it > now)
+                    copy.due.filter(|due| *due > now)
                 };
                 (copy.state, copy.failures, copy.error) = (step.wanted.state(), 0, String::new());
                 let is_out = matches!(step.wanted, Wanted::Inactive { .. });

@@ -128,21 +128,21 @@ fn of_object(record: &ChangeRecord, change: &VisibleChange) -> (String, Value) {
         ObjectChangeKind::Purged => "purged",
     };
     let texts = |values: &[AttributeValue]| Vec::from_iter(values.iter().map(ToString::to_string));
-    let attributes = record.attributes.iter().map(|(number, it)| {
+    let attributes = record.attributes.iter().map(|(number, diff)| {
         (
             change.schema.name(*number).name,
-            json!({"before": texts(&it.before), "after": texts(&it.after)}),
+            json!({"before": texts(&diff.before), "after": texts(&diff.after)}),
         )
     });
     let members = record.members.iter().zip(&change.members).map(
-        |(it, name)| json!({"id": it.member.to_string(), "kind": kind(it.kind), "name": name, "added": it.added}),
+        |(member, name)| json!({"id": member.member.to_string(), "kind": kind(member.kind), "name": name, "added": member.added}),
     );
-    let time = |end: Option<Time>| end.map(|it| it.to_string());
+    let time = |end: Option<Time>| end.map(|time| time.to_string());
     let ends = record.ends.iter().zip(&change.ends).map(
-        |(it, name)| json!({"id": it.member.to_string(), "name": name, "before": time(it.before), "after": time(it.after)}),
+        |(end, name)| json!({"id": end.member.to_string(), "name": name, "before": time(end.before), "after": time(end.after)}),
     );
     let tokens = record.tokens.iter().map(
-        |it| json!({"id": it.id.to_string(), "label": it.label.as_str(), "purpose": it.purpose.as_str(), "created": it.created}),
+        |token| json!({"id": token.id.to_string(), "label": token.label.as_str(), "purpose": token.purpose.as_str(), "created": token.created}),
     );
     let joined = record.own_memberships().filter(|(_, joined)| *joined);
     let data = json!({
@@ -156,11 +156,11 @@ fn of_object(record: &ChangeRecord, change: &VisibleChange) -> (String, Value) {
         },
         "members": Vec::from_iter(members),
         "ends": Vec::from_iter(ends),
-        "groups": Vec::from_iter(record.groups.iter().map(|it| it.group.to_string())),
+        "groups": Vec::from_iter(record.groups.iter().map(|membership| membership.group.to_string())),
         "groups_joined": Vec::from_iter(joined.map(|(group, _)| group.to_string())),
         "tokens": Vec::from_iter(tokens),
         "reason": record.reason,
-        "reverts": record.reverts.map(|it| it.0),
+        "reverts": record.reverts.map(|revision| revision.0),
     });
     (format!("{}.{done}", kind(record.kind)), data)
 }

@@ -193,7 +193,7 @@ fn every_account_keeps_id_names_hash_times_addresses_and_version() {
         }
         assert_eq!(format!("{:x}", account.version.0), text("etag"));
         let verifier = view.verifier(&id).expect("read");
-        let verifier = verifier.map_or(String::new(), |it| it.as_str().to_owned());
+        let verifier = verifier.map_or(String::new(), |verifier| verifier.as_str().to_owned());
         assert_eq!(verifier, text("password_hash"));
         passwords += u64::from(!verifier.is_empty());
         accounts += 1;
@@ -226,7 +226,7 @@ fn what_is_no_whole_directory_of_a_stopped_server_changes_nothing() {
     let cases: [(&str, DataDirectoryDamage, &str); 11] = [
         (
             "no identity",
-            |it| it.remove(IDENTITY_FILE),
+            |directory| directory.remove(IDENTITY_FILE),
             "is not the data directory of a server",
         ),
         (
@@ -236,42 +236,42 @@ fn what_is_no_whole_directory_of_a_stopped_server_changes_nothing() {
         ),
         (
             "no state",
-            |it| it.remove(STATE_FILE),
+            |directory| directory.remove(STATE_FILE),
             "state.redb: No such file",
         ),
         (
             "an empty state",
-            |it| it.cut(STATE_FILE, 0),
+            |directory| directory.cut(STATE_FILE, 0),
             "state.redb is empty",
         ),
         (
             "a short state",
-            |it| it.cut(STATE_FILE, 300_000),
+            |directory| directory.cut(STATE_FILE, 300_000),
             "cannot read its state",
         ),
         (
             "another file",
-            |it| it.write(STATE_FILE, &[7; 9000]),
+            |directory| directory.write(STATE_FILE, &[7; 9000]),
             "cannot read its state",
         ),
         (
             "no log",
-            |it| it.remove("log"),
+            |directory| directory.remove("log"),
             "its log does not match its state",
         ),
         (
             "an empty log",
-            |it| it.remove(LOG_FILE),
+            |directory| directory.remove(LOG_FILE),
             "its log does not match its state",
         ),
         (
             "a short log",
-            |it| it.cut(LOG_FILE, 30_000),
+            |directory| directory.cut(LOG_FILE, 30_000),
             "its log does not match its state",
         ),
         (
             "a damaged log",
-            |it| it.write(LOG_FILE, &[7; 9000]),
+            |directory| directory.write(LOG_FILE, &[7; 9000]),
             "cannot read its log",
         ),
         (
@@ -418,7 +418,10 @@ fn names_that_are_refused_today_are_kept_as_they_are() {
     let names = ["ana", "Ana", "a,b", "ben"];
     let rows = FormatV1TestAccountRows::named(&names);
     let found = check(&rows).expect("whole");
-    let unreachable = found.unreachable.iter().map(|it| it.login_name.as_str());
+    let unreachable = found
+        .unreachable
+        .iter()
+        .map(|account| account.login_name.as_str());
     assert_eq!(unreachable.collect::<Vec<_>>(), ["Ana", "a,b"]);
 
     let folder = tempfile::tempdir().expect("a folder");

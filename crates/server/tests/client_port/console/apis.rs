@@ -114,7 +114,7 @@ fn rows(page: &str) -> Vec<String> {
         let (row, _) = row.split_once("</tr>").expect("an end");
         let row = row.replace("<span class=\"badge good\">", "<bdi>");
         let texts = row.split("<bdi>").skip(1);
-        let texts: Vec<_> = texts.filter_map(|it| it.split('<').next()).collect();
+        let texts: Vec<_> = texts.filter_map(|text| text.split('<').next()).collect();
         let text = texts.join("|").replace("&#34;", "\"");
         text.replace("&#60;", "<").replace("&#62;", ">")
     };
@@ -126,7 +126,7 @@ fn assert_rows(page: &str, expected: &[&str]) {
     let rows = rows(page);
     for row in expected {
         assert!(
-            rows.iter().any(|it| it == row),
+            rows.iter().any(|other| other == row),
             "{row} in {rows:#?}: {page}"
         );
     }
@@ -384,7 +384,7 @@ async fn a_connected_app_names_the_api_and_the_allowed_scopes() {
         format!("client_id=portal&response_type=code&scope=openid+billing:read+write&{back}");
     let redirect = console.get(&format!("/oauth2/authorize?{query}")).await;
     let code = header(&redirect, "location").split(['?', '&']);
-    let code = code.into_iter().find(|it| it.starts_with("code="));
+    let code = code.into_iter().find(|pair| pair.starts_with("code="));
     let code = code.unwrap_or_else(|| panic!("{redirect}"));
     let form = format!("grant_type=authorization_code&{code}&{back}");
     let secret = copied(&created, "Client secret");
@@ -393,6 +393,6 @@ async fn a_connected_app_names_the_api_and_the_allowed_scopes() {
 
     let page = console.get("/console/apps").await;
     let access = "|Access to <i>Billing</i> on your behalf: billing:read, write|";
-    assert!(rows(&page).iter().any(|it| it.contains(access)), "{page}");
+    assert!(rows(&page).iter().any(|row| row.contains(access)), "{page}");
     assert!(!page.contains("<i>"), "{page}");
 }

@@ -443,7 +443,7 @@ async fn an_uploaded_icon_is_on_the_tile_and_cannot_run_scripts() {
         page[from..]
             .split('"')
             .next()
-            .map(|it| it.replace("&#38;", "&"))
+            .map(|url| url.replace("&#38;", "&"))
     };
     let own = [("seal", &*seal)];
     let large = format!("<svg>{}</svg>", " ".repeat(32 * 1024));

@@ -45,7 +45,10 @@ async fn every_address_has_the_path_that_a_proxy_has_removed() {
     let page = server.get_with("/console", &[&cookie, PREFIX]).await;
     let addresses: Vec<_> = page.split("=\"/").skip(1).collect();
     assert!(
-        addresses.len() > 5 && addresses.iter().all(|it| it.starts_with("id/console")),
+        addresses.len() > 5
+            && addresses
+                .iter()
+                .all(|address| address.starts_with("id/console")),
         "{page}"
     );
     assert!(page.contains(";/b"), "a user's text stays as it is: {page}");

@@ -134,7 +134,7 @@ async fn a_link_ends_with_a_newer_link_or_password_and_only_sets_passwords() {
     let lines = audit.new_ones(&operator).await;
     let actions: BTreeSet<_> = lines
         .iter()
-        .filter_map(|it| it["action"].as_str())
+        .filter_map(|line| line["action"].as_str())
         .collect();
     assert!(actions.contains("create_password_link"), "{actions:?}");
     let id = code.split('_').nth(1).expect("an id");
@@ -150,7 +150,9 @@ async fn a_link_ends_with_a_newer_link_or_password_and_only_sets_passwords() {
     let history = ChangesClient::new(operator).list_history(request).await;
     let changes = history.expect("read").into_inner().changes;
     let told = changes.iter().flat_map(|change| &change.tokens);
-    let told: Vec<_> = told.map(|it| (it.purpose.as_str(), it.created)).collect();
+    let told: Vec<_> = told
+        .map(|token| (token.purpose.as_str(), token.created))
+        .collect();
     assert_eq!(told, [("password_link", true); 2]);
 }
 

@@ -225,7 +225,9 @@ async fn a_forgotten_password_is_reset_by_mail_without_revealing_accounts() {
 
 /// Returns the path of the password link in a mail.
 pub(crate) fn link(mail: &str) -> &str {
-    let mut links = mail.lines().filter_map(|it| it.strip_prefix("https://"));
+    let mut links = mail
+        .lines()
+        .filter_map(|line| line.strip_prefix("https://"));
     let link = links.next().expect("a link");
     &link[link.find('/').expect("a path")..]
 }

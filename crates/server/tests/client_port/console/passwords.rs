@@ -229,12 +229,12 @@ async fn password_managers_find_and_understand_the_forms_for_new_passwords() {
         let page = server.get_with(&path, &[&cookie]).await;
         let form = page
             .split("<form ")
-            .find(|it| it.contains("name=\"new-password\""));
+            .find(|form| form.contains("name=\"new-password\""));
         let inputs: Vec<_> = form.expect("a form").split("<input ").collect();
         let with = |text: &str| {
             inputs
                 .iter()
-                .filter(|it| it.contains(text))
+                .filter(|input| input.contains(text))
                 .collect::<Vec<_>>()
         };
         let names = with("autocomplete=\"username\"");

@@ -222,19 +222,19 @@ async fn known(operator: &Channel) -> BTreeMap<String, String> {
     let listed = listed.expect("listed").into_inner().accounts;
     let mut objects: Vec<_> = listed
         .into_iter()
-        .map(|it| ("accounts", it.login_name, it.id, it.etag))
+        .map(|account| ("accounts", account.login_name, account.id, account.etag))
         .collect();
     let mut groups = GroupsClient::new(operator.clone());
     let listed = groups.list_groups(ListGroupsRequest::default()).await;
     let listed = listed.expect("listed").into_inner().groups.into_iter();
-    objects.extend(listed.map(|it| ("groups", it.group_name, it.id, it.etag)));
+    objects.extend(listed.map(|group| ("groups", group.group_name, group.id, group.etag)));
     let mut deleted = DeletedClient::new(operator.clone());
     let listed = deleted.list_deleted(ListDeletedRequest::default()).await;
     for gone in listed.expect("listed").into_inner().objects {
-        if let Some(Object::Account(it)) = gone.object {
+        if let Some(Object::Account(account)) = gone.object {
             let revision = format!("revision={}", gone.revision);
-            known.insert(format!("revision={{{}}}", it.login_name), revision);
-            objects.push(("accounts", it.login_name, it.id, it.etag));
+            known.insert(format!("revision={{{}}}", account.login_name), revision);
+            objects.push(("accounts", account.login_name, account.id, account.etag));
         }
     }
     let apps = objects.iter().filter(|(kind, ..)| *kind == "accounts");
@@ -270,7 +270,7 @@ async fn walk_table(visible: &str) {
     set_visible_attributes(&operator, visible).await;
     for (number, (column, login)) in CALLERS.into_iter().enumerate().skip(1) {
         let (mut cookie, mut seal) = ("X-Nothing: said".to_owned(), String::new());
-        if let Some((name, password)) = login.and_then(|it| it.split_once(':')) {
+        if let Some((name, password)) = login.and_then(|login| login.split_once(':')) {
             let session = log_in_as(&server, name, password).await;
             cookie = session.expect("logged in");
             let page = server.get_with("/console", &[&cookie]).await;

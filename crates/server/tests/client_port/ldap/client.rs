@@ -215,7 +215,7 @@ impl LdapTestClient {
 
     pub(crate) async fn add(&mut self, dn: &str, attributes: &[(&str, &str)]) -> LdapResultCode {
         let dn = dn.to_owned();
-        let attributes = attributes.iter().map(|it| attribute(*it)).collect();
+        let attributes = attributes.iter().map(|pair| attribute(*pair)).collect();
         let request = LdapAddRequest { dn, attributes };
         self.ask(LdapOp::AddRequest(request)).await.code
     }
@@ -287,7 +287,7 @@ pub(crate) fn search(
         timelimit: 0,
         typesonly: false,
         filter: self::filter(filter),
-        attrs: attrs.iter().map(|it| (*it).to_owned()).collect(),
+        attrs: attrs.iter().map(|name| (*name).to_owned()).collect(),
     }
 }
 
@@ -336,8 +336,11 @@ pub(super) fn filter(text: &str) -> LdapFilter {
 }
 
 pub(crate) fn values(entry: &LdapSearchResultEntry, name: &str) -> Vec<String> {
-    let own = entry.attributes.iter().filter(|it| it.atype == name);
-    let own = own.flat_map(|it| &it.vals);
+    let own = entry
+        .attributes
+        .iter()
+        .filter(|attribute| attribute.atype == name);
+    let own = own.flat_map(|attribute| &attribute.vals);
     own.map(|value| String::from_utf8(value.clone()).expect("text"))
         .collect()
 }

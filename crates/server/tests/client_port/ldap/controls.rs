@@ -109,7 +109,7 @@ async fn names(
     let names: Vec<_> = answer
         .entries
         .iter()
-        .map(|it| values(it, "uid").concat())
+        .map(|entry| values(entry, "uid").concat())
         .collect();
     (names.join(" "), answer)
 }
@@ -296,7 +296,7 @@ async fn controls_are_listed_and_unusable_critical_ones_are_refused() {
         PASSWORD_POLICY,
         DEREF,
     ] {
-        assert!(listed.iter().any(|it| it == oid), "{oid}");
+        assert!(listed.iter().any(|listed_oid| listed_oid == oid), "{oid}");
     }
     let refused = LdapResultCode::UnavailableCriticalExtension;
     for (control, expected) in [

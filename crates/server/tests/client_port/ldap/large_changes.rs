@@ -36,7 +36,7 @@ async fn ldap_and_scim_change_all_of_5001_members_or_none() {
     let (channel, mut audit) = (server.connect_as_operator().await, server.audit());
     let members = async |operator: &mut LdapTestClient| {
         let found = operator.search(LDAP_BASE, "(cn=many)").await.entries;
-        found.first().map(|it| values(it, "member").len())
+        found.first().map(|entry| values(entry, "member").len())
     };
     let everybody = Vec::from_iter((0..COUNT).map(dn)).join("|");
     let with_unknown = format!("{everybody}|{}", dn(COUNT * 10));
@@ -50,7 +50,7 @@ async fn ldap_and_scim_change_all_of_5001_members_or_none() {
     audit.new_ones(&channel).await;
     assert_eq!(operator.add(MANY, &[("member", &everybody)]).await, ok);
     let lines = audit.new_ones(&channel).await;
-    let actions = Vec::from_iter(lines.iter().filter_map(|it| it["action"].as_str()));
+    let actions = Vec::from_iter(lines.iter().filter_map(|line| line["action"].as_str()));
     assert_eq!(actions, [&["stage_members"; 6][..], &["create"]].concat());
     assert_eq!(members(&mut operator).await, Some(COUNT));
 
@@ -152,7 +152,7 @@ impl<'s> ServiceTestClient<'s> {
             .history()
             .changes(&self.caller, since, 100, ReadConsistency::Stale);
         let changes = page.await.expect("read").value.changes;
-        changes.iter().map(|it| it.members.len()).sum()
+        changes.iter().map(|change| change.members.len()).sum()
     }
 }
 
@@ -249,7 +249,8 @@ async fn an_interrupted_change_is_discarded_before_its_commit_and_completed_afte
     let code = operator.add(MANY, &[("description", "All of them")]).await;
     assert_eq!(code, LdapResultCode::Success);
     add_people(&server, PEOPLE).await;
-    let [client, dry_run] = [false, true].map(|it| ServiceTestClient::new(&server, it));
+    let [client, dry_run] =
+        [false, true].map(|is_dry_run| ServiceTestClient::new(&server, is_dry_run));
 
     let (began, _) = client.read().await;
     dry_run.change_all(true).await.expect("valid");
@@ -285,7 +286,12 @@ async fn an_interrupted_change_is_discarded_before_its_commit_and_completed_afte
 
     client.interrupt(false, |(_, count)| count == 0).await;
     let found = operator.search(LDAP_BASE, "(cn=many)").await.entries;
-    let names = Vec::from_iter(found[0].attributes.iter().map(|it| it.atype.as_str()));
+    let names = Vec::from_iter(
+        found[0]
+            .attributes
+            .iter()
+            .map(|attribute| attribute.atype.as_str()),
+    );
     assert!(
         names.contains(&"cn") && !names.contains(&"member"),
         "{names:?}"

@@ -197,9 +197,9 @@ async fn the_permissive_modify_control_allows_both() {
         (Delete, ("member", BEN)),
         (Delete, ("description", "x")),
     ];
-    let changes = changes.map(|(operation, it)| LdapModify {
+    let changes = changes.map(|(operation, pair)| LdapModify {
         operation,
-        modification: attribute(it),
+        modification: attribute(pair),
     });
     let request = LdapModifyRequest {
         dn: STAFF.to_owned(),

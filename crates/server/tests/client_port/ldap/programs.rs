@@ -163,7 +163,7 @@ async fn nextcloud_finds_the_members_of_a_large_group() {
     let substrings = vec![filter("(cn=*a*)"); 1_001];
     for (alternatives, expected) in [
         (
-            names.map(|it| login(&it)).collect(),
+            names.map(|name| login(&name)).collect(),
             (1, LdapResultCode::Success),
         ),
         (substrings, (0, LdapResultCode::AdminLimitExceeded)),
@@ -206,7 +206,7 @@ async fn values_that_are_not_utf8_do_not_end_the_connection() {
             .expect("encoded");
         let at = bytes
             .windows(2)
-            .position(|it| it == b"QQ")
+            .position(|window| window == b"QQ")
             .expect("the placeholder");
         bytes[at..at + 2].copy_from_slice(b"\xe4\xff");
         let stream = client.wire.get_mut();
@@ -283,7 +283,7 @@ async fn the_root_dse_and_the_schema_are_searched_like_other_entries() {
         let found: Vec<_> = answer
             .entries
             .iter()
-            .flat_map(|it| values(it, name))
+            .flat_map(|entry| values(entry, name))
             .collect();
         assert_eq!(
             (answer.entries.len(), found.len()),

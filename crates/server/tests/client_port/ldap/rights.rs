@@ -75,7 +75,7 @@ async fn walk_table(visible: &str) {
             let (dn, value) = (format!("{},{LDAP_BASE}", told(entry)), told(value));
             // Logs in again before each LDAP request, because a new password ends the earlier
             // login.
-            if let Some((name, password)) = login.and_then(|it| it.split_once(':')) {
+            if let Some((name, password)) = login.and_then(|login| login.split_once(':')) {
                 let own = format!("uid={name},{LDAP_BASE}");
                 let bound = client.bind(&own, password).await;
                 assert_eq!(bound, LdapResultCode::Success, "{column}");

@@ -28,7 +28,7 @@ async fn others_are_served(server: &TestServer) {
 }
 
 fn has_notice(heard: &[u8]) -> bool {
-    heard.windows(NOTICE.len()).any(|it| it == NOTICE)
+    heard.windows(NOTICE.len()).any(|window| window == NOTICE)
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -862,13 +862,13 @@ impl AuthorizationTestGrpcClient {
 pub(crate) fn validation(asked: Asked) -> ValidateRequest {
     ValidateRequest {
         request: Some(match asked {
-            Asked::CreateAccount(it) => Change::CreateAccount(it),
-            Asked::UpdateAccount(it) => Change::UpdateAccount(it),
-            Asked::DeleteAccount(it) => Change::DeleteAccount(it),
-            Asked::CreateGroup(it) => Change::CreateGroup(it),
-            Asked::UpdateGroup(it) => Change::UpdateGroup(it),
-            Asked::DeleteGroup(it) => Change::DeleteGroup(it),
-            Asked::ChangeMembers(it) => Change::ChangeMembers(it),
+            Asked::CreateAccount(request) => Change::CreateAccount(request),
+            Asked::UpdateAccount(request) => Change::UpdateAccount(request),
+            Asked::DeleteAccount(request) => Change::DeleteAccount(request),
+            Asked::CreateGroup(request) => Change::CreateGroup(request),
+            Asked::UpdateGroup(request) => Change::UpdateGroup(request),
+            Asked::DeleteGroup(request) => Change::DeleteGroup(request),
+            Asked::ChangeMembers(request) => Change::ChangeMembers(request),
             Asked::GetAccount(_)
             | Asked::ListAccounts(_)
             | Asked::CheckPassword(_)

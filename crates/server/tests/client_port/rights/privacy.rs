@@ -207,10 +207,10 @@ impl<'s> AllInterfacesTestClient<'s> {
             'g' => self.read_by_grpc().await,
             'l' => {
                 let entries = self.ldap.search(LDAP_BASE, "(objectClass=*)").await.entries;
-                let attributes = entries.iter().flat_map(|it| &it.attributes);
+                let attributes = entries.iter().flat_map(|entry| &entry.attributes);
                 let values = attributes
-                    .flat_map(|it| &it.vals)
-                    .map(|it| String::from_utf8_lossy(it));
+                    .flat_map(|attribute| &attribute.vals)
+                    .map(|value| String::from_utf8_lossy(value));
                 values.collect::<Vec<_>>().join(" ")
             }
             's' => {
@@ -298,7 +298,7 @@ impl<'s> AllInterfacesTestClient<'s> {
                     .into_inner()
                     .accounts
                     .iter()
-                    .any(|it| it.login_name == "otto")
+                    .any(|account| account.login_name == "otto")
             }
             'l' => self.ldap.found(filter).await.contains("otto"),
             's' => self.scim.get(&filtered("/Users", filter)).await.body["totalResults"] == 1,
@@ -334,7 +334,7 @@ impl<'s> AllInterfacesTestClient<'s> {
                     "{attribute}: {case}: {text}"
                 );
             }
-            for (categories, _, filter) in SEARCHES.iter().filter(|it| it.1 == interface) {
+            for (categories, _, filter) in SEARCHES.iter().filter(|search| search.1 == interface) {
                 assert_eq!(
                     self.finds_otto(interface, filter).await,
                     categories.split(' ').any(&is_visible),
@@ -353,7 +353,9 @@ async fn a_person_without_a_role_sees_only_the_categories_of_the_setting() {
     let mut xena = AllInterfacesTestClient::log_in(&servers, XENA).await;
     xena.check("the default", &ids, |_| false).await;
 
-    let categories = ATTRIBUTES.iter().filter_map(|it| it.0.split(' ').next());
+    let categories = ATTRIBUTES
+        .iter()
+        .filter_map(|attribute| attribute.0.split(' ').next());
     for setting in categories.chain(["groups", "all", "none"]) {
         set_visible_attributes(&operator, setting).await;
         xena.check(setting, &ids, |category| {
@@ -394,7 +396,7 @@ async fn an_existing_directory_keeps_its_behaviour_until_an_operator_changes_it(
             .into_inner()
             .attributes
             .iter()
-            .any(|it| it.name == "mail")
+            .any(|attribute| attribute.name == "mail")
     };
     assert!(sees_mail().await);
 
@@ -508,7 +510,7 @@ async fn searches_and_their_pages_do_not_reveal_that_a_person_is_in_hidden_group
             cookie: Vec::new(),
         };
         let answer = ldap.ask_with(request, vec![page]).await;
-        has_next_page.push(answer.cookie.is_some_and(|it| !it.is_empty()));
+        has_next_page.push(answer.cookie.is_some_and(|cookie| !cookie.is_empty()));
     }
     assert_eq!(has_next_page[0], has_next_page[1]);
 }
@@ -530,7 +532,7 @@ async fn search_as_xena(channel: &Channel, kinds: AccountKinds, filter: &str) ->
             return format!("needs {}", metadata(page)["visible_attributes"]);
         };
         let page = page.into_inner();
-        names.extend(page.accounts.into_iter().map(|it| it.login_name));
+        names.extend(page.accounts.into_iter().map(|account| account.login_name));
         if page.next_page_token.is_empty() {
             names.sort();
             return names.join(" ");

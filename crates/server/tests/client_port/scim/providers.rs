@@ -62,7 +62,7 @@ async fn standard_spellings_are_normalised_and_other_invalid_values_left_out_by_
         (["a@example.org", "b@example.org"], 2),
         (["c@example.org", "none"], 1),
     ] {
-        let emails = given.map(|it| json!({"value": it}));
+        let emails = given.map(|value| json!({"value": value}));
         let put = client
             .ask("PUT", &url, json!({"userName": "ben", "emails": emails}))
             .await;

@@ -236,7 +236,7 @@ pub(super) fn replacement(attribute: &str, values: &[&str]) -> Vec<AttributeEdit
     vec![AttributeEdit {
         attribute: attribute.to_owned(),
         action: action.into(),
-        values: values.iter().map(|it| (*it).to_owned()).collect(),
+        values: values.iter().map(|value| (*value).to_owned()).collect(),
     }]
 }
 

@@ -118,7 +118,7 @@ async fn each_app_of_a_session_is_told_of_its_end_although_another_one_hangs() {
 
 /// The session that an ID token or a logout token names.
 fn sid(token: &Value) -> String {
-    let claims = token.as_str().and_then(|it| it.split('.').nth(1));
+    let claims = token.as_str().and_then(|jwt| jwt.split('.').nth(1));
     let claims = BASE64_URL_SAFE_NO_PAD.decode(claims.expect("a JWT"));
     let claims: Value = serde_json::from_slice(&claims.expect("base64url")).expect("JSON");
     claims["sid"].as_str().expect("a session").to_owned()
@@ -196,7 +196,7 @@ async fn apps_of_an_earlier_session_stay_listed_for_the_receipt_of_disable() {
             .tokens;
         let listed: Vec<_> = listed
             .iter()
-            .map(|it| [it.purpose.as_str(), &it.label])
+            .map(|token| [token.purpose.as_str(), &token.label])
             .collect();
         assert_eq!(listed, [[purpose, app]]);
     }

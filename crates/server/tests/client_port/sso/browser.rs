@@ -126,7 +126,7 @@ impl SsoTestBrowser {
         let link = before
             .rsplit("<a ")
             .next()
-            .and_then(|it| between(it, "href=\"", "\""))
+            .and_then(|anchor| between(anchor, "href=\"", "\""))
             .expect("a link");
         self.open(link.trim_start_matches(ISSUER)).await
     }
@@ -209,7 +209,12 @@ impl SsoTestBrowser {
     /// or a page that needs input.
     async fn follow(&mut self, mut response: Response<String>) -> TestBrowserRedirectEnd {
         for _ in 0..10 {
-            let text = |name| response.headers().get(name).and_then(|it| it.to_str().ok());
+            let text = |name| {
+                response
+                    .headers()
+                    .get(name)
+                    .and_then(|value| value.to_str().ok())
+            };
             for cookie in response.headers().get_all(header::SET_COOKIE) {
                 let cookie = cookie.to_str().expect("text");
                 let pair = cookie.split(';').next().unwrap_or_default();

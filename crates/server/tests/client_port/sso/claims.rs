@@ -68,7 +68,7 @@ async fn the_id_token_and_userinfo_have_the_claims_of_the_granted_scopes() {
             ("groups", json!(["engineers"])),
         ] {
             assert!(
-                claims.get(name).is_none_or(|it| *it == value),
+                claims.get(name).is_none_or(|actual| *actual == value),
                 "{name} in {claims:?}"
             );
         }

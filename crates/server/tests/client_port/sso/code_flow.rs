@@ -69,7 +69,7 @@ fn check_id_token(tokens: &Value, keys: &Value, nonce: Option<&str>) {
     assert_eq!(header["typ"], "JWT");
     assert_eq!([&claims["iss"], &claims["aud"]], [ISSUER, "gitea"]);
     assert_eq!(claims["nonce"].as_str(), nonce, "{claims}");
-    let [issued, expires, login] = ["iat", "exp", "auth_time"].map(|it| claims[it].as_u64());
+    let [issued, expires, login] = ["iat", "exp", "auth_time"].map(|name| claims[name].as_u64());
     assert_eq!(expires, issued.map(|issued| issued + 3_600), "{claims}");
     assert!(login.is_some() && login <= issued, "{claims}");
     let access_token = tokens["access_token"].as_str().expect("an access token");

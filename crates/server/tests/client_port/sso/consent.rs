@@ -41,7 +41,7 @@ async fn consent_does_not_replace_the_login_that_an_app_demands() {
     let testbed = SsoTestbed::start().await;
     let mut browser = testbed.browser_of_ana().await;
     let [consent, login] =
-        ["consent", "login"].map(|it| testbed.gitea.authorization(&[("prompt", it)]));
+        ["consent", "login"].map(|prompt| testbed.gitea.authorization(&[("prompt", prompt)]));
     let (_, consent) = browser.open(&consent).await.page();
     let (_, login) = browser.open(&login).await.page();
     let request = |page: &str| between(page, "name=\"request\" value=\"", "\"").expect("a request");

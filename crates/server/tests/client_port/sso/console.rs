@@ -363,7 +363,7 @@ async fn boxes_change_only_what_was_touched() {
         );
         let history = open(&mut opal, &format!("{path}/history")).await;
         assert!(
-            change.is_none_or(|it| history.contains(it)),
+            change.is_none_or(|change| history.contains(change)),
             "{change:?}: {history}"
         );
     }

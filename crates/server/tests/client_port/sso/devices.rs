@@ -58,7 +58,7 @@ async fn poll(testbed: &SsoTestbed, codes: &Value) -> Value {
 /// Opens the address that the device shows, as ana, and presses a button there.
 async fn answer(testbed: &SsoTestbed, codes: &Value, button: &str) {
     let address = codes["verification_uri_complete"].as_str();
-    let path = address.and_then(|it| it.strip_prefix(ISSUER));
+    let path = address.and_then(|address| address.strip_prefix(ISSUER));
     let mut browser = testbed.browser_of_ana().await;
     let (_, page) = browser.open(path.expect("an address")).await.page();
     for shown in ["Log in to cli on another device?", "127.0.0.1"] {

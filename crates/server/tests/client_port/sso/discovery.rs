@@ -49,7 +49,7 @@ async fn the_discovery_document_names_what_the_server_answers() {
         endpoints.filter(|(name, _)| name.ends_with("_endpoint") || *name == "jwks_uri");
     let mut count = 0;
     for (name, address) in endpoints {
-        let path = address.as_str().and_then(|it| it.strip_prefix(ISSUER));
+        let path = address.as_str().and_then(|url| url.strip_prefix(ISSUER));
         let status = http
             .get(path.expect("an address of the issuer"))
             .await

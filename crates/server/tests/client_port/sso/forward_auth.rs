@@ -58,7 +58,9 @@ impl Visitor {
         let response = self.browser.http.send("GET", &path, &headers, "").await;
         for line in response.headers().get_all(header::SET_COOKIE) {
             let pair = line.to_str().expect("text").split(';').next();
-            let (name, value) = pair.and_then(|it| it.split_once('=')).expect("a cookie");
+            let (name, value) = pair
+                .and_then(|pair| pair.split_once('='))
+                .expect("a cookie");
             self.cookies.insert(name.to_owned(), value.to_owned());
         }
         response
@@ -211,7 +213,7 @@ async fn apps_below_paths_of_one_host_have_separate_logins() {
 async fn a_login_ends_at_a_long_address_or_else_at_the_start_page() {
     let (_bed, ana) = start().await;
     let random = |parts: u8| {
-        let parts = (0..parts).map(|it| BASE64_URL_SAFE_NO_PAD.encode(digest(&SHA256, &[it])));
+        let parts = (0..parts).map(|part| BASE64_URL_SAFE_NO_PAD.encode(digest(&SHA256, &[part])));
         format!("{PAGE}{}", parts.collect::<String>())
     };
     for url in [

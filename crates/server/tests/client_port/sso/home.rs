@@ -41,7 +41,7 @@ async fn the_home_has_the_apps_first_and_offers_a_passkey_until_there_is_one() {
         .set("gitea", "app_address", "https://git.example.org")
         .await;
     let (_, page) = browser.open(HOME).await.page();
-    let places = ["https://git.example.org", OFFER, "Connected apps"].map(|it| page.find(it));
+    let places = ["https://git.example.org", OFFER, "Connected apps"].map(|text| page.find(text));
     assert!(places[0].is_some() && places.is_sorted(), "{page}");
     assert!(!page.contains("pay.example.org"), "{page}");
 

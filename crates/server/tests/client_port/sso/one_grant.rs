@@ -60,7 +60,7 @@ async fn redeem_all(testbed: &SsoTestbed, keys: &Value, person: usize) {
         let ((first, one), (second, other)) = redeemed.await;
         assert_eq!((first, second), (200, 200), "{one} {other}");
         assert_eq!(one["refresh_token"], other["refresh_token"]);
-        let [one, other] = [one, other].map(|it| grant_id(&it, keys));
+        let [one, other] = [one, other].map(|tokens| grant_id(&tokens, keys));
         assert_eq!(one, other);
         one
     });

@@ -141,7 +141,7 @@ impl Site {
         let found = accounts(&self.operator).get_account(request).await;
         found
             .map(tonic::Response::into_inner)
-            .inspect_err(|it| assert_eq!(it.code(), tonic::Code::NotFound))
+            .inspect_err(|error| assert_eq!(error.code(), tonic::Code::NotFound))
             .ok()
     }
 
@@ -153,8 +153,8 @@ impl Site {
             .attributes;
         attributes
             .into_iter()
-            .filter(|it| it.name == attribute)
-            .flat_map(|it| it.values)
+            .filter(|stored| stored.name == attribute)
+            .flat_map(|stored| stored.values)
             .collect()
     }
 }

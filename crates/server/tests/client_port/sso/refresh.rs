@@ -79,7 +79,7 @@ async fn a_public_app_gets_a_new_refresh_token_and_an_old_one_ends_its_access() 
         assert!(
             tokens
                 .iter()
-                .all(|it| it["refresh_token"] != next["refresh_token"])
+                .all(|token| token["refresh_token"] != next["refresh_token"])
         );
         tokens.push(next);
     }

@@ -462,5 +462,5 @@ pub(super) fn verified(token: &Value, keys: &Value) -> Option<(Value, Value)> {
 
 /// Number of times that a test sends one code or signature to two servers at the same moment.
 pub(crate) fn tries() -> usize {
-    std::env::var("QUORID_TEST_TRIES").map_or(20, |it| it.parse().expect("a number"))
+    std::env::var("QUORID_TEST_TRIES").map_or(20, |value| value.parse().expect("a number"))
 }

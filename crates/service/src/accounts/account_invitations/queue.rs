@@ -53,7 +53,7 @@ impl AccountInvitations<'_> {
         let node = &self.service.node;
         node.check_leader()?;
         let found = node.read()?.invitations(&[stage], after.as_ref(), limit)?;
-        Ok(found.iter().map(|it| it.account).collect())
+        Ok(found.iter().map(|invitation| invitation.account).collect())
     }
 
     /// Stores a new link for each account, and returns the mails for those that the rules have accepted.
@@ -100,9 +100,11 @@ fn mail(
     link: &InvitationLink,
     secret: &TokenSecret,
 ) -> Result<Option<InvitationMail>, Fault> {
-    let token = view.token(&link.id)?.filter(|it| it.digest == link.digest);
+    let token = view
+        .token(&link.id)?
+        .filter(|token| token.digest == link.digest);
     let (Some(expires), Some(invitation), Some(account)) = (
-        token.and_then(|it| it.expires),
+        token.and_then(|token| token.expires),
         view.invitation(&link.account)?,
         view.object(&link.account)?,
     ) else {

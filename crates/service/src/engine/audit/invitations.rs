@@ -20,18 +20,19 @@ pub(super) fn line(step: &InvitationStep) -> (&'static str, AuditLine) {
         }
         InvitationStep::Issue(links) => {
             let links = links.iter();
-            line.added =
-                named_first(links.map(|it| format!("token {} of account {}", it.id, it.account)));
+            line.added = named_first(
+                links.map(|link| format!("token {} of account {}", link.id, link.account)),
+            );
             "create_invitation_links"
         }
         InvitationStep::Report(deliveries) => {
-            line.added = named_first(deliveries.iter().map(|it| {
-                let outcome = match it.outcome {
+            line.added = named_first(deliveries.iter().map(|delivery| {
+                let outcome = match delivery.outcome {
                     DeliveryOutcome::Accepted => "sent",
                     DeliveryOutcome::Refused(_) => "failed",
                     DeliveryOutcome::Deferred(_) | DeliveryOutcome::Unknown(_) => "deferred",
                 };
-                format!("account {} {outcome}", it.account)
+                format!("account {} {outcome}", delivery.account)
             }));
             "mail_invitations"
         }

@@ -21,8 +21,8 @@ pub(super) fn line(step: &Step) -> (&'static str, AuditLine) {
         Step::Create { link, edits, .. } => {
             let name = edits
                 .iter()
-                .find(|it| it.attribute == LOGIN_NAME)
-                .and_then(|it| it.action.values().first());
+                .find(|edit| edit.attribute == LOGIN_NAME)
+                .and_then(|edit| edit.action.values().first());
             let name = name.map(ToString::to_string).unwrap_or_default();
             ("create", linking(link, named(&name)))
         }

@@ -96,7 +96,7 @@ impl History<'_> {
                 yield_if_large(&record, caller.source()).await;
                 examined += record
                     .object()
-                    .map_or(0, |it| it.members.len() / MEMBERS_PER_CHANGE);
+                    .map_or(0, |change| change.members.len() / MEMBERS_PER_CHANGE);
                 if (search.matches)(&record) {
                     changes.push(client_view(&view, visibility, revision, record)?);
                 }
@@ -122,8 +122,11 @@ pub(crate) fn last_before(view: &ReadView, time: Time, until: Revision) -> Resul
     while low < high {
         let middle = low + (high - low).div_ceil(2);
         let last = view.last_change_until(Revision(middle))?;
-        let record = last.map(|it| view.recorded(it)).transpose()?.flatten();
-        if record.is_none_or(|it| it.stamp().time < time) {
+        let record = last
+            .map(|revision| view.recorded(revision))
+            .transpose()?
+            .flatten();
+        if record.is_none_or(|record| record.stamp().time < time) {
             low = middle;
         } else {
             high = middle - 1;

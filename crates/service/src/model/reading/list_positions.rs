@@ -85,12 +85,14 @@ impl Reader {
         skip: usize,
         limit: usize,
     ) -> Result<(Vec<ObjectId>, usize), ServiceError> {
-        let known = match list.and_then(|it| self.positions.nearest(it, skip, self.revision)) {
-            Some(known) => known.advance_to(&self.view)?.filter(|it| it.passed <= skip),
+        let known = match list.and_then(|list| self.positions.nearest(list, skip, self.revision)) {
+            Some(known) => known
+                .advance_to(&self.view)?
+                .filter(|position| position.passed <= skip),
             None => None,
         };
-        search.after = known.map(|it| it.after);
-        let (mut ids, mut passed) = (Vec::new(), known.map_or(0, |it| it.passed));
+        search.after = known.map(|position| position.after);
+        let (mut ids, mut passed) = (Vec::new(), known.map_or(0, |position| position.passed));
         while !search.has_ended() && (known.is_none() || ids.len() < limit) {
             let wanted = known.map_or(usize::MAX, |_| skip.saturating_add(limit) - passed);
             for object in self.next(&mut search, wanted).await? {
@@ -100,7 +102,7 @@ impl Reader {
                 }
             }
         }
-        let total = known.map_or(passed, |it| it.total);
+        let total = known.map_or(passed, |position| position.total);
         if let Some(list) = list {
             // Apps ask for the first page or the total again and again, to test their connection.
             let start = ListPosition {
@@ -138,10 +140,12 @@ impl RecentListPositions {
     /// Returns the last position in a list that has passed at most `skip` objects, and is not newer than `revision`.
     fn nearest(&self, list: List, skip: usize, revision: Revision) -> Option<ListPosition> {
         let all = self.0.lock();
-        let usable = all
-            .iter()
-            .filter(|it| it.list == list && it.passed <= skip && it.revision <= revision);
-        usable.max_by_key(|it| (it.passed, it.revision)).copied()
+        let usable = all.iter().filter(|position| {
+            position.list == list && position.passed <= skip && position.revision <= revision
+        });
+        usable
+            .max_by_key(|position| (position.passed, position.revision))
+            .copied()
     }
 
     fn remember(&self, position: ListPosition) {
@@ -182,7 +186,7 @@ impl ListPosition {
         view.changes(self.revision, |_, record| {
             if let Some(record) = record
                 .object()
-                .filter(|it| self.list.kinds.contains(&it.kind))
+                .filter(|change| self.list.kinds.contains(&change.kind))
             {
                 let Some(added) = self.list.growth(record) else {
                     is_known = false;

@@ -32,7 +32,7 @@ impl Reader {
     ) -> Result<GroupMembersStep, ServiceError> {
         let mut step = self.view.members_step(group, after, limit)?;
         step.members
-            .retain(|it| self.visibility.shows_object(it.kind, &it.member));
+            .retain(|member| self.visibility.shows_object(member.kind, &member.member));
         Ok(step)
     }
 
@@ -123,8 +123,8 @@ impl Reader {
     /// steps, because it skips the rows of removed members.
     pub fn has_unsettled_members(&self, members: &GroupMemberCursor) -> Result<bool, ServiceError> {
         let mut changes = self.view.staged_changes()?.into_iter();
-        Ok(changes.any(|it| {
-            it.phase == StagedChangePhase::Committed && members.groups.contains(&it.group)
+        Ok(changes.any(|change| {
+            change.phase == StagedChangePhase::Committed && members.groups.contains(&change.group)
         }))
     }
 

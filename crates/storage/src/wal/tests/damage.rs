@@ -63,7 +63,13 @@ fn flip(folder: &TempDir, offset: usize, bit: usize) {
 
 /// Whether a start refuses the log as damaged. The reader of `quorid check` must agree, and no file may change.
 fn is_refused(folder: &TempDir) -> bool {
-    let content = || Vec::from_iter(paths(folder).iter().map(|it| fs::read(it).expect("read")));
+    let content = || {
+        Vec::from_iter(
+            paths(folder)
+                .iter()
+                .map(|path| fs::read(path).expect("read")),
+        )
+    };
     let before = content();
     let checked = reader::read_each(folder.path(), |_, _, _| Ok(()));
     let opened = open(folder);
@@ -103,7 +109,7 @@ fn every_flipped_bit_of_the_last_two_records_is_refused() {
                 let zeroes_head = head.contains(&(bit / 8))
                     && fs::read(path).expect("read")[head.clone()]
                         .iter()
-                        .all(|it| *it == 0);
+                        .all(|byte| *byte == 0);
                 if zeroes_head && !has_mark {
                     // An unwritten sector gives the same bytes. Only the mark tells the two apart.
                     like_a_power_cut += 1;
@@ -232,7 +238,7 @@ fn the_scrub_reports_a_damaged_file_until_a_purge_removes_it() {
     ];
     for (damage, file) in damages
         .into_iter()
-        .flat_map(|it| [(it, 0), (it, 1), (it, 2)])
+        .flat_map(|damage| [(damage, 0), (damage, 1), (damage, 2)])
     {
         let folder = log_with(28, |_| ());
         let (log, paths) = (open(&folder).expect("a log"), paths(&folder));

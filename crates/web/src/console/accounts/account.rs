@@ -60,7 +60,8 @@ pub(crate) async fn page(visit: &Visit, subject: &Subject) -> Result<Page, Servi
         .lead(about.join(" \u{b7} "));
     page.avatar = Some(subject::avatar(account));
     let state = AccountState::of(reading, account);
-    page.badges.extend(state.map(|it| it.badge(visit.language)));
+    page.badges
+        .extend(state.map(|state| state.badge(visit.language)));
     page = with_links(page, visit, account, allowed);
     if invitations::may_invite(visit, account).await? {
         page.buttons.push(ButtonForm::new(

@@ -123,7 +123,7 @@ enum WebConsoleImportPhase {
 impl Imports {
     fn lock(&self) -> MutexGuard<'_, BTreeMap<ObjectId, Arc<WebConsoleImportJob>>> {
         let mut all = self.0.lock();
-        all.retain(|_, it| it.state.lock().is_kept());
+        all.retain(|_, import| import.state.lock().is_kept());
         all
     }
 
@@ -273,7 +273,7 @@ async fn preview(visit: &Visit, upload: UploadedImportFile) -> Result<Reply, Ser
 
 /// Returns the lines of a form field, without empty lines. `None` if there are too many lines.
 fn options(text: &str) -> Option<Vec<String>> {
-    let lines = text.lines().map(str::trim).filter(|it| !it.is_empty());
+    let lines = text.lines().map(str::trim).filter(|line| !line.is_empty());
     let lines: Vec<_> = lines.take(OPTIONS_MAX + 1).map(str::to_owned).collect();
     (lines.len() <= OPTIONS_MAX).then_some(lines)
 }
@@ -323,7 +323,10 @@ mod tests {
     #[test]
     fn column_options_are_limited_to_a_hundred_lines() {
         assert_eq!(options(" a \r\n\n b"), Some(vec!["a".into(), "b".into()]));
-        assert_eq!(options(&"a\n".repeat(100)).map(|it| it.len()), Some(100));
+        assert_eq!(
+            options(&"a\n".repeat(100)).map(|options| options.len()),
+            Some(100)
+        );
         assert_eq!(options(&"a\n".repeat(101)), None);
     }
 

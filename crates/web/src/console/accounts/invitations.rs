@@ -88,7 +88,7 @@ pub(crate) async fn status(
     };
     let expires = shown
         .expires()
-        .map(|it| visit.translated_time(it))
+        .map(|time| visit.translated_time(time))
         .unwrap_or_default();
     let values = [
         ("address", shown.invitation.address.as_str()),
@@ -313,14 +313,19 @@ pub(crate) async fn matching(
     let (mut search, mut ids) = (reading.search(filter, None).await?, Vec::new());
     while !search.has_ended() {
         let found = reading.next(&mut search, usize::MAX).await?;
-        ids.extend(found.iter().filter(|it| is_wanted(it)).map(|it| it.id));
+        ids.extend(
+            found
+                .iter()
+                .filter(|account| is_wanted(account))
+                .map(|account| account.id),
+        );
     }
     Ok(by_id(ids))
 }
 
 async fn without_login(visit: &Visit) -> Result<Vec<ObjectSelector>, ServiceError> {
     let (reading, persons) = (visit.reading().await?, &[ObjectKind::Person]);
-    let has_no_password = |it: &DirectoryObject| it.password_version.is_none();
+    let has_no_password = |account: &DirectoryObject| account.password_version.is_none();
     matching(&reading, SearchFilter::Kinds(persons), has_no_password).await
 }
 
@@ -334,7 +339,7 @@ async fn unanswered(visit: &Visit) -> Result<Vec<ObjectSelector>, ServiceError> 
         };
         let listed = invitations.list(&visit.caller, query, ReadConsistency::Stale);
         let page = listed.await?.value.page;
-        ids.extend(page.items.iter().map(|it| it.invitation.account));
+        ids.extend(page.items.iter().map(|item| item.invitation.account));
         if page.next.is_none() {
             return Ok(by_id(ids));
         }

@@ -44,7 +44,9 @@ pub(super) async fn sections(
 
     let scopes = app.values(API_SCOPE).iter().map(ToString::to_string);
     let scopes: Vec<_> = scopes.collect();
-    let values = scopes.iter().map(|it| grant_value(app.login_name(), it));
+    let values = scopes
+        .iter()
+        .map(|scope| grant_value(app.login_name(), scope));
     let values: Vec<_> = values.collect();
     let mut scope_rows = Vec::new();
     for (scope, value) in scopes.iter().zip(&values) {
@@ -56,7 +58,7 @@ pub(super) async fn sections(
         }
         scope_rows.extend(rows);
     }
-    let others = grants.iter().filter(|it| !values.contains(&it.value));
+    let others = grants.iter().filter(|grant| !values.contains(&grant.value));
 
     let kinds = App::parse(app).kinds();
     let rows = others.map(|grant| row(app, &grant.value[prefix.len()..], grant));
@@ -99,7 +101,7 @@ fn scopes(
         );
     }
     let scope = HtmlFormField::new("scope", "Scope", visit.form.get("scope"))
-        .with_choices(scopes.iter().map(|it| (it.as_str(), it.as_str())));
+        .with_choices(scopes.iter().map(|scope| (scope.as_str(), scope.as_str())));
     section
         .lead(
             "Users and M2M applications get the scopes granted to their groups. They need at \
@@ -171,7 +173,7 @@ fn requested(
         Err(why) => Err((StatusCode::UNPROCESSABLE_ENTITY, why.to_string())),
     };
     if let Ok(group) = form.get("remove").parse::<ObjectId>() {
-        return Ok(parse(form.get("grant")).map(|it| (group, EditAction::Remove(it))));
+        return Ok(parse(form.get("grant")).map(|value| (group, EditAction::Remove(value))));
     }
     let field = form.find("scope").map_or("role", |_| "scope");
     let name = form.get(&format!("{field}-group")).trim();
@@ -180,5 +182,5 @@ fn requested(
         return Ok(Err((StatusCode::NOT_FOUND, text)));
     };
     let grant = grant_value(app.login_name(), form.get(field).trim());
-    Ok(parse(&grant).map(|it| (group.id, EditAction::Add(it))))
+    Ok(parse(&grant).map(|value| (group.id, EditAction::Add(value))))
 }

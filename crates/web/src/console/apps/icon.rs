@@ -78,8 +78,8 @@ pub(crate) async fn change(web: &Arc<Web>, head: &Parts, body: Body) -> Response
         Err(refusal) => return refusal,
     };
     let file = file
-        .map(|it| it.content.to_vec())
-        .filter(|it| !it.is_empty());
+        .map(|file| file.content.to_vec())
+        .filter(|content| !content.is_empty());
     let image = file.or(visit.form.find("remove").map(|_| Vec::new()));
     let Some((id, image)) = app_id(&visit).zip(image) else {
         let text = "Nothing was changed: choose an image file.";

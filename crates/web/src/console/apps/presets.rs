@@ -48,7 +48,10 @@ pub(super) fn settings(
     let uris: Vec<_> = app.texts(REDIRECT_URI).map(str::to_owned).collect();
     let wanted = chosen(visit).map(|preset| preset.name);
     let presets = SsoAppPreset::fitting(values.name, values.url, &uris, wanted);
-    Ok(presets.into_iter().map(|it| section(it, &values)).collect())
+    Ok(presets
+        .into_iter()
+        .map(|preset| section(preset, &values))
+        .collect())
 }
 
 fn section(preset: &SsoAppPreset, values: &SnippetValues<'_>) -> PageSection {
@@ -65,5 +68,5 @@ fn section(preset: &SsoAppPreset, values: &SnippetValues<'_>) -> PageSection {
     PageSection::new(&format!("To paste into {}", preset.program()))
         .lead(plain(place) + ".")
         .setting(&format!("Lines for {}", preset.program()), settings)
-        .items(notes.iter().map(|it| plain(it)).collect())
+        .items(notes.iter().map(|note| plain(note)).collect())
 }

@@ -73,7 +73,7 @@ pub(super) async fn section(
 async fn callers(reading: &Reader, api: &ObjectId) -> Result<Vec<(String, String)>, ServiceError> {
     let mut callers = Vec::new();
     for (_, client) in clients(reading).await? {
-        if quorid_directory::called_apis(&client).any(|it| it == *api) {
+        if quorid_directory::called_apis(&client).any(|called| called == *api) {
             callers.push((client.id.to_string(), display_name(&client).to_owned()));
         }
     }
@@ -118,7 +118,7 @@ fn request(
         typed => match LoginName::parse(typed) {
             Ok(name) => reading
                 .find(&ObjectSelector::LoginName(name))?
-                .map(|it| it.id),
+                .map(|object| object.id),
             Err(_) => None,
         },
     };

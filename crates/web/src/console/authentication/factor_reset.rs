@@ -48,7 +48,7 @@ pub(crate) async fn reset(visit: &Visit, named: &ObjectSelector) -> Result<Reply
         .language(language)
         .with_success(&text);
     let account = visit.reading().await?.find(named)?;
-    if let Some(account) = account.filter(|it| it.password_version.is_none()) {
+    if let Some(account) = account.filter(|account| account.password_version.is_none()) {
         let lead = language.text("desk-reset-needs-link");
         page = page.lead(lead).section(links::section(visit, &account));
     }

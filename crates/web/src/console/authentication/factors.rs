@@ -42,7 +42,7 @@ pub(crate) enum FactorPage {
 /// Returns the URL path at which the visitor continues after adding a required second factor. Empty if there is none.
 fn next(visit: &Visit) -> &str {
     let next = visit.form.find("next").or(visit.query.find("next"));
-    next.filter(|it| !it.is_empty())
+    next.filter(|next| !next.is_empty())
         .map_or("", login::safe_next_path)
 }
 

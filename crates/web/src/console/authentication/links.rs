@@ -176,7 +176,7 @@ pub(crate) async fn follow(
     };
     let Some((given, holder)) = holder else {
         let language = web.language(headers);
-        return match form.as_ref().filter(|it| !has_passkey(it)) {
+        return match form.as_ref().filter(|form| !has_passkey(form)) {
             Some(form) => log_in_after_link(web, language, caller, headers, form, false).await,
             None => Ok(Reply::Page(invalid_link_page(language))),
         };
@@ -268,12 +268,13 @@ impl OpenLink<'_> {
                 language.text("link-passwords-differ").to_owned(),
             ))
         };
-        let (password, edits) = match password.and_then(|it| Ok((it, self.names(form)?))) {
-            Ok(filled_in) => filled_in,
-            Err(InvalidInput(why)) => {
-                return self.again(form, StatusCode::UNPROCESSABLE_ENTITY, why);
-            }
-        };
+        let (password, edits) =
+            match password.and_then(|password| Ok((password, self.names(form)?))) {
+                Ok(filled_in) => filled_in,
+                Err(InvalidInput(why)) => {
+                    return self.again(form, StatusCode::UNPROCESSABLE_ENTITY, why);
+                }
+            };
         let change = ChangeRequest {
             password: PasswordChange::Set(password),
             ..ChangeRequest::new(ObjectSelector::AccountId(account.id), edits)

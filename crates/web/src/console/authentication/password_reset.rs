@@ -32,7 +32,7 @@ pub(crate) fn answer(
     let page = login.with_success(language.text("reset-sent"));
     // The way back is not in the link: an app accepts a login only in the browser that began it.
     Reply::Page(page).with_cookies([session::return_cookie(
-        Some(next).filter(|it| *it != CONSOLE),
+        Some(next).filter(|path| *path != CONSOLE),
     )])
 }
 

@@ -73,7 +73,10 @@ impl Scope {
             "roles" => Ok(Self::Roles),
             "app" => {
                 let named = LoginName::parse(name).ok().map(ObjectSelector::LoginName);
-                let found = named.map(|it| reading.find(&it)).transpose()?.flatten();
+                let found = named
+                    .map(|selector| reading.find(&selector))
+                    .transpose()?
+                    .flatten();
                 let app = found.filter(is_app).map(Self::App);
                 app.ok_or_else(|| ScopeError::UnknownApp(name.to_owned()))
             }
@@ -153,7 +156,7 @@ fn names(requirement: LoginRequirement) -> (&'static str, &'static str) {
 
 fn requirement(values: &FormValues) -> LoginRequirement {
     let mut all = LoginRequirement::ALL.into_iter();
-    let named = all.find(|it| names(*it).0 == values.get("needs"));
+    let named = all.find(|requirement| names(*requirement).0 == values.get("needs"));
     named.unwrap_or(LoginRequirement::SecondFactor)
 }
 
@@ -191,7 +194,7 @@ async fn list(visit: &Visit, reading: &Reader) -> Result<Page, ServiceError> {
             let setting = scope.setting(requirement);
             if settings
                 .iter()
-                .any(|it| Some(it.setting) == setting && it.value != 0)
+                .any(|entry| Some(entry.setting) == setting && entry.value != 0)
             {
                 rows.push(row(&scope, requirement));
             }
@@ -297,7 +300,10 @@ async fn preview(
     };
     let mut persons = found.objects;
     persons.sort_by_key(has_second_factor);
-    let without = persons.iter().filter(|it| !has_second_factor(it)).count();
+    let without = persons
+        .iter()
+        .filter(|user| !has_second_factor(user))
+        .count();
     let affected = persons.iter().map(|person| AffectedPerson {
         login_name: person.login_name().to_owned(),
         has_second_factor: has_second_factor(person),

@@ -72,7 +72,7 @@ fn page(visit: &Visit) -> Result<Page, ServiceError> {
     let table = HtmlTable::new(
         &head,
         language.text("access-none"),
-        groups.iter().map(|it| row(visit, it)),
+        groups.iter().map(|group| row(visit, group)),
     );
     let page = page.section(PageSection::default().table(table));
     if groups.is_empty() {
@@ -105,8 +105,8 @@ fn row(visit: &Visit, group: &JoinableGroup) -> Vec<HtmlTableCell> {
     });
     let until = group
         .end
-        .map_or(visit.language.text("access-no-member").to_owned(), |it| {
-            visit.translated_time(it)
+        .map_or(visit.language.text("access-no-member").to_owned(), |time| {
+            visit.translated_time(time)
         });
     vec![
         HtmlTableCell::text(&group.name),
@@ -121,7 +121,7 @@ fn form(visit: &Visit, groups: &[JoinableGroup]) -> PageForm {
         let longest = group.longest_ms.div_ceil(MINUTE_MS);
         for minutes in MINUTES
             .into_iter()
-            .filter(|it| *it < longest)
+            .filter(|minutes| *minutes < longest)
             .chain([longest])
         {
             let label = format!(

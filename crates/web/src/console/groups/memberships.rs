@@ -44,7 +44,7 @@ pub(crate) fn groups(
     let manages = object.kind.is_account() && visit.has(Role::UserManager);
     let mut roles = role_labels(visit.language, object);
     let (mut rows, mut groups) = (Vec::new(), reading.memberships(&object.id)?);
-    groups.sort_by_cached_key(|it| it.name.to_lowercase());
+    groups.sort_by_cached_key(|group| group.name.to_lowercase());
     for group in groups {
         let stored = reading.object(&group.id)?;
         let granted: Vec<_> = stored
@@ -253,7 +253,7 @@ async fn all_members(
         rows.extend(
             reading
                 .object(&membership.member)?
-                .map(|it| row(visit.language, group, allowed, &it, Some(&direct), "")),
+                .map(|object| row(visit.language, group, allowed, &object, Some(&direct), "")),
         );
     }
     let mut table = HtmlTable::new(
@@ -284,11 +284,11 @@ async fn matches(
     for (kinds, limit) in [(ObjectKind::ACCOUNTS, PAGE), (ObjectKind::GROUPS, PAGE / 4)] {
         let objects = by_text(reading, kinds, text, limit).await?;
         is_partial |= objects.len() == limit;
-        for object in objects.into_iter().filter(|it| it.id != group.id) {
+        for object in objects.into_iter().filter(|object| object.id != group.id) {
             let memberships = reading.memberships(&object.id)?;
             let is_member = memberships
                 .iter()
-                .any(|it| it.id == group.id && it.is_direct);
+                .any(|membership| membership.id == group.id && membership.is_direct);
             let direct = is_member.then(|| {
                 describe(
                     visit,
@@ -398,7 +398,9 @@ pub(crate) async fn change_groups(
     account: &ObjectSelector,
 ) -> Result<FormOutcome, ServiceError> {
     let mut members = GroupMemberEdits::default();
-    if let Some(group) = named_by(visit, "remove").filter(|it| it.kind() == ObjectKind::Group) {
+    if let Some(group) =
+        named_by(visit, "remove").filter(|selector| selector.kind() == ObjectKind::Group)
+    {
         members.remove.push(account.clone());
         return save(visit, account, group, members).await;
     }
@@ -431,7 +433,7 @@ async fn save(
         };
         service.objects().modify(&visit.caller, change).await?;
     } else {
-        let hours = term.parse::<u32>().ok().filter(|it| *it > 0);
+        let hours = term.parse::<u32>().ok().filter(|hours| *hours > 0);
         let reason = match parse_reason(visit.form.get("reason")) {
             Ok(reason) if hours.is_some() || term == "permanent" => reason,
             parsed => {
@@ -442,7 +444,7 @@ async fn save(
                 return Ok(refuse((StatusCode::UNPROCESSABLE_ENTITY, why)));
             }
         };
-        let duration_ms = hours.map(|it| u64::from(it) * 60 * 60 * 1_000);
+        let duration_ms = hours.map(|hours| u64::from(hours) * 60 * 60 * 1_000);
         let timed = TimedMembers {
             group,
             expected_version: None,

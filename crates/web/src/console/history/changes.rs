@@ -263,7 +263,11 @@ fn of_object(
     for (end, name) in record.ends.iter().zip(&change.ends) {
         if let Some(after) = end.after {
             lines.push(format!("Member until {}: {name}", visit.time(after)));
-        } else if record.members.iter().all(|it| it.member != end.member) {
+        } else if record
+            .members
+            .iter()
+            .all(|member| member.member != end.member)
+        {
             lines.push(format!("Permanent member: {name}"));
         }
     }
@@ -334,15 +338,15 @@ fn attribute_name(schema: &Schema, number: quorid_directory::AttributeNumber) ->
 fn of_directory(change: &DirectoryWideChange) -> Vec<String> {
     match change {
         DirectoryWideChange::Settings(records) => {
-            let line = |it: &quorid_directory::SettingDiff| {
-                let [after, before] = [it.after, it.before].map(|value| {
-                    if it.setting.unit() == SettingValueUnit::Categories {
+            let line = |diff: &quorid_directory::SettingDiff| {
+                let [after, before] = [diff.after, diff.before].map(|value| {
+                    if diff.setting.unit() == SettingValueUnit::Categories {
                         VisibleAttributes(value).to_string()
                     } else {
                         value.to_string()
                     }
                 });
-                format!("Setting {}: {after}, before: {before}", it.setting)
+                format!("Setting {}: {after}, before: {before}", diff.setting)
             };
             records.iter().map(line).collect()
         }

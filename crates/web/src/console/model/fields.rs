@@ -259,7 +259,7 @@ pub(super) fn row_of<'a>(schema: &'a Schema, input: &HtmlFormField) -> Option<&'
 fn requirement_help(row: &SchemaAttribute, object: &DirectoryObject) -> Option<String> {
     let requirement = LoginRequirement::ALL
         .into_iter()
-        .find(|it| it.attribute() == row.number)?;
+        .find(|requirement| requirement.attribute() == row.number)?;
     let consequence = consequence(requirement, object.kind != ObjectKind::Group);
     Some(format!(
         "{consequence} The Authentication policies page shows who is affected."

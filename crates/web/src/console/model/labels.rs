@@ -142,7 +142,9 @@ fn translate(
         _ => (row.values_max > 1).then(|| language.text("profile-lines-help").to_owned()),
     };
     // The rules give their reasons only in English.
-    if given.is_some_and(|it| it.wrong.contains_key(&row.number)) && language != Language::ENGLISH {
+    if given.is_some_and(|input| input.wrong.contains_key(&row.number))
+        && language != Language::ENGLISH
+    {
         input.error = Some(language.text("profile-invalid").to_owned());
     }
     if row.number == LOCALE {
@@ -171,7 +173,7 @@ mod tests {
     #[test]
     fn the_form_offers_every_language() {
         let offered = LANGUAGES.map(|(tag, _)| tag);
-        let missing = Language::all().filter(|it| !offered.contains(&it.tag()));
+        let missing = Language::all().filter(|language| !offered.contains(&language.tag()));
         assert_eq!(missing.map(Language::tag).collect::<Vec<_>>(), [""; 0]);
     }
 }

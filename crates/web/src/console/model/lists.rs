@@ -141,7 +141,7 @@ fn form(language: Language, query: &ListQuery, columns: &[ListColumn]) -> PageFo
         ));
     }
     if columns.contains(&ListColumn::State) {
-        let states = AccountState::ALL.map(|it| (it.as_str(), it.label(language)));
+        let states = AccountState::ALL.map(|state| (state.as_str(), state.label(language)));
         fields.push(choice(
             "state",
             language.text("desk-state"),
@@ -194,7 +194,7 @@ fn table(
     let head: Vec<_> = selects
         .then_some(language.text("desk-select"))
         .into_iter()
-        .chain(columns.iter().map(|it| it.heading(language)))
+        .chain(columns.iter().map(|column| column.heading(language)))
         .chain(has_menus.then_some(language.text("frame-actions")))
         .collect();
     let empty = if query.is_of_groups() {

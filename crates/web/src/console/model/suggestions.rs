@@ -30,10 +30,10 @@ pub(crate) async fn list(visit: &Visit) -> Result<Reply, ServiceError> {
     ] {
         if is(kind) || (is(SuggestionKind::Members) && kind != SuggestionKind::Users) {
             let found = by_text(&reading, kinds, typed, SUGGESTIONS_MAX).await?;
-            lines.extend(found.iter().map(|it| match it.kind {
-                ObjectKind::Group => format!("{}\tgroup", it.name()),
+            lines.extend(found.iter().map(|object| match object.kind {
+                ObjectKind::Group => format!("{}\tgroup", object.name()),
                 ObjectKind::Person | ObjectKind::Service => {
-                    format!("{}\t{}", it.name(), it.text(REAL_NAME))
+                    format!("{}\t{}", object.name(), object.text(REAL_NAME))
                 }
             }));
         }
@@ -46,7 +46,7 @@ async fn departments(reading: &Reader, typed: &str) -> Result<Vec<String>, Servi
         .search(SearchFilter::Kinds(ObjectKind::PERSONS), None)
         .await?;
     let persons = reading.find_by_prefix(&search, DEPARTMENT, typed, DEPARTMENT_HOLDERS_MAX)?;
-    let departments: BTreeSet<_> = persons.iter().map(|it| it.text(DEPARTMENT)).collect();
+    let departments: BTreeSet<_> = persons.iter().map(|user| user.text(DEPARTMENT)).collect();
     Ok(departments
         .into_iter()
         .take(SUGGESTIONS_MAX)

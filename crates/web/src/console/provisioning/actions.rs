@@ -254,10 +254,14 @@ pub(crate) async fn plan(visit: &Visit, app: ObjectId) -> Result<Reply, ServiceE
         Ok(preview) => preview.value,
         Err(error) => return Ok(refuse(page, &error)),
     };
-    let rows = preview.intentions.into_iter().map(|it| {
-        [it.action.replace('_', " "), it.name, it.detail]
-            .map(HtmlTableCell::text)
-            .into()
+    let rows = preview.intentions.into_iter().map(|intention| {
+        [
+            intention.action.replace('_', " "),
+            intention.name,
+            intention.detail,
+        ]
+        .map(HtmlTableCell::text)
+        .into()
     });
     let more = (!preview.next.is_empty()).then(|| {
         PageLink::new(

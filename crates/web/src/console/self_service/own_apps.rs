@@ -81,9 +81,9 @@ pub(crate) async fn show(visit: &Visit) -> Result<Reply, ServiceError> {
 fn first_name(account: &DirectoryObject) -> &str {
     let mut names = [GIVEN_NAME, REAL_NAME]
         .into_iter()
-        .map(|it| account.text(it));
+        .map(|attribute| account.text(attribute));
     names
-        .find(|it| !it.is_empty())
+        .find(|name| !name.is_empty())
         .unwrap_or(account.login_name())
 }
 
@@ -138,10 +138,13 @@ fn row(
     grants: &[Arc<ActiveGrant>],
 ) -> Result<Vec<HtmlTableCell>, ServiceError> {
     let (name, language) = (&app.registration.name, visit.language);
-    let scopes: Vec<_> = grants.iter().map(|it| it.grant.scopes.as_str()).collect();
+    let scopes: Vec<_> = grants
+        .iter()
+        .map(|grant| grant.grant.scopes.as_str())
+        .collect();
     let may_read = OauthScopeSet::parse(&scopes.join(" ")).iter();
     let may_read = may_read.map(|scope| scopes::describe(language, scope).to_owned());
-    let since = grants.iter().map(|it| it.grant.logged_in).min();
+    let since = grants.iter().map(|grant| grant.grant.logged_in).min();
     let end = ButtonForm::new(Url::OwnApps, language.text("home-end-access"))
         .about(language.format("home-end-access-of", &[("app", name)]))
         .hidden("app", app.id);
@@ -153,7 +156,7 @@ fn row(
             ..HtmlTableCell::lines(lines)
         },
         HtmlTableCell::lines(may_read.chain(apis(visit, grants)?).collect()),
-        HtmlTableCell::text(since.map_or_else(String::new, |it| visit.translated_time(it))),
+        HtmlTableCell::text(since.map_or_else(String::new, |time| visit.translated_time(time))),
         HtmlTableCell::button(Some(end)),
     ])
 }

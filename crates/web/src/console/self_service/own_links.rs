@@ -122,7 +122,7 @@ async fn page(visit: &Visit) -> Result<Page, ServiceError> {
         if !is_bound
             && !links
                 .iter()
-                .any(|it| it.provider_name == offer.name && it.is_usable)
+                .any(|link| link.provider_name == offer.name && link.is_usable)
         {
             rows.push(row(
                 &offer.label,

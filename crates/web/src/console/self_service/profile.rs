@@ -40,9 +40,9 @@ pub(crate) async fn page(visit: &Visit) -> Result<Page, ServiceError> {
     let mut groups: Vec<_> = reading
         .memberships(&object.id)?
         .into_iter()
-        .map(|it| it.name)
+        .map(|membership| membership.name)
         .collect();
-    groups.sort_by_cached_key(|it| it.to_lowercase());
+    groups.sort_by_cached_key(|name| name.to_lowercase());
     if !groups.is_empty() {
         details = details.fact(language.text("profile-groups"), groups.join(", "));
     }
@@ -107,7 +107,7 @@ pub(crate) async fn form_page(
     let is_own = |row: &SchemaAttribute| row.changed_by == WriteAccess::Owner;
     allowed
         .attributes
-        .retain(|it| schema.by_number(*it).is_some_and(is_own));
+        .retain(|attribute| schema.by_number(*attribute).is_some_and(is_own));
     let mut inputs = fields::fields(
         &reading,
         &visit.zone,

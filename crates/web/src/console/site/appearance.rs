@@ -232,7 +232,7 @@ fn request(visit: &Visit, logo: Option<UploadedFile>) -> Result<SsoUpdate, Inval
     };
     let color = form
         .find("color")
-        .map(|it| if it == DEFAULT_COLOR { "" } else { it });
+        .map(|color| if color == DEFAULT_COLOR { "" } else { color });
     let appearance = LoginPageAppearanceChange::parse(
         form.find("name").map(str::to_owned),
         color.map(str::to_owned),

@@ -302,8 +302,9 @@ impl HtmlFormField {
 
     /// Whether the field is for a login name or a code, whose letters a phone must not change.
     pub(super) fn is_verbatim(&self) -> bool {
-        self.autocomplete
-            .is_some_and(|it| it.starts_with("username") || it == "one-time-code")
+        self.autocomplete.is_some_and(|autocomplete| {
+            autocomplete.starts_with("username") || autocomplete == "one-time-code"
+        })
     }
 
     pub(super) fn is_checked(&self) -> bool {
@@ -330,7 +331,7 @@ impl HtmlFormField {
     }
 
     pub(super) fn is_chosen(&self, value: &str) -> bool {
-        self.value == value || self.value.lines().any(|it| it == value)
+        self.value == value || self.value.lines().any(|line| line == value)
     }
 
     /// Ids of the HTML elements that describe the form field, for the attribute `aria-describedby`.

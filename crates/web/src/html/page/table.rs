@@ -126,6 +126,6 @@ impl HtmlTable {
     }
 
     pub(super) fn is_sortable(&self) -> bool {
-        self.head.iter().any(|it| it.sort_to.is_some())
+        self.head.iter().any(|heading| heading.sort_to.is_some())
     }
 }

@@ -24,12 +24,14 @@ pub(crate) struct Avatar {
 impl Avatar {
     pub(crate) fn of_user(name: &str) -> Self {
         let words = name.split([' ', '.', '_', '-']);
-        let mut letters = words.filter_map(|word| word.chars().find(|it| it.is_alphabetic()));
+        let mut letters = words.filter_map(|word| word.chars().find(|c| c.is_alphabetic()));
         let initials = letters.next().into_iter().chain(letters.next_back());
         Self {
             image: None,
             drawing: None,
-            initials: initials.filter_map(|it| it.to_uppercase().next()).collect(),
+            initials: initials
+                .filter_map(|initial| initial.to_uppercase().next())
+                .collect(),
             hue: crc32fast::hash(name.as_bytes()) % HUES,
             is_round: true,
         }

@@ -78,13 +78,13 @@ impl<'a> InviterSession<'a> {
         let authorities =
             pem::authorities(&context.ca).or_failure(CommandFailure::input, "cannot invite")?;
         let now = SystemTime::now().duration_since(UNIX_EPOCH);
-        let fingerprints = authorities.iter().map(|it| Sha256::digest(it).to_vec());
+        let fingerprints = authorities.iter().map(|ca| Sha256::digest(ca).to_vec());
         let servers = view.servers.iter();
         let invitation = Invitation {
             authorities: fingerprints.collect(),
             servers: servers
                 .clone()
-                .map(|it| it.client_address.clone())
+                .map(|server| server.client_address.clone())
                 .collect(),
             cluster_id: view.cluster_id.clone(),
             expires: (now.unwrap_or_default() + args.valid).as_secs(),
@@ -99,7 +99,7 @@ impl<'a> InviterSession<'a> {
             valid: args.valid,
             until: Instant::now() + args.valid,
             others: servers
-                .map(|it| (it.name.clone(), host_of(&it.client_address)))
+                .map(|server| (server.name.clone(), host_of(&server.client_address)))
                 .collect(),
             taken: None,
             answered: (Vec::new(), Vec::new()),
@@ -352,7 +352,7 @@ impl<'a> InviterSession<'a> {
 /// Explains why a new server gets no certificate for these hosts: clients reach another server at one of them, so it
 /// could impersonate that server. Servers on the same machine may share its address. None if the hosts are allowed.
 fn host_of_another(others: &[(String, String)], hosts: &[String], from: &str) -> Option<String> {
-    let asked = |host: &String| hosts.iter().any(|it| it.eq_ignore_ascii_case(host));
+    let asked = |host: &String| hosts.iter().any(|known| known.eq_ignore_ascii_case(host));
     let mut others = others.iter();
     let (name, host) =
         others.find(|(_, host)| asked(host) && host != from && host != "localhost")?;
@@ -362,7 +362,7 @@ fn host_of_another(others: &[(String, String)], hosts: &[String], from: &str) ->
 /// Host name or IP address in the address of a server, without the port.
 pub(crate) fn host_of(address: &str) -> String {
     let endpoint = address.parse::<Endpoint>();
-    endpoint.map_or_else(|_| address.to_owned(), |it| it.host().to_owned())
+    endpoint.map_or_else(|_| address.to_owned(), |uri| uri.host().to_owned())
 }
 
 fn revoke_command(invited: &Invited) -> String {

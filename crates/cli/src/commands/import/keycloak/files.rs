@@ -50,7 +50,7 @@ impl Export {
                     found.parts.push((
                         file.clone(),
                         index,
-                        fs::metadata(&file).map_or(0, |it| it.len()),
+                        fs::metadata(&file).map_or(0, |metadata| metadata.len()),
                     ));
                 }
                 if !realm.is_frame()
@@ -71,7 +71,7 @@ impl Export {
                 parts,
                 survey,
             },
-        ) = choose(all, wanted).map_err(|it| it.after(&shown(path)))?;
+        ) = choose(all, wanted).map_err(|error| error.after(&shown(path)))?;
         let refuse = |why: &str| {
             Err(
                 CommandFailure::input(format!("{}: the realm `{name}` {why}", shown(path)))
@@ -89,7 +89,7 @@ impl Export {
 
     /// Size of the files with users.
     pub(super) fn bytes(&self) -> u64 {
-        self.parts.iter().map(|it| it.2).sum()
+        self.parts.iter().map(|part| part.2).sum()
     }
 
     /// Passes each person to `take`, with the name of the file. Positions count the bytes of all files.
@@ -157,8 +157,8 @@ fn check_numbers(parts: &[(PathBuf, usize, u64)]) -> CommandResult {
             .parse::<usize>()
             .ok()
     };
-    let numbers: HashSet<_> = parts.iter().filter_map(|it| number(&it.0)).collect();
-    match (0..numbers.len()).find(|it| !numbers.contains(it)) {
+    let numbers: HashSet<_> = parts.iter().filter_map(|part| number(&part.0)).collect();
+    match (0..numbers.len()).find(|number| !numbers.contains(number)) {
         Some(missing) => Err(CommandFailure::input(format!(
             "users file number {missing} is missing from the export"
         ))),
@@ -178,19 +178,21 @@ fn files(path: &Path) -> CommandResult<Vec<PathBuf>> {
              file"
         )));
     }
-    let entries = fs::read_dir(path).and_then(|it| {
-        it.map(|it| Ok(it?.path()))
+    let entries = fs::read_dir(path).and_then(|entries| {
+        entries
+            .map(|entry| Ok(entry?.path()))
             .collect::<Result<Vec<_>, std::io::Error>>()
     });
     let mut files = entries.or_failure(CommandFailure::input, &doing)?;
     // macOS adds hidden files to archives.
-    files.retain(|it| {
-        it.extension().is_some_and(|it| it == "json")
-            && it
+    files.retain(|file| {
+        file.extension()
+            .is_some_and(|extension| extension == "json")
+            && file
                 .file_name()
-                .is_some_and(|it| !it.as_encoded_bytes().starts_with(b"."))
+                .is_some_and(|name| !name.as_encoded_bytes().starts_with(b"."))
     });
-    files.sort_by_key(|it| (it.as_os_str().len(), it.clone()));
+    files.sort_by_key(|file| (file.as_os_str().len(), file.clone()));
     Ok(files)
 }
 

@@ -31,7 +31,7 @@ impl Key {
         fields.extend(changes.as_object().expect("an object").clone());
         fields.retain(|_, value| !value.is_null());
         let signed = [header, &claims]
-            .map(|it| BASE64_URL_SAFE_NO_PAD.encode(it.to_string()))
+            .map(|part| BASE64_URL_SAFE_NO_PAD.encode(part.to_string()))
             .join(".");
         let random = SystemRandom::new();
         let key = EcdsaKeyPair::from_pkcs8(
@@ -76,7 +76,9 @@ async fn no_two_servers_accept_one_assertion() {
         request(&apis, 2, &assertion)
     );
     let answers = [first, second, third];
-    let refused = answers.iter().filter(|it| it["error"] == "invalid_client");
+    let refused = answers
+        .iter()
+        .filter(|answer| answer["error"] == "invalid_client");
     assert!(refused.count() >= 2, "{answers:?}");
     let same_id = key.sign(&apis, &header, &json!({ "aud": [ISSUER] }));
     assert!(
@@ -117,7 +119,7 @@ async fn a_foreign_unsigned_or_misdirected_assertion_is_refused_and_audited() {
         json!({ "nbf": now_s + 3_000 }),
         json!({ "jti": null }),
     ];
-    wrong.extend(changes.iter().map(|it| own.sign(&apis, &es256, it)));
+    wrong.extend(changes.iter().map(|change| own.sign(&apis, &es256, change)));
     let mut audit = apis.servers[0].audit();
     for (number, assertion) in wrong.iter().enumerate() {
         assert_eq!(

@@ -58,7 +58,9 @@ async fn each_service_gets_its_own_claims_as_the_preview_shows_them() {
     let (_, id_token) = apis.verify(&tokens["id_token"]).await;
     let (_, user) = apis.http().user_info(&tokens["access_token"]).await;
     let chosen = |claims: &Value| {
-        json!(["sub", "roles", "groups", "dept", "phones", "job", "badge"].map(|it| &claims[it]))
+        json!(
+            ["sub", "roles", "groups", "dept", "phones", "job", "badge"].map(|name| &claims[name])
+        )
     };
     let of_app = json!([
         "ana",
@@ -97,7 +99,7 @@ async fn each_service_gets_its_own_claims_as_the_preview_shows_them() {
         ),
     ] {
         let mut real = real.as_object().unwrap().clone();
-        real.retain(|name, _| !varying.split(' ').any(|it| it == name));
+        real.retain(|name, _| !varying.split(' ').any(|claim| claim == name));
         assert_eq!(shown, Some(real));
     }
 }
@@ -169,7 +171,10 @@ async fn the_preview_says_why_there_are_no_tokens() {
     ] {
         let shown = preview(&apis, app, account, resource).await;
         assert!(
-            shown.refusal.as_ref().is_some_and(|it| it.contains(part)),
+            shown
+                .refusal
+                .as_ref()
+                .is_some_and(|refusal| refusal.contains(part)),
             "{app} {account}: {shown:?}"
         );
         assert_eq!(shown.access_token, None);

@@ -66,7 +66,7 @@ async fn the_list_has_factors_unused_codes_devices_and_the_lock_of_codes() {
     let listed = factors_of_ana(&testbed).await;
     let factors = listed.factors.iter();
     let factors: Vec<_> = factors
-        .map(|it| (&*it.kind, &*it.label, it.last_use_time))
+        .map(|factor| (&*factor.kind, &*factor.label, factor.last_use_time))
         .collect();
     assert_eq!(factors, [("totp", "", None), ("passkey", "Laptop", None)]);
     assert_eq!((listed.recovery_codes_left, listed.devices.len()), (10, 0));

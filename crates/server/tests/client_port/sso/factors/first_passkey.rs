@@ -158,7 +158,7 @@ async fn of_two_browsers_at_two_servers_one_gets_in_and_no_replay() {
     let link = invite(&testbed, ["nia", "Nia"], "").await;
     let first = prepare(&testbed, &link, &mut TestAuthenticator::new([1; 32])).await;
     let second = prepare(&testbed, &link, &mut TestAuthenticator::new([2; 32])).await;
-    let [mut one, mut two] = [1, 2].map(|it| SsoTestBrowser::new(testbed.http[it].clone()));
+    let [mut one, mut two] = [1, 2].map(|server| SsoTestBrowser::new(testbed.http[server].clone()));
     let sent = tokio::join!(send(&mut one, &first), send(&mut two, &second));
     let mut statuses = [sent.0.page().0, sent.1.page().0];
     statuses.sort_unstable();

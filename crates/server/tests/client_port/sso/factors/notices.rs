@@ -75,6 +75,6 @@ async fn repeated_changes_do_not_flood_a_mailbox() {
     for _ in 0..7 {
         told.push(next(&mut mails).await);
     }
-    let count = |to| told.iter().filter(|it| it.starts_with(to)).count();
+    let count = |to| told.iter().filter(|notice| notice.starts_with(to)).count();
     assert_eq!(["ana", "lima", "last"].map(count), [3, 3, 1]);
 }

@@ -25,8 +25,12 @@ async fn assert_accepted_once(
         browser.send_form(page, button, &[field]).await
     };
     let (one, other) = join(send(round), send(round + 1)).await;
-    let mut answers =
-        [&one, &other].map(|it| (it.status(), it.headers().contains_key(header::SET_COOKIE)));
+    let mut answers = [&one, &other].map(|response| {
+        (
+            response.status(),
+            response.headers().contains_key(header::SET_COOKIE),
+        )
+    });
     answers.sort_unstable();
     let expected = [
         (StatusCode::SEE_OTHER, true),
@@ -80,7 +84,10 @@ async fn simultaneous_guesses_at_all_servers_get_ten_tries_and_lock_only_codes()
             .await;
         answer.body().contains("The code is wrong")
     });
-    let checked = join_all(guesses).await.into_iter().filter(|it| *it);
+    let checked = join_all(guesses)
+        .await
+        .into_iter()
+        .filter(|accepted| *accepted);
     assert_eq!(checked.count(), 10);
 
     let mut browser = testbed.browser();

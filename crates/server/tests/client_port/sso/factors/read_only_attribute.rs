@@ -38,7 +38,10 @@ async fn the_api_shows_second_factors_and_refuses_an_edit() {
         ..GetAccountRequest::default()
     };
     let ana = client.get_account(get).await.expect("read").into_inner();
-    let shown = ana.attributes.iter().find(|it| it.name == "second_factors");
+    let shown = ana
+        .attributes
+        .iter()
+        .find(|attribute| attribute.name == "second_factors");
     assert_eq!(shown.expect("the attribute").values, ["totp"]);
 }
 
@@ -78,7 +81,7 @@ async fn ldap_shows_second_factors_as_an_operational_attribute() {
     let is_read_only = |name: &str| {
         let described = types
             .iter()
-            .find(|it| it.contains(&format!("NAME '{name}'")));
+            .find(|definition| definition.contains(&format!("NAME '{name}'")));
         described
             .expect("described")
             .contains("NO-USER-MODIFICATION")
@@ -92,7 +95,7 @@ async fn scim_ignores_second_factors_in_resources_and_refuses_their_path() {
     let mut scim = ScimTestClient::operator(&testbed.servers);
     let schema = scim.get(&format!("/Schemas/{EXTENSION}")).await.body;
     let mut described = schema["attributes"].as_array().expect("a list").iter();
-    let described = described.find(|it| it["name"] == "second_factors");
+    let described = described.find(|attribute| attribute["name"] == "second_factors");
     assert_eq!(described.expect("described")["mutability"], "readOnly");
 
     let user = |name: &str| json!({"userName": name, EXTENSION: {"second_factors": ["passkey"]}});

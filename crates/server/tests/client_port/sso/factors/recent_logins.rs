@@ -49,15 +49,15 @@ async fn lines_without(testbed: &SsoTestbed, login_name: &str, missing: &[String
         }
     };
     let logins = timeout(Duration::from_secs(60), complete).await;
-    let lines = logins.expect("answers").into_iter().map(|it| {
+    let lines = logins.expect("answers").into_iter().map(|login| {
         let words = [
-            it.interface,
-            it.way,
-            it.app,
-            it.failure,
-            it.count.to_string(),
+            login.interface,
+            login.way,
+            login.app,
+            login.failure,
+            login.count.to_string(),
         ];
-        let words: Vec<_> = words.into_iter().filter(|it| !it.is_empty()).collect();
+        let words: Vec<_> = words.into_iter().filter(|word| !word.is_empty()).collect();
         words.join(" ")
     });
     let mut lines: Vec<_> = lines.collect();
@@ -239,9 +239,9 @@ async fn the_help_desk_sees_no_addresses_and_ends_sessions_which_other_persons_c
 
     let service = testbed.servers[0].server.service();
     let name = |name| LoginName::parse(name).expect("valid");
-    let [hedy, xena] = ["hedy", "xena"].map(|it| {
+    let [hedy, xena] = ["hedy", "xena"].map(|username| {
         let password = ClearTextPassword::parse("sesame").expect("valid");
-        let login = LoginCredentials::new(name(it), password);
+        let login = LoginCredentials::new(name(username), password);
         operator_caller()
             .without_certificate()
             .with_login(Some(login))

@@ -83,7 +83,7 @@ async fn a_wrong_token_or_person_gets_a_page_with_the_cause_and_no_account() {
         assert_page(site.log_in(&person("ben")).await, 424, cause);
     }
     site.acme.state().header = None;
-    site.change(|it| it.admits = vec!["department=Sales".to_owned()])
+    site.change(|settings| settings.admits = vec!["department=Sales".to_owned()])
         .await;
     let unverified = with(
         person("ben"),
@@ -102,16 +102,16 @@ async fn a_wrong_token_or_person_gets_a_page_with_the_cause_and_no_account() {
     );
     assert_eq!(site.account("ben").await, None);
     let lines = audit
-        .until(|it| {
-            it["reason"]
+        .until(|line| {
+            line["reason"]
                 .as_str()
-                .is_some_and(|it| it.contains("its secret"))
+                .is_some_and(|reason| reason.contains("its secret"))
         })
         .await;
     assert_eq!(
         lines
             .iter()
-            .filter(|it| it["action"] == "provider_login")
+            .filter(|line| line["action"] == "provider_login")
             .count(),
         12,
         "{lines:?}"
@@ -122,8 +122,8 @@ async fn a_wrong_token_or_person_gets_a_page_with_the_cause_and_no_account() {
 async fn a_callback_works_once_in_its_own_browser_and_for_its_own_provider() {
     let site = Site::start().await;
     let other = Mock::start().await;
-    site.change(|it| {
-        (it.name, it.label, it.issuer) =
+    site.change(|settings| {
+        (settings.name, settings.label, settings.issuer) =
             ("other".to_owned(), "Other".to_owned(), other.issuer.clone())
     })
     .await;
@@ -246,8 +246,9 @@ async fn a_provider_that_is_down_keeps_nobody_else_out() {
 #[tokio::test(flavor = "multi_thread")]
 async fn github_admits_the_members_of_an_organisation_by_their_ids() {
     let site = Site::start().await;
-    site.change(|it| {
-        (it.preset, it.admits) = ("github".to_owned(), vec!["organisation=acme".to_owned()])
+    site.change(|settings| {
+        (settings.preset, settings.admits) =
+            ("github".to_owned(), vec!["organisation=acme".to_owned()])
     })
     .await;
     let user = |id: u64, login: &str, organisation: &str| {
@@ -284,8 +285,9 @@ async fn github_admits_the_members_of_an_organisation_by_their_ids() {
 #[tokio::test(flavor = "multi_thread")]
 async fn google_and_entra_are_restricted_by_their_own_claims() {
     let site = Site::start().await;
-    site.change(|it| {
-        (it.preset, it.admits) = ("google".to_owned(), vec!["hd=example.org".to_owned()])
+    site.change(|settings| {
+        (settings.preset, settings.admits) =
+            ("google".to_owned(), vec!["hd=example.org".to_owned()])
     })
     .await;
     assert_page(site.log_in(&person("ben")).await, 403, "no claim “hd”");
@@ -297,8 +299,9 @@ async fn google_and_entra_are_restricted_by_their_own_claims() {
 
     let tenant = "11111111-2222-3333-4444-555555555555";
     let issuer = format!("{}/{tenant}/v2.0", site.acme.issuer);
-    site.change(|it| {
-        (it.preset, it.issuer, it.admits) = ("entra".to_owned(), issuer.clone(), Vec::new())
+    site.change(|settings| {
+        (settings.preset, settings.issuer, settings.admits) =
+            ("entra".to_owned(), issuer.clone(), Vec::new())
     })
     .await;
     // The administrator of a tenant can give a user any address.

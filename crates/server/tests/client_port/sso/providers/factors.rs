@@ -111,7 +111,7 @@ async fn a_required_factor_is_added_before_the_app_opens() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_trusted_amr_is_a_second_factor_but_changes_none() {
     let site = Site::start().await;
-    site.change(|it| it.trusted_amr = vec!["mfa".to_owned()])
+    site.change(|settings| settings.trusted_amr = vec!["mfa".to_owned()])
         .await;
     site.set("gitea", "needs_second_factor", "true").await;
     let mut ana = site.browser();

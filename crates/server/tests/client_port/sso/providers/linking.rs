@@ -51,7 +51,7 @@ async fn an_equal_mail_address_or_name_never_links() {
         424,
         "a valid username can be derived",
     );
-    site.change(|it| it.creates = false).await;
+    site.change(|settings| settings.creates = false).await;
     assert_page(site.log_in(&person("lima")).await, 403, NOT_LINKED);
     assert_eq!(
         (
@@ -93,7 +93,7 @@ async fn a_provider_that_is_disabled_meanwhile_neither_links_nor_logs_in() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_link_opens_one_account_for_one_subject_of_one_issuer() {
     let site = Site::start().await;
-    site.change(|it| it.creates = false).await;
+    site.change(|settings| settings.creates = false).await;
     site.linked_ana().await;
     assert_is(site.log_in(&person("ana")).await, "ana");
     assert_page(
@@ -124,7 +124,10 @@ async fn a_link_opens_one_account_for_one_subject_of_one_issuer() {
         acme: Mock::start().await,
         ..site
     };
-    assert_eq!(site.change(|it| it.creates = false).await.links, 0);
+    assert_eq!(
+        site.change(|settings| settings.creates = false).await.links,
+        0
+    );
     assert_page(site.log_in(&person("ana")).await, 403, NOT_LINKED);
     site.linked_ana().await;
     assert_eq!(site.values("ana", "provider_link").await.len(), 1);
@@ -211,7 +214,7 @@ async fn a_password_link_links_a_newcomer_once_and_nobody_else() {
 #[tokio::test(flavor = "multi_thread")]
 async fn an_external_id_of_the_named_client_links_an_account_without_a_role() {
     let site = Site::start().await;
-    site.change(|it| (it.creates, it.links_by) = (false, "sub=okta".to_owned()))
+    site.change(|settings| (settings.creates, settings.links_by) = (false, "sub=okta".to_owned()))
         .await;
     for (name, id) in [
         ("ben", "okta:id-ben"),

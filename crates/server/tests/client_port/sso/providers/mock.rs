@@ -120,7 +120,7 @@ impl State {
         let field = |name: &str| form.get(name).map_or("", String::as_str);
         let claims = authorization
             .strip_prefix("Bearer ")
-            .and_then(|it| self.tokens.get(it))
+            .and_then(|token| self.tokens.get(token))
             .cloned()
             .unwrap_or_default();
         let has_secret = authorization == basic(&format!("{CLIENT_ID}:s3cret%2Bwith%2Fsigns"))
@@ -148,7 +148,7 @@ impl State {
                 let Some((_, claims)) = self
                     .codes
                     .remove(field("code"))
-                    .filter(|it| it.0 == challenge)
+                    .filter(|issued| issued.0 == challenge)
                 else {
                     return (400, json!({ "error": "invalid_grant" }));
                 };
@@ -180,7 +180,7 @@ pub(super) fn sign(seed: u8, header: Option<Value>, claims: &Value) -> String {
     claims.retain(|_, value| !value.is_null());
     let header = header.unwrap_or(json!({ "alg": "ES256", "kid": key.public().id() }));
     let signed = [header, claims.into()]
-        .map(|it| BASE64_URL_SAFE_NO_PAD.encode(it.to_string()))
+        .map(|part| BASE64_URL_SAFE_NO_PAD.encode(part.to_string()))
         .join(".");
     format!(
         "{signed}.{}",
@@ -195,7 +195,7 @@ async fn serve(mut stream: TcpStream, issuer: &str, state: &Mutex<State>) -> std
     }
     let header = |name: &str| {
         head.lines()
-            .find_map(|it| it.strip_prefix(name))
+            .find_map(|line| line.strip_prefix(name))
             .unwrap_or_default()
     };
     let mut body = vec![0; header("content-length: ").parse().unwrap_or(0)];

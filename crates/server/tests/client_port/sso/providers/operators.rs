@@ -17,27 +17,43 @@ async fn settings_that_cannot_work_are_refused_and_store_nothing() {
     };
     type Change = fn(&mut ProviderSettings);
     let changes: [(Change, &str); 9] = [
-        (|it| it.issuer.push('/'), "use its exact spelling"),
         (
-            |it| it.issuer = "http://idp.example".to_owned(),
+            |settings| settings.issuer.push('/'),
+            "use its exact spelling",
+        ),
+        (
+            |settings| settings.issuer = "http://idp.example".to_owned(),
             "must begin with https://",
         ),
         (
-            |it| it.issuer.push_str("/.well-known/openid-configuration"),
+            |settings| {
+                settings
+                    .issuer
+                    .push_str("/.well-known/openid-configuration")
+            },
             "the part of the URL before",
         ),
-        (|it| it.admits.clear(), "needs a restriction"),
+        (|settings| settings.admits.clear(), "needs a restriction"),
         (
-            |it| it.admits = vec!["example.org".to_owned()],
+            |settings| settings.admits = vec!["example.org".to_owned()],
             "provider_admits: ",
         ),
-        (|it| it.links_by = "email=okta".to_owned(), "never linked"),
-        (|it| it.preset = "entra".to_owned(), "one tenant"),
         (
-            |it| it.name = "a/b".to_owned(),
+            |settings| settings.links_by = "email=okta".to_owned(),
+            "never linked",
+        ),
+        (
+            |settings| settings.preset = "entra".to_owned(),
+            "one tenant",
+        ),
+        (
+            |settings| settings.name = "a/b".to_owned(),
             "the name of an identity provider",
         ),
-        (|it| it.name = "ana".to_owned(), "already belongs"),
+        (
+            |settings| settings.name = "ana".to_owned(),
+            "already belongs",
+        ),
     ];
     for (change, cause) in changes {
         let mut settings = site.settings();
@@ -93,7 +109,7 @@ async fn a_user_manager_cannot_touch_a_provider() {
             .err(),
     ];
     assert_eq!(
-        codes.map(|it| it.map(|it| it.code())),
+        codes.map(|result| result.map(|status| status.code())),
         [Some(Code::PermissionDenied); 3]
     );
 }
@@ -169,7 +185,7 @@ async fn an_operator_adds_tests_and_removes_a_provider_in_the_console() {
         "Linked accounts",
     );
     let (_, changes) = browser.open("/console/changes").await.page();
-    let lines = audit.until(|it| it["action"] == "provider_login").await;
+    let lines = audit.until(|line| line["action"] == "provider_login").await;
     assert!(!format!("{page}{changes}{lines:?}").contains("s3cret"));
     assert!(
         !browser

@@ -68,7 +68,7 @@ pub(super) async fn read(
             visit.language.text("sessions-end-all"),
         ));
     }
-    let rows = sessions.iter().map(|it| session_row(visit, it));
+    let rows = sessions.iter().map(|session| session_row(visit, session));
     let head = &[
         visit.language.text("sessions-browser"),
         visit.language.text("sessions-since"),
@@ -86,10 +86,12 @@ pub(super) async fn read(
         return Ok(activity);
     }
     let rows = apps.iter().map(|(app, grants)| {
-        let latest = grants.iter().map(|it| it.token.created.time).max();
+        let latest = grants.iter().map(|grant| grant.token.created.time).max();
         vec![
             HtmlTableCell::text(&app.registration.name),
-            HtmlTableCell::text(latest.map_or_else(String::new, |it| visit.translated_time(it))),
+            HtmlTableCell::text(
+                latest.map_or_else(String::new, |time| visit.translated_time(time)),
+            ),
         ]
     });
     let head = &[
@@ -168,7 +170,7 @@ fn session_row(visit: &Visit, session: &AccountToken) -> Vec<HtmlTableCell> {
         browsers::translate(visit.language, session.label.as_str()),
         session.created.client.without_port(),
     ];
-    browser.retain(|it| !["", "-"].contains(&it.as_str()));
+    browser.retain(|part| !["", "-"].contains(&part.as_str()));
     vec![
         HtmlTableCell::lines(browser),
         HtmlTableCell::text(visit.translated_time(began)),
@@ -190,17 +192,18 @@ async fn credentials(
         listed
             .factors
             .iter()
-            .filter(move |it| it.second_factor() == Some(kind))
+            .filter(move |factor| factor.second_factor() == Some(kind))
     };
     let describe = |kind| {
         let lines = of_kind(kind).map(|factor| {
-            let used = factor
-                .used
-                .map_or(visit.language.text("desk-not-used").to_owned(), |it| {
-                    visit
-                        .language
-                        .format("desk-last-used", &[("time", &visit.translated_time(it))])
-                });
+            let used =
+                factor
+                    .used
+                    .map_or(visit.language.text("desk-not-used").to_owned(), |time| {
+                        visit
+                            .language
+                            .format("desk-last-used", &[("time", &visit.translated_time(time))])
+                    });
             match factor.label.as_str() {
                 "" => used,
                 label => format!("{label}, {used}"),

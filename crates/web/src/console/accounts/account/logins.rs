@@ -52,7 +52,7 @@ pub(super) async fn section(
             &[("servers", &recent.missing_servers.join(", "))],
         );
     }
-    let has_addresses = recent.entries.iter().any(|it| it.address.is_some());
+    let has_addresses = recent.entries.iter().any(|entry| entry.address.is_some());
     let head = &[
         language.text("desk-time"),
         language.text("desk-result"),
@@ -62,7 +62,7 @@ pub(super) async fn section(
     ][..4 + usize::from(has_addresses)];
     // Both kinds get their rows, so that a guesser cannot hide the logins that succeeded.
     let (mut succeeded, mut failed) = (0..ROWS_MAX, 0..ROWS_MAX);
-    let shown = recent.entries.iter().filter(|it| match it.failure {
+    let shown = recent.entries.iter().filter(|entry| match entry.failure {
         None => succeeded.next().is_some(),
         Some(_) => failed.next().is_some(),
     });
@@ -105,7 +105,11 @@ pub(crate) fn login_row(
         },
         HtmlTableCell::text(language.text(way_message(entry.way))),
         HtmlTableCell::text(entry.app.as_deref().unwrap_or(interface)),
-        HtmlTableCell::text(entry.address.map_or_else(String::new, |it| it.to_string())),
+        HtmlTableCell::text(
+            entry
+                .address
+                .map_or_else(String::new, |address| address.to_string()),
+        ),
     ]
 }
 

@@ -75,7 +75,7 @@ impl UploadedImportFile {
                 .map_err(|error| error.to_string())?
                 .unwrap_or(AccountFileFormat::Csv),
         };
-        let maps = self.maps.iter().map(|it| columns::mapping(it));
+        let maps = self.maps.iter().map(|text| columns::mapping(text));
         let columns =
             ImportColumnRules::new(schema, maps.collect::<Result<_, _>>()?, self.ignored, false)?;
         let columns = columns.ignoring_others(self.ignores_others);
@@ -85,10 +85,12 @@ impl UploadedImportFile {
         }
         let mut state = WebConsoleImportProgress::new();
         let mut lines = AccountImportFileReader::open(text, format, columns.clone())?;
-        if let Some((line, text)) = lines.others.as_ref().and_then(|it| it.warning) {
+        if let Some((line, text)) = lines.others.as_ref().and_then(|others| others.warning) {
             state.remark(line, "", text);
         }
-        columns.warnings().for_each(|it| state.remark(1, "", &it));
+        columns
+            .warnings()
+            .for_each(|warning| state.remark(1, "", &warning));
         let mut source = Lines {
             schema: schema.clone(),
             others: lines.others.take(),

@@ -49,7 +49,7 @@ pub(super) fn columns(
         let automatic = plain.fields(&name).map(|fields| {
             fields
                 .iter()
-                .map(|it| it.name())
+                .map(|field| field.name())
                 .collect::<Vec<_>>()
                 .join(", ")
         });
@@ -63,7 +63,7 @@ pub(super) fn columns(
         };
         let is_secret = [name.as_str(), chosen]
             .iter()
-            .any(|it| it.to_lowercase().contains("passw"));
+            .any(|text| text.to_lowercase().contains("passw"));
         ImportColumn {
             example: if is_secret {
                 String::new()
@@ -77,26 +77,26 @@ pub(super) fn columns(
         }
     });
     Some(columns.collect::<Vec<_>>())
-        .filter(|it| it.len() <= COLUMNS_MAX)
+        .filter(|columns| columns.len() <= COLUMNS_MAX)
         .unwrap_or_default()
 }
 
 /// Says which choices the columns still need. The messages of the file's reader name options of the command line instead.
 pub(super) fn missing_choice(columns: &[ImportColumn]) -> Option<String> {
-    let undecided = columns.iter().filter(|it| it.is_undecided);
+    let undecided = columns.iter().filter(|column| column.is_undecided);
     let names: Vec<_> = undecided
-        .map(|it| shortened(&it.name, EXAMPLE_CHARS_MAX))
+        .map(|column| shortened(&column.name, EXAMPLE_CHARS_MAX))
         .collect();
     let fills = |field: &str| {
         columns
             .iter()
             .any(|column| match (column.chosen.as_str(), &column.automatic) {
-                (AUTOMATIC, Some(fields)) => fields.split(", ").any(|it| it == field),
+                (AUTOMATIC, Some(fields)) => fields.split(", ").any(|name| name == field),
                 (chosen, _) => chosen == field,
             })
     };
     if !names.is_empty() {
-        let limits = |it: &ImportColumn| it.is_undecided && may_limit_logins(&it.name);
+        let limits = |column: &ImportColumn| column.is_undecided && may_limit_logins(&column.name);
         let advice = if columns.iter().any(limits) {
             ": one of the columns may mark users who must not log in"
         } else {
@@ -126,7 +126,8 @@ pub(super) fn form(schema: &Schema, columns: &[ImportColumn]) -> PageForm {
             .map(|fields| match fields.as_str() {
                 "" => "automatic: not imported".to_owned(),
                 names => {
-                    let labels: Vec<_> = names.split(", ").map(|it| label(schema, it)).collect();
+                    let labels: Vec<_> =
+                        names.split(", ").map(|name| label(schema, name)).collect();
                     format!("automatic: {}", labels.join(", "))
                 }
             });
@@ -135,7 +136,7 @@ pub(super) fn form(schema: &Schema, columns: &[ImportColumn]) -> PageForm {
             None => ("", "choose"),
         };
         let names = AccountField::of_persons(schema)
-            .filter(|it| ![AccountField::Id, AccountField::TotpSeed].contains(it));
+            .filter(|field| ![AccountField::Id, AccountField::TotpSeed].contains(field));
         let mut names: Vec<_> = names.map(AccountField::name).collect();
         // The form for the upload may have named a field of services.
         if !["", AUTOMATIC, IGNORED].contains(&column.chosen.as_str())

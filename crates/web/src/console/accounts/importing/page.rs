@@ -226,8 +226,8 @@ fn groups_field(groups: &[(String, usize)]) -> Option<HtmlFormField> {
 }
 
 fn list(title: &str, lines: &RejectedImportLines) -> PageSection {
-    let rows = lines.first().iter().map(|it| {
-        let cells = [it.line.to_string(), it.name.clone(), it.why.clone()];
+    let rows = lines.first().iter().map(|line| {
+        let cells = [line.line.to_string(), line.name.clone(), line.why.clone()];
         cells.into_iter().map(HtmlTableCell::text).collect()
     });
     let section =

@@ -34,7 +34,9 @@ pub(super) struct RejectedImportLines {
 impl RejectedImportLines {
     pub(super) fn push(&mut self, refused: RejectedImportLine) {
         self.count += 1;
-        let place = self.first.partition_point(|it| it.line <= refused.line);
+        let place = self
+            .first
+            .partition_point(|rejection| rejection.line <= refused.line);
         if place < SHOWN_MAX {
             self.first.truncate(SHOWN_MAX - 1);
             self.first.insert(place, refused);
@@ -66,7 +68,11 @@ mod tests {
             });
         }
         assert_eq!(rejections.count(), 1000);
-        let lines: Vec<_> = rejections.first().iter().map(|it| it.line).collect();
+        let lines: Vec<_> = rejections
+            .first()
+            .iter()
+            .map(|rejection| rejection.line)
+            .collect();
         assert_eq!(lines, (1..=SHOWN_MAX as u64).collect::<Vec<_>>());
     }
 }

@@ -23,7 +23,7 @@ const ROWS: usize = 25;
 
 pub(super) async fn show(visit: &Visit) -> Result<Reply, ServiceError> {
     let stage = InvitationStage::parse_unanswered(visit.query.get("state"));
-    let stages = stage.map_or(InvitationStage::UNANSWERED.to_vec(), |it| vec![it]);
+    let stages = stage.map_or(InvitationStage::UNANSWERED.to_vec(), |stage| vec![stage]);
     let after = visit.query.get("after").parse().ok();
     let list = list(visit, &stages, after, ROWS).await?;
     let counts = list.counts;
@@ -107,7 +107,7 @@ fn progress(language: Language, counts: InvitationCounts) -> HtmlTable {
 }
 
 fn table(visit: &Visit, stage: Option<InvitationStage>, list: &InvitationList) -> PageSection {
-    let rows = list.page.items.iter().map(|it| row(visit, stage, it));
+    let rows = list.page.items.iter().map(|item| row(visit, stage, item));
     let head = [
         visit.language.text("profile-login-name"),
         visit.language.text("desk-mail"),
@@ -126,13 +126,16 @@ fn table(visit: &Visit, stage: Option<InvitationStage>, list: &InvitationList) -
             url(stage, &[format!("after={id}")]),
         )
     };
-    let title = stage.map_or(visit.language.text("desk-not-answered").to_owned(), |it| {
-        format!(
-            "{}: {}",
-            visit.language.text("desk-not-answered"),
-            stage_text(visit.language, it)
-        )
-    });
+    let title = stage.map_or(
+        visit.language.text("desk-not-answered").to_owned(),
+        |stage| {
+            format!(
+                "{}: {}",
+                visit.language.text("desk-not-answered"),
+                stage_text(visit.language, stage)
+            )
+        },
+    );
     PageSection::new(&title).table(HtmlTable {
         more: list.page.next.map(more),
         ..HtmlTable::new(&head, empty, rows)
@@ -163,12 +166,12 @@ fn row(
                 .format("desk-valid-until", &[("time", &time)]),
         );
     }
-    details.extend(Some(shown.reason()).filter(|it| !it.is_empty()));
+    details.extend(Some(shown.reason()).filter(|reason| !reason.is_empty()));
     let button = |name, action: Action| {
         ButtonForm::new(Url::Invitation(id), name)
             .about(&shown.login_name)
             .hidden(ACTION, action)
-            .hidden("state", listed.map_or("", |it| it.as_str()))
+            .hidden("state", listed.map_or("", |stage| stage.as_str()))
     };
     let state = if shown.is_expired {
         visit.language.text("desk-stage-expired")
@@ -202,7 +205,7 @@ fn stage_text(language: Language, stage: InvitationStage) -> &'static str {
 }
 
 fn url(stage: Option<InvitationStage>, parameters: &[String]) -> String {
-    let state = stage.map(|it| format!("state={}", it.as_str()));
+    let state = stage.map(|stage| format!("state={}", stage.as_str()));
     let all: Vec<_> = state.into_iter().chain(parameters.to_vec()).collect();
     let separator = if all.is_empty() { "" } else { "?" };
     format!("{}{separator}{}", Url::Invitations, all.join("&"))
@@ -211,7 +214,10 @@ fn url(stage: Option<InvitationStage>, parameters: &[String]) -> String {
 /// Redirects to the list of a `state`, with the result of an action. The URL has only numbers, so that a link cannot make
 /// the page show other text.
 pub(super) fn result(action: Action, tally: &Tally, state: &str) -> Reply {
-    let skipped = tally.skipped.iter().map(|(it, n)| (it.as_str(), *n));
+    let skipped = tally
+        .skipped
+        .iter()
+        .map(|(obstacle, n)| (obstacle.as_str(), *n));
     let numbers = [(action.done(), tally.done)].into_iter().chain(skipped);
     let numbers: Vec<_> = numbers.map(|(name, n)| format!("{name}={n}")).collect();
     Reply::To(url(InvitationStage::parse_unanswered(state), &numbers))
@@ -226,9 +232,9 @@ fn result_text(visit: &Visit) -> String {
     ];
     let done = done
         .map(|(action, message)| number(action.done()).map(|n| language.plural(message, n, &[])));
-    let skipped = InvitationObstacle::ALL.map(|it| {
-        let why = obstacle_text(language, it);
-        number(it.as_str()).map(|n| language.plural("desk-skipped", n, &[("why", why)]))
+    let skipped = InvitationObstacle::ALL.map(|obstacle| {
+        let why = obstacle_text(language, obstacle);
+        number(obstacle.as_str()).map(|n| language.plural("desk-skipped", n, &[("why", why)]))
     });
     let sentences: Vec<_> = done.into_iter().chain(skipped).flatten().collect();
     sentences.join(" ")

@@ -18,38 +18,42 @@ const PARAMETERS: [&str; 5] = ["object", "by", "kind", "change", "before"];
 type Choice<T> = (&'static str, &'static str, fn(&T) -> bool);
 
 const KINDS: [Choice<HistoryRecord>; 4] = [
-    ("person", "users", |it| is_of(it, ObjectKind::Person)),
-    ("group", "groups", |it| is_of(it, ObjectKind::Group)),
-    ("service", "apps and services", |it| {
-        is_of(it, ObjectKind::Service)
+    ("person", "users", |record| {
+        is_of(record, ObjectKind::Person)
     }),
-    ("directory", "the directory", |it| it.object().is_none()),
+    ("group", "groups", |record| is_of(record, ObjectKind::Group)),
+    ("service", "apps and services", |record| {
+        is_of(record, ObjectKind::Service)
+    }),
+    ("directory", "the directory", |record| {
+        record.object().is_none()
+    }),
 ];
 
 const CHANGES: [Choice<ChangeRecord>; 6] = [
-    ("created", "created", |it| {
-        it.done == ObjectChangeKind::Created
+    ("created", "created", |change| {
+        change.done == ObjectChangeKind::Created
     }),
-    ("attributes", "details", |it| {
-        it.done == ObjectChangeKind::Changed && !it.attributes.is_empty()
+    ("attributes", "details", |change| {
+        change.done == ObjectChangeKind::Changed && !change.attributes.is_empty()
     }),
-    ("members", "members", |it| !it.members.is_empty()),
-    ("credentials", "passwords, MFA, tokens", |it| {
-        it.password != PasswordEffect::Kept || !it.tokens.is_empty()
+    ("members", "members", |change| !change.members.is_empty()),
+    ("credentials", "passwords, MFA, tokens", |change| {
+        change.password != PasswordEffect::Kept || !change.tokens.is_empty()
     }),
-    ("deleted", "deleted", |it| {
+    ("deleted", "deleted", |change| {
         matches!(
-            it.done,
+            change.done,
             ObjectChangeKind::Deleted | ObjectChangeKind::Purged
         )
     }),
-    ("restored", "restored", |it| {
-        it.done == ObjectChangeKind::Restored
+    ("restored", "restored", |change| {
+        change.done == ObjectChangeKind::Restored
     }),
 ];
 
 fn is_of(record: &HistoryRecord, kind: ObjectKind) -> bool {
-    record.object().is_some_and(|it| it.kind == kind)
+    record.object().is_some_and(|change| change.kind == kind)
 }
 
 pub(super) struct Filter {
@@ -68,11 +72,16 @@ impl Filter {
     pub(super) fn parse(visit: &Visit, reading: &Reader) -> Result<Self, ServiceError> {
         let text = |name| visit.query.get(name).trim();
         let named = LoginName::parse(text("by")).map(ObjectSelector::LoginName);
-        let account = named.ok().map(|it| reading.find(&it)).transpose()?;
+        let account = named
+            .ok()
+            .map(|selector| reading.find(&selector))
+            .transpose()?;
         Ok(Self {
             object: text("object").to_lowercase(),
             by: text("by").to_owned(),
-            account: account.flatten().map(|it| ChangeAuthor::Account(it.id)),
+            account: account
+                .flatten()
+                .map(|account| ChangeAuthor::Account(account.id)),
             kind: chosen(&KINDS, text("kind")),
             change: chosen(&CHANGES, text("change")),
             before: visit.zone.time_of_picker(text("before")),
@@ -81,7 +90,7 @@ impl Filter {
 
     pub(super) fn matches(&self, record: &HistoryRecord) -> bool {
         let object = record.object();
-        let has_name = |it: &ChangeRecord| it.name.to_lowercase().contains(&self.object);
+        let has_name = |record: &ChangeRecord| record.name.to_lowercase().contains(&self.object);
         (self.by.is_empty() || self.matches_author(record.stamp()))
             && self.kind.is_none_or(|is_kind| is_kind(record))
             && self
@@ -124,7 +133,7 @@ pub(super) fn url(visit: &Visit, until: Option<Revision>, is_complete: bool) -> 
     let given = PARAMETERS.map(|name| (name, visit.query.get(name)));
     let query = form_urlencoded::Serializer::new(String::new())
         .extend_pairs(given.iter().filter(|(_, value)| !value.is_empty()))
-        .extend_pairs(until.map(|it| ("until", it.to_string())))
+        .extend_pairs(until.map(|until| ("until", until.to_string())))
         .extend_pairs(is_complete.then_some(("complete", "yes")))
         .finish();
     Url::Changes.with_query(query)

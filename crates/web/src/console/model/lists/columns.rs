@@ -83,7 +83,7 @@ impl ListColumn {
         Self::OF_ACCOUNTS
             .into_iter()
             .chain(Self::OF_GROUPS)
-            .find(|it| it.as_str() == text && it.is_sortable())
+            .find(|column| column.as_str() == text && column.is_sortable())
     }
 
     /// The other columns need further reads for each row.
@@ -163,11 +163,12 @@ impl ListColumn {
             (_, Some(attribute)) => {
                 let values = object.values(attribute).iter().take(VALUES_MAX);
                 values
-                    .map(|it| shortened(&it.to_string(), CHARS_MAX))
+                    .map(|value| shortened(&value.to_string(), CHARS_MAX))
                     .collect()
             }
             (Self::State, _) => Vec::from_iter(
-                AccountState::of(reading, object).map(|it| it.label(Language::ENGLISH).to_owned()),
+                AccountState::of(reading, object)
+                    .map(|state| state.label(Language::ENGLISH).to_owned()),
             ),
             (Self::LastLogin, _) => Vec::from_iter(reading.last_login(&object.id)?.map(day)),
             (Self::Mfa, _) => Vec::from_iter(has_second_factor(object).then(|| "on".to_owned())),
@@ -219,7 +220,7 @@ impl ListColumn {
             key.make_ascii_lowercase();
             return Ok(key);
         }
-        let letters = key.nfkd().filter(|it| !is_combining_mark(*it));
+        let letters = key.nfkd().filter(|c| !is_combining_mark(*c));
         Ok(letters.flat_map(char::to_lowercase).collect())
     }
 }
@@ -275,7 +276,7 @@ impl AccountState {
     }
 
     pub(super) fn parse(text: &str) -> Option<Self> {
-        Self::ALL.into_iter().find(|it| it.as_str() == text)
+        Self::ALL.into_iter().find(|state| state.as_str() == text)
     }
 
     /// Value of the parameter `state`.

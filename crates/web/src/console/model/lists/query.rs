@@ -137,7 +137,7 @@ impl ListQuery {
 
     /// The parameters that choose the order of the list.
     pub(super) fn order_parameters(&self) -> Vec<(&'static str, String)> {
-        let sort = self.sort.map(|it| ("sort", it.as_str().to_owned()));
+        let sort = self.sort.map(|column| ("sort", column.as_str().to_owned()));
         let order = self
             .is_descending
             .then(|| ("order", "descending".to_owned()));

@@ -126,7 +126,7 @@ impl ListScan<'_> {
             self.add_new(&mut objects, found);
         }
         // The scan finds these objects again, but only the first page shows them.
-        let by_prefix: Vec<_> = objects.iter().map(|it| it.id).collect();
+        let by_prefix: Vec<_> = objects.iter().map(|object| object.id).collect();
         if !is_first_page {
             objects.clear();
         }
@@ -135,7 +135,7 @@ impl ListScan<'_> {
                 .reading
                 .next(&mut self.search, self.limit - objects.len())
                 .await?;
-            found.retain(|it| !by_prefix.contains(&it.id));
+            found.retain(|object| !by_prefix.contains(&object.id));
             self.add_new(&mut objects, found);
         }
         // If the prefixes have filled the page, the scan has not begun, and the next page is its first one.
@@ -157,7 +157,7 @@ impl ListScan<'_> {
             return vec![(GROUP_NAME, text.clone())];
         }
         let name =
-            LoginName::parse(text).map_or_else(|_| text.clone(), |it| it.as_str().to_owned());
+            LoginName::parse(text).map_or_else(|_| text.clone(), |name| name.as_str().to_owned());
         let last_word = text.rsplit(' ').next().unwrap_or(text);
         vec![
             (LOGIN_NAME, name),
@@ -180,7 +180,10 @@ impl ListScan<'_> {
         mut self,
         after: Option<ListPosition>,
     ) -> Result<FoundPage, ServiceError> {
-        let (mut objects, mut name) = (Vec::new(), after.map(|it| it.key).unwrap_or_default());
+        let (mut objects, mut name) = (
+            Vec::new(),
+            after.map(|cursor| cursor.key).unwrap_or_default(),
+        );
         while objects.len() <= self.limit && self.goes_on() {
             let found = self
                 .reading
@@ -189,7 +192,7 @@ impl ListScan<'_> {
             objects.extend(
                 found
                     .into_iter()
-                    .filter(|it| self.query.accepts(self.reading, it)),
+                    .filter(|object| self.query.accepts(self.reading, object)),
             );
         }
         let is_full = objects.len() > self.limit;

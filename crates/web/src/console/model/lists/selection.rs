@@ -207,14 +207,15 @@ async fn invite(visit: &Visit, query: &ListQuery) -> Result<Reply, ServiceError>
         let accounts = invitations::by_id(
             selected(&reading, query.kind, &visit.form)?
                 .iter()
-                .map(|it| it.id),
+                .map(|object| object.id),
         );
         drop(reading);
         return invitations::execute(visit, action, &accounts).await;
     }
     let accounts = match query.filter(&reading)? {
         Some(filter) => {
-            invitations::matching(&reading, filter, |it| query.accepts(&reading, it)).await?
+            invitations::matching(&reading, filter, |account| query.accepts(&reading, account))
+                .await?
         }
         None => Vec::new(),
     };
@@ -285,7 +286,10 @@ fn confirmation(
     } else {
         String::new()
     };
-    let ids: Vec<_> = accounts.iter().map(|it| it.id.to_string()).collect();
+    let ids: Vec<_> = accounts
+        .iter()
+        .map(|account| account.id.to_string())
+        .collect();
     let mut section = PageSection::new(&format!("{} will be {done}", count(accounts.len())))
         .lead("Nothing has been changed yet.")
         .fact("Users", names.join(", ") + &more);
@@ -343,7 +347,7 @@ async fn add_to_group(
     let members = GroupMemberEdits {
         add: accounts
             .iter()
-            .map(|it| ObjectSelector::AccountId(it.id))
+            .map(|account| ObjectSelector::AccountId(account.id))
             .collect(),
         remove: Vec::new(),
     };
