@@ -218,7 +218,9 @@ fn commands(cli: &Command, before: &[String], wrong: &[String]) -> Vec<String> {
         let path = noun
             .get_bin_name()
             .map_or_else(|| format!("quorid {above}"), str::to_owned);
-        Vec::from_iter(own.map(|verb| format!("{path} {}", verb.get_name())))
+        own.map(|verb| format!("{path} {}", verb.get_name()))
+            .into_iter()
+            .collect()
     }
 }
 

@@ -291,7 +291,9 @@ fn a_demonstration_has_sample_data_only_from_its_first_start() {
             .expect("started");
         let mut output = BufReader::new(demo.stdout.take().expect("a pipe")).lines();
         let lines = output.by_ref().map(|line| line.expect("a line"));
-        let printed = Vec::from_iter(lines.take_while(|line| !line.starts_with("Ctrl-C")));
+        let printed: Vec<_> = lines
+            .take_while(|line| !line.starts_with("Ctrl-C"))
+            .collect();
         let variables = printed
             .iter()
             .filter_map(|line| line.trim().strip_prefix("export ")?.split_once('='));

@@ -239,7 +239,7 @@ impl IgnoredLdifItemCounts {
                 .values
                 .iter()
                 .map(|(what, count)| format!("{what} ({count})"));
-            let values = Vec::from_iter(values).join(", ");
+            let values = values.collect::<Vec<_>>().join(", ");
             notes.push(format!("values that were not imported: {values}"));
         }
         notes

@@ -107,7 +107,7 @@ impl Conventions {
                     Boundary::End
                 };
                 let time = self.date(row, field, &attribute.name, text, boundary);
-                row.account.put(field, Vec::from_iter(time))
+                row.account.put(field, time.into_iter().collect::<Vec<_>>())
             }
             _ => row.account.put(field, values),
         }

@@ -127,9 +127,9 @@ fn gap(places: &[BackupPlace], now: Time) -> Option<&'static str> {
         place.time_ms > 0
             && now.0.saturating_sub(place.time_ms) < 2 * 60_000 * u64::from(place.every_minutes)
     };
-    let recent = Vec::from_iter(places.iter().filter(is_recent));
-    let complete = Vec::from_iter(recent.iter().filter(|place| !place.lacks_secret));
-    let servers = BTreeSet::from_iter(complete.iter().map(|place| &place.server));
+    let recent: Vec<_> = places.iter().filter(is_recent).collect();
+    let complete: Vec<_> = recent.iter().filter(|place| !place.lacks_secret).collect();
+    let servers: BTreeSet<_> = complete.iter().map(|place| &place.server).collect();
     if places.is_empty() {
         Some("no server makes scheduled backups")
     } else if recent.is_empty() {

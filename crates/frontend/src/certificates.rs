@@ -115,11 +115,15 @@ impl Frontend {
         }
         Ok(stored.map(|stored| CertificateStatus {
             acme: stored.acme.map(|acme| self.acme_status(acme)),
-            ca_key: Vec::from_iter(stored.ca_key.into_iter().map(|key| SealedCaKey {
-                recipient: key.recipient,
-                ciphertext: key.ciphertext,
-                ca_fingerprint: key.ca_fingerprint,
-            })),
+            ca_key: stored
+                .ca_key
+                .into_iter()
+                .map(|key| SealedCaKey {
+                    recipient: key.recipient,
+                    ciphertext: key.ciphertext,
+                    ca_fingerprint: key.ca_fingerprint,
+                })
+                .collect(),
             is_only_ca_key: stored.is_only_ca_key,
             backup_recipients,
             servers,
@@ -211,7 +215,7 @@ impl Frontend {
             return Ok(of_site);
         }
         let of_places = report.places.iter().flat_map(|place| &place.recipients);
-        let mut all = BTreeSet::from_iter(of_places.cloned());
+        let mut all: BTreeSet<_> = of_places.cloned().collect();
         if all.is_empty() {
             all.extend(self.shared.fallback.backup_recipients.iter().cloned());
         }

@@ -200,10 +200,14 @@ fn page<T>(page: &Page<T>) -> proto::AccessPage {
         time: Some(timestamp(page.point.time)),
         revision: page.point.revision.0,
         purged: page.purged.iter().map(ToString::to_string).collect(),
-        lost_periods: Vec::from_iter(page.restores.iter().map(|restore| proto::LostPeriod {
-            start: Some(timestamp(restore.lost_since)),
-            end: Some(timestamp(restore.time)),
-        })),
+        lost_periods: page
+            .restores
+            .iter()
+            .map(|restore| proto::LostPeriod {
+                start: Some(timestamp(restore.lost_since)),
+                end: Some(timestamp(restore.time)),
+            })
+            .collect(),
         next_page_token: pages::ACCESS.token(page.next),
     }
 }

@@ -215,7 +215,9 @@ fn make_leaf(
 /// Encodes a DER certificate as PEM.
 pub fn to_pem(certificate: &[u8]) -> String {
     let lines = certificate.chunks(48);
-    let lines = String::from_iter(lines.map(|line| BASE64_STANDARD.encode(line) + "\n"));
+    let lines: String = lines
+        .map(|line| BASE64_STANDARD.encode(line) + "\n")
+        .collect();
     format!("-----BEGIN CERTIFICATE-----\n{lines}-----END CERTIFICATE-----\n")
 }
 

@@ -28,7 +28,7 @@ impl ApiRequest {
     pub fn new(scope: &str, resource: &str) -> Self {
         let target = Some(resource.to_owned()).filter(|resource| !resource.is_empty());
         Self {
-            targets: Ok(Vec::from_iter(target)),
+            targets: Ok(target.into_iter().collect::<Vec<_>>()),
             scopes: scope
                 .split(' ')
                 .filter(|scope| !scope.is_empty())

@@ -466,7 +466,7 @@ impl OauthAuthorizationRequest {
         let acr = &claims["id_token"]["acr"];
         let values = acr["values"].as_array().into_iter().flatten();
         let values = values.chain([&acr["value"]]).filter_map(Value::as_str);
-        let mut values = Vec::from_iter(values.map(str::to_owned));
+        let mut values: Vec<_> = values.map(str::to_owned).collect();
         let is_essential = acr["essential"] == true;
         // A voluntary claim must not replace the parameter.
         if !is_essential && self.parameters.has("acr_values") {

@@ -33,7 +33,7 @@ impl PushedSubmission {
         authorization_header: Option<&str>,
         form: impl Iterator<Item = (Cow<'a, str>, Cow<'a, str>)>,
     ) -> Result<Self, OauthError> {
-        let form = Vec::from_iter(form);
+        let form: Vec<_> = form.collect();
         let credentials = OauthRequestParameters::read(form.iter().cloned(), &CLIENT_PARAMETERS);
         let client = OauthClientCredentials::parse(authorization_header, &credentials)?;
         let request =

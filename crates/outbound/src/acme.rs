@@ -121,7 +121,10 @@ impl Attempt<'_> {
             directory, email, ..
         } = self.settings.clone();
         let contact = format!("mailto:{email}");
-        let contacts = Vec::from_iter((!email.is_empty()).then_some(contact.as_str()));
+        let contacts: Vec<_> = (!email.is_empty())
+            .then_some(contact.as_str())
+            .into_iter()
+            .collect();
         let stored = self.acme.account.clone();
         let stored = stored.and_then(|stored| Some((self.keys.open(&stored.key)?, stored)));
         let (account, key) = if let Some((key, stored)) = stored {

@@ -185,8 +185,11 @@ impl Client {
         let mut found = Vec::new();
         let mut token = None::<String>;
         loop {
-            let mut query =
-                Vec::from_iter(token.as_deref().map(|token| ("continuation-token", token)));
+            let mut query: Vec<_> = token
+                .as_deref()
+                .map(|token| ("continuation-token", token))
+                .into_iter()
+                .collect();
             query.extend([
                 ("encoding-type", "url"),
                 ("list-type", "2"),

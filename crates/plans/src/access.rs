@@ -268,7 +268,11 @@ fn paths(paths: &[AccessPath]) -> String {
     if paths.is_empty() {
         return "(open to everybody)".to_owned();
     }
-    Vec::from_iter(paths.iter().map(|path| path.groups.join(" > "))).join("; ")
+    paths
+        .iter()
+        .map(|path| path.groups.join(" > "))
+        .collect::<Vec<_>>()
+        .join("; ")
 }
 
 fn text(value: Option<impl ToString>) -> String {

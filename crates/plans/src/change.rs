@@ -65,7 +65,11 @@ mod tests {
 
     #[test]
     fn a_change_names_only_the_values_that_go_or_come() {
-        let words = |text: &str| Vec::from_iter(text.split_whitespace().map(str::to_owned));
+        let words = |text: &str| {
+            text.split_whitespace()
+                .map(str::to_owned)
+                .collect::<Vec<_>>()
+        };
         for (before, after, expected) in [
             ("a", "b", "x: a -> b"),
             ("a", "a b", "x: adds b"),

@@ -147,7 +147,7 @@ impl Stranded {
         let mut results = Vec::new();
         for batch in self.invitations.chunks(INVITATIONS_MAX) {
             let ids = batch.iter().map(|invitation| &invitation.account_id);
-            let accounts = Vec::from_iter(ids.map(|id| AccountName::meant_by(id)));
+            let accounts: Vec<_> = ids.map(|id| AccountName::meant_by(id)).collect();
             results.extend(client.send_invitations(&accounts, true, None).await?);
         }
         Ok(results)
@@ -183,7 +183,7 @@ async fn invitations_elsewhere(host: &str, client: &Client) -> Result<Vec<Accoun
 
 fn first_of<'a>(names: impl ExactSizeIterator<Item = &'a str>) -> String {
     let more = names.len().saturating_sub(NAMES_MAX);
-    let names = Vec::from_iter(names.take(NAMES_MAX)).join(", ");
+    let names = names.take(NAMES_MAX).collect::<Vec<_>>().join(", ");
     if more == 0 {
         names
     } else {

@@ -128,7 +128,7 @@ impl Impact {
                 &all,
             ),
         };
-        let mut warnings = Vec::from_iter(warning(consequence, persons));
+        let mut warnings: Vec<_> = warning(consequence, persons).into_iter().collect();
         if self.need_tokens() {
             let tokens = "must use a token for LDAP, SCIM and the API, which reject a password alone, and tokens that were created with one";
             warnings.extend(warning(tokens, &all));

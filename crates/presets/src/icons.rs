@@ -81,7 +81,9 @@ mod tests {
 
     #[test]
     fn each_preset_has_an_icon_of_its_own() {
-        let drawn = BTreeSet::from_iter(titles().map(|(name, title)| icon(title).expect(name)));
+        let drawn: BTreeSet<_> = titles()
+            .map(|(name, title)| icon(title).expect(name))
+            .collect();
         assert_eq!(drawn.len(), titles().count());
         assert_eq!(icon("Wiki"), None);
     }

@@ -43,7 +43,11 @@ impl Certificate {
 
     /// The text of a PEM file.
     pub fn to_pem(&self) -> String {
-        let lines = Vec::from_iter(self.0.chunks(48).map(|chunk| BASE64_STANDARD.encode(chunk)));
+        let lines: Vec<_> = self
+            .0
+            .chunks(48)
+            .map(|chunk| BASE64_STANDARD.encode(chunk))
+            .collect();
         format!(
             "-----BEGIN CERTIFICATE-----\n{}\n-----END CERTIFICATE-----\n",
             lines.join("\n")

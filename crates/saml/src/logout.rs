@@ -154,7 +154,11 @@ impl QuerySignature {
         let signature = signature.1.replace(['\r', '\n'], "").replace(' ', "+");
         let parts = [Some(request), relay_state, Some(algorithm)].into_iter();
         Ok(Some(Self {
-            message: Vec::from_iter(parts.flatten().map(|(pair, _)| pair)).join("&"),
+            message: parts
+                .flatten()
+                .map(|(pair, _)| pair)
+                .collect::<Vec<_>>()
+                .join("&"),
             algorithm: known,
             signature: BASE64_STANDARD.decode(signature).unwrap_or_default(),
         }))

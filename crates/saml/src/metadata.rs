@@ -57,11 +57,10 @@ impl ServiceProvider {
     /// Reads metadata with exactly one service provider. Its signature is ignored.
     pub fn parse(xml: &str) -> Result<Self, Error> {
         let document = parse(xml, KIB_MAX)?;
-        let all = Vec::from_iter(
-            document
-                .descendants()
-                .filter(|node| node.has_tag_name((METADATA, "SPSSODescriptor"))),
-        );
+        let all: Vec<_> = document
+            .descendants()
+            .filter(|node| node.has_tag_name((METADATA, "SPSSODescriptor")))
+            .collect();
         let provider = match all[..] {
             [only] => only,
             [] => {
@@ -75,19 +74,22 @@ impl ServiceProvider {
             .parent()
             .and_then(|node| node.attribute("entityID"));
         let consumers = children(provider, (METADATA, "AssertionConsumerService"));
-        let mut consumers = Vec::from_iter(
-            consumers.filter(|consumer| consumer.attribute("Binding") == Some(POST_BINDING)),
-        );
+        let mut consumers: Vec<_> = consumers
+            .filter(|consumer| consumer.attribute("Binding") == Some(POST_BINDING))
+            .collect();
         consumers.sort_by_key(|consumer| {
             (
                 !flag(*consumer, "isDefault"),
                 consumer.has_attribute("isDefault"),
             )
         });
-        let indexes = Vec::from_iter(consumers.iter().filter_map(|consumer| {
-            let index = consumer.attribute("index")?.trim().parse().ok()?;
-            Some((index, consumer.attribute("Location")?.trim().to_owned()))
-        }));
+        let indexes: Vec<_> = consumers
+            .iter()
+            .filter_map(|consumer| {
+                let index = consumer.attribute("index")?.trim().parse().ok()?;
+                Some((index, consumer.attribute("Location")?.trim().to_owned()))
+            })
+            .collect();
         let service = children(provider, (METADATA, "AttributeConsumingService"))
             .min_by_key(|service| !flag(*service, "isDefault"));
         let attributes = service
@@ -103,11 +105,10 @@ impl ServiceProvider {
                     is_required: flag(attribute, "isRequired"),
                 })
             });
-        let consumers = Vec::from_iter(
-            consumers
-                .iter()
-                .filter_map(|consumer| Some(consumer.attribute("Location")?.trim().to_owned())),
-        );
+        let consumers: Vec<_> = consumers
+            .iter()
+            .filter_map(|consumer| Some(consumer.attribute("Location")?.trim().to_owned()))
+            .collect();
         if consumers.is_empty() {
             return Err(Error::Content(
                 "it has no AssertionConsumerService with the HTTP-POST binding",
@@ -142,7 +143,11 @@ fn logout_endpoint(provider: Node<'_, '_>) -> Option<LogoutEndpoint> {
             Some(service.attribute("Location")?),
             service.attribute("ResponseLocation"),
         ];
-        let mut urls = Vec::from_iter(urls.into_iter().flatten().map(|url| url.trim().to_owned()));
+        let mut urls: Vec<_> = urls
+            .into_iter()
+            .flatten()
+            .map(|url| url.trim().to_owned())
+            .collect();
         urls.dedup();
         Some(LogoutEndpoint { urls, binding })
     })

@@ -51,10 +51,15 @@ pub(crate) fn save(data_dir: &Path, server: &str, all: &Certificates) -> Result<
     let renewals = renewals.flat_map(|renewals| &renewals.certificates);
     let ca_key = all.ca_key.iter();
     for (name, content) in [
-        (RENEWALS, String::from_iter(renewals.map(|der| to_pem(der)))),
+        (
+            RENEWALS,
+            renewals.map(|der| to_pem(der)).collect::<String>(),
+        ),
         (
             CA_KEY,
-            String::from_iter(ca_key.map(|key| BASE64.encode(&key.ciphertext) + "\n")),
+            ca_key
+                .map(|key| BASE64.encode(&key.ciphertext) + "\n")
+                .collect::<String>(),
         ),
     ] {
         let path = data_dir.join(name);

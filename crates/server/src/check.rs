@@ -88,7 +88,10 @@ pub fn check(path: &Path) -> Result<DataDirectoryCheckReport, DataDirError> {
     let refusal = identity
         .iter()
         .find_map(|identity| StartRefusal::check_identity(identity).err());
-    let mut problems = Vec::from_iter(refusal.map(DataDirectoryProblem::at_start));
+    let mut problems: Vec<_> = refusal
+        .map(DataDirectoryProblem::at_start)
+        .into_iter()
+        .collect();
     let log = directory.log().map_err(|error| {
         let what = format!("reading the log: {error}");
         problems.push(DataDirectoryProblem::new(what, remedy(&error, is_alone)));

@@ -338,7 +338,7 @@ fn a_running_server_uses_files_only_through_the_thread_pool() {
     let users = sources("server")
         .into_iter()
         .filter(|source| source.path.starts_with("serve/") && uses_files(source));
-    let mut paths = Vec::from_iter(users.map(|source| source.path));
+    let mut paths: Vec<_> = users.map(|source| source.path).collect();
     paths.sort();
     assert_eq!(paths, ["serve/backups/folder.rs", "serve/logins.rs"]);
 }

@@ -660,7 +660,10 @@ fn a_create_inserts_in_the_middle_only_of_the_index_of_names() {
         let view = store.view().expect("a view");
         let keys = |table| scan::first_rows(&*view, table, None, 10, |key, _| Ok(key.to_vec()));
         // The first table has a fixed number of rows.
-        Vec::from_iter(TABLES[1..].iter().map(|table| keys(table).expect("read")))
+        TABLES[1..]
+            .iter()
+            .map(|table| keys(table).expect("read"))
+            .collect::<Vec<_>>()
     };
     let before = create_and_list_keys(0, 9);
     let after = create_and_list_keys(1, 1);
@@ -669,7 +672,7 @@ fn a_create_inserts_in_the_middle_only_of_the_index_of_names() {
     let is_appended =
         changed.map(|(table, (before, after))| (table.name, after.starts_with(before)));
     assert_eq!(
-        Vec::from_iter(is_appended),
+        is_appended.collect::<Vec<_>>(),
         [
             ("objects", true),
             ("unique", false),
@@ -742,7 +745,10 @@ fn the_pages_of_a_search_have_every_match_once() {
 fn from_level_14_the_groups_that_new_members_have_do_not_limit_their_number() {
     let folder = tempfile::tempdir().expect("a folder");
     let store = filled(&folder, 200);
-    let people = Vec::from_iter((0..200).map(object_id).map(ObjectSelector::AccountId));
+    let people: Vec<_> = (0..200)
+        .map(object_id)
+        .map(ObjectSelector::AccountId)
+        .collect();
     let group_id = |number: u64| ObjectId::new(Uuid::from_u128(number.into()));
     let create = |index: u64, members| {
         let name = GroupName::parse(&format!("g{index}")).expect("valid");

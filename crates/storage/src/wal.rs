@@ -277,7 +277,7 @@ impl DurableRaftLog for FileBackedRaftLog {
         let log = self.0.lock();
         let first_cached = log.entries.first_cached();
         let extents = log.extents(from..to.min(first_cached));
-        let cached = Vec::from_iter(log.entries.cached(from.max(first_cached)..to));
+        let cached: Vec<_> = log.entries.cached(from.max(first_cached)..to).collect();
         if extents.is_empty() {
             return Ok(LogRead::Cached(cached));
         }

@@ -90,8 +90,11 @@ pub(crate) async fn run(args: AccessArgs, context: &Context) -> CommandResult {
     }
     let (headings, rows) = table.shown();
     if !rows.is_empty() {
-        let headings = Vec::from_iter(headings.iter().map(|heading| heading.to_lowercase()));
-        let mut text = TextTable::new(&Vec::from_iter(headings.iter().map(String::as_str)));
+        let headings: Vec<_> = headings
+            .iter()
+            .map(|heading| heading.to_lowercase())
+            .collect();
+        let mut text = TextTable::new(&headings.iter().map(String::as_str).collect::<Vec<_>>());
         rows.iter().for_each(|row| text.row(row));
         context.out.line(text.to_string())?;
     }

@@ -281,7 +281,7 @@ fn show(status: &CertificateStatus, out: CliOutputWriter) -> CommandResult {
         .servers
         .iter()
         .filter(|server| server.serves_https && server.acme_expires_ms > 0);
-    let serving = Vec::from_iter(serving.map(|server| server.server.as_str()));
+    let serving: Vec<_> = serving.map(|server| server.server.as_str()).collect();
     let mut rows = Fields::default();
     let certificate = expires
         .as_ref()

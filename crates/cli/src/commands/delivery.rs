@@ -309,12 +309,16 @@ async fn test(selection: Selection, context: &Context) -> CommandResult {
             "app": app,
             "protocol": protocol,
             "accepted": true,
-            "lacks": Vec::from_iter(findings.lacks.iter().map(|feature| &feature.name)),
+            "lacks": findings.lacks.iter().map(|feature| &feature.name).collect::<Vec<_>>(),
             "existing": findings.existing,
         });
         context.show(
             &json,
-            Vec::from_iter(lines.iter().map(|line| escape(line))).join("\n"),
+            lines
+                .iter()
+                .map(|line| escape(line))
+                .collect::<Vec<_>>()
+                .join("\n"),
         )?;
     }
     Ok(())

@@ -61,7 +61,7 @@ fn show_logins(listed: &ListLoginsResponse, context: &Context) -> CommandResult 
         .logins
         .iter()
         .for_each(|entry| table.row(cells(entry)));
-    let logins = Vec::from_iter(listed.logins.iter().map(to_json));
+    let logins: Vec<_> = listed.logins.iter().map(to_json).collect();
     let text = if logins.is_empty() {
         format!("{} has no recent logins", escape(&listed.login_name))
     } else {
@@ -77,8 +77,11 @@ fn show_logins(listed: &ListLoginsResponse, context: &Context) -> CommandResult 
 
 async fn show_all(only_failed: bool, context: &Context) -> CommandResult {
     let pages: Vec<_> = context.client.all_logins(only_failed).try_collect().await?;
-    let missing = BTreeSet::from_iter(pages.iter().flat_map(|page| page.missing_servers.clone()));
-    let missing = Vec::from_iter(missing);
+    let missing: BTreeSet<_> = pages
+        .iter()
+        .flat_map(|page| page.missing_servers.clone())
+        .collect();
+    let missing: Vec<_> = missing.into_iter().collect();
     warn_of_missing(&missing, context);
     let mut table = TextTable::new(&[&["account"][..], &COLUMNS].concat());
     let mut logins = Vec::new();

@@ -135,5 +135,9 @@ async fn read(name: &str, context: &Context) -> CommandResult<Source> {
 
 /// Joins texts into lines for the terminal.
 fn lines<'a>(texts: impl IntoIterator<Item = &'a String>) -> String {
-    Vec::from_iter(texts.into_iter().map(|text| escape(text))).join("\n")
+    texts
+        .into_iter()
+        .map(|text| escape(text))
+        .collect::<Vec<_>>()
+        .join("\n")
 }

@@ -38,7 +38,7 @@ fn survey(data: &[u8]) -> Survey {
 /// Checks that each client and provider gets a valid login name that nobody else has, and values that the servers take.
 fn check_realm(realm: &Realm, survey: &Survey, users: &[User]) {
     let persons = users.iter().filter(|user| user.is_person());
-    let mut names = BTreeSet::from_iter(persons.map(|user| normal_name(&user.username)));
+    let mut names: BTreeSet<_> = persons.map(|user| normal_name(&user.username)).collect();
     let columns = ImportColumnRules::new(Schema::builtin(), Vec::new(), Vec::new(), true)
         .expect("there are no options");
     let site = Site::new(realm, survey, &columns);

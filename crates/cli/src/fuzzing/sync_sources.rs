@@ -81,7 +81,9 @@ pub fn seeds() -> Vec<Vec<u8>> {
 #[test]
 fn each_file_format_has_a_seed_with_a_user() {
     for (format, file) in [(0, CSV), (1, JSON)] {
-        let counts = Vec::from_iter((0..6).map(|preset| count_users([format, preset, 0], file)));
+        let counts: Vec<_> = (0..6)
+            .map(|preset| count_users([format, preset, 0], file))
+            .collect();
         assert!(counts.contains(&Ok(1)), "{counts:?}");
     }
 }

@@ -36,7 +36,12 @@ fn assert_current(page: &str, generated: &str) {
 fn inline(text: &str) -> String {
     let mut line = String::new();
     let mut is_code = false;
-    for letter in Vec::from_iter(text.split_whitespace()).join(" ").chars() {
+    for letter in text
+        .split_whitespace()
+        .collect::<Vec<_>>()
+        .join(" ")
+        .chars()
+    {
         is_code ^= letter == '`';
         if !is_code && "<*\\".contains(letter) {
             line.push('\\');
@@ -52,7 +57,7 @@ fn code_block(text: &str) -> String {
 
 fn code_list(items: impl IntoIterator<Item = impl AsRef<str>>) -> String {
     let spans = items.into_iter().map(|item| format!("`{}`", item.as_ref()));
-    Vec::from_iter(spans).join(", ")
+    spans.collect::<Vec<_>>().join(", ")
 }
 
 fn table<const N: usize>(
@@ -66,7 +71,7 @@ fn table<const N: usize>(
             cells.map(|cell| cell.replace('|', "\\|")).join(" | ")
         )
     });
-    Vec::from_iter(lines).join("\n")
+    lines.collect::<Vec<_>>().join("\n")
 }
 
 fn page(title: &str, blocks: &[String]) -> String {

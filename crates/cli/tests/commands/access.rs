@@ -62,7 +62,7 @@ impl Site {
                     .to_string()
                     .replace('"', "")
             });
-            Vec::from_iter(values).join(" ")
+            values.collect::<Vec<_>>().join(" ")
         };
         self.json(command).into_iter().map(line).collect()
     }
@@ -339,7 +339,7 @@ async fn the_dry_run_of_an_import_has_the_effects_for_new_people_too_or_says_tha
     );
     let many = (0..200).map(|number| format!("p{number},P,team,,{}\n", "x".repeat(1_000)));
     assert_eq!(
-        import(&String::from_iter(many)),
+        import(&many.collect::<String>()),
         ["cannot determine the effects on access: there are too many changes for one preview"]
     );
     assert_eq!(site.run("changes"), before);
@@ -348,7 +348,9 @@ async fn the_dry_run_of_an_import_has_the_effects_for_new_people_too_or_says_tha
 #[tokio::test(flavor = "multi_thread")]
 async fn the_console_sums_up_each_app_and_pages_through_all_its_rows() {
     let site = Site::start().await;
-    let lines = Vec::from_iter((0..520).map(|number| format!("user{number},User,team;staff")));
+    let lines: Vec<_> = (0..520)
+        .map(|number| format!("user{number},User,team;staff"))
+        .collect();
     let users = format!("login_name,real_name,groups\n{}", lines.join("\n"));
     site.directory
         .succeed(&["import", &site.directory.write_file("users.csv", &users)]);
@@ -367,7 +369,7 @@ async fn the_console_sums_up_each_app_and_pages_through_all_its_rows() {
     let mut path = "/console/report?app=payroll".to_owned();
     loop {
         let page = browser.open(site.at(), &path).await;
-        let rows = Vec::from_iter(page.body().split("<bdi>user").skip(1));
+        let rows: Vec<_> = page.body().split("<bdi>user").skip(1).collect();
         assert!((1..=50).contains(&rows.len()), "{page:?}");
         names.extend(
             rows.iter()
@@ -508,9 +510,9 @@ async fn the_logins_of_all_servers_are_one_list_that_outlives_their_restart() {
         }
         assert!(std::time::Instant::now() < deadline, "{listed}");
     };
-    let all = Vec::from_iter(
-        all.iter()
-            .map(|login| ["login_name", "failure"].map(|key| login[key].as_str().expect("text"))),
-    );
+    let all: Vec<_> = all
+        .iter()
+        .map(|login| ["login_name", "failure"].map(|key| login[key].as_str().expect("text")))
+        .collect();
     assert_eq!(all, [["ana", "wrong_password"], ["ben", ""], ["ana", ""]]);
 }

@@ -321,7 +321,7 @@ async fn export_and_import_service(omitted: &[&str]) {
     }
     assert!(expected.contains_key("client_key"));
     let expected = Value::from(expected);
-    directory.succeed(&Vec::from_iter(create.iter().map(String::as_str)));
+    directory.succeed(&create.iter().map(String::as_str).collect::<Vec<_>>());
     directory.succeed(&[
         "group",
         "create",

@@ -93,7 +93,7 @@ impl Killed {
         assert!(self.run("check", &[]).status.success());
         self.start().await;
         let found = self.directory.succeed(&["get", "users"]);
-        assert_eq!(Vec::from_iter(found.lines()), accounts);
+        assert_eq!(found.lines().collect::<Vec<_>>(), accounts);
         self.directory.succeed(&["create", "fourth", "Number Four"]);
     }
 

@@ -58,7 +58,12 @@ impl CliTestCluster {
     fn follow_advice(&self, report: &str, part: &str) {
         let advice = between(report, part, "\n").split_once("quorid ");
         let (_, advice) = advice.expect("a command");
-        self.succeed(&Vec::from_iter(advice.trim_end_matches("\"}").split(' ')));
+        self.succeed(
+            &advice
+                .trim_end_matches("\"}")
+                .split(' ')
+                .collect::<Vec<_>>(),
+        );
     }
 
     /// All changes of the directory so far.
@@ -212,7 +217,7 @@ async fn a_bad_export_is_refused_before_the_first_change() {
     assert_eq!(directory.all_changes(), before);
 
     let windows = format!("\u{feff}{}", whole.replace('\n', "\r\n"));
-    let utf16 = Vec::from_iter(windows.encode_utf16().flat_map(u16::to_le_bytes));
+    let utf16: Vec<_> = windows.encode_utf16().flat_map(u16::to_le_bytes).collect();
     std::fs::write(directory.file("realm.json"), utf16).expect("written");
     let ended = directory.migrate_path("realm.json", &[]);
     assert_eq!(

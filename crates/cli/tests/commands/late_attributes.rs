@@ -51,8 +51,12 @@ fn skipped_keys(object: &Value) -> Vec<String> {
 fn only_an_export_or_a_mapping_gives_accounts_a_late_attribute() {
     for attribute in attributes(Schema::builtin()) {
         let name = &*attribute.name;
-        let skipped =
-            |column: &str| Vec::from_iter((!is_always_read(attribute)).then(|| column.to_owned()));
+        let skipped = |column: &str| {
+            (!is_always_read(attribute))
+                .then(|| column.to_owned())
+                .into_iter()
+                .collect::<Vec<_>>()
+        };
         for column in &spellings(name) {
             let header = format!("id,{column}");
             assert_eq!(skipped_columns(&header, &rules(&[])), skipped(column));

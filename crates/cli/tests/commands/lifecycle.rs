@@ -10,13 +10,13 @@ use crate::{directory::CliTestCluster, surface::outgoing::scim_app};
 
 /// Runs a command, and returns the last line of its JSON.
 fn run(directory: &CliTestCluster, command: &str) -> Value {
-    let words = Vec::from_iter(command.split(' ').chain(["--output", "json"]));
+    let words: Vec<_> = command.split(' ').chain(["--output", "json"]).collect();
     let output = directory.succeed(&words);
     serde_json::from_str(output.lines().last().expect("a line")).expect("JSON")
 }
 
 fn assert_refused(directory: &CliTestCluster, command: &str, expected: &str) {
-    let output = directory.run(&Vec::from_iter(command.split(' ')));
+    let output = directory.run(&command.split(' ').collect::<Vec<_>>());
     let errors = String::from_utf8_lossy(&output.stderr);
     assert!(
         !output.status.success() && errors.contains(expected),
@@ -26,8 +26,9 @@ fn assert_refused(directory: &CliTestCluster, command: &str, expected: &str) {
 
 /// A file of the persons `p0`, `p1` and so on, who are all in Sales and in the group `lisbon`.
 fn staff(count: usize) -> String {
-    let lines =
-        Vec::from_iter((0..count).map(|number| format!("p{number},P,e{number},Sales,lisbon\n")));
+    let lines: Vec<_> = (0..count)
+        .map(|number| format!("p{number},P,e{number},Sales,lisbon\n"))
+        .collect();
     format!(
         "login_name,real_name,employee_number,department,groups\n{}",
         lines.concat()
@@ -128,7 +129,7 @@ async fn a_synchronised_file_moves_and_disables_only_its_own_persons() {
         &staff(2).replace("p0,P,e0,Sales,lisbon", "ana,P,e0,,porto"),
     );
     let dry_run = format!("{later} --approve 3 --dry-run");
-    let listed = directory.succeed(&Vec::from_iter(dry_run.split(' ')));
+    let listed = directory.succeed(&dry_run.split(' ').collect::<Vec<_>>());
     assert!(
         listed.contains("p0: remove from lisbon, remove from sales")
             && listed.contains("p3: disable"),
@@ -170,7 +171,11 @@ async fn a_synchronised_file_moves_and_disables_only_its_own_persons() {
         "p1,P,e1,Sales,lisbon,no address,true",
         "guest,P,e1,Sales,lisbon,,false",
     );
-    let output = directory.run(&Vec::from_iter(sync_command(&directory, &bad).split(' ')));
+    let output = directory.run(
+        &sync_command(&directory, &bad)
+            .split(' ')
+            .collect::<Vec<_>>(),
+    );
     assert_eq!(output.status.code(), Some(7), "{output:?}");
     assert!(is_disabled("p1"));
     assert_eq!(directory.groups_of("p0"), ["choir", "lisbon"]);
@@ -324,7 +329,11 @@ async fn a_synchronised_file_gives_no_existing_account_a_role_and_takes_none_una
     ]);
     let moved =
         with_manager("prepared").replace("e0,Sales,lisbon,prepared", "e0,Legal,lisbon,gone");
-    let output = directory.run(&Vec::from_iter(sync_command(&directory, &moved).split(' ')));
+    let output = directory.run(
+        &sync_command(&directory, &moved)
+            .split(' ')
+            .collect::<Vec<_>>(),
+    );
     assert!(
         format!("{output:?}").contains("`p0` would join the privileged group `legal`"),
         "{output:?}"
@@ -414,9 +423,11 @@ async fn terminations_apply_despite_bad_rows_and_rehires_are_listed() {
     let run = |command: &str| run(&directory, command);
     let is_disabled = |name| directory.lookup(name)["attributes"]["disabled"] == json!(["true"]);
     let sync = |content: &str| {
-        let output = directory.run(&Vec::from_iter(
-            sync_command(&directory, content).split(' '),
-        ));
+        let output = directory.run(
+            &sync_command(&directory, content)
+                .split(' ')
+                .collect::<Vec<_>>(),
+        );
         (output.status.code(), format!("{output:?}"))
     };
     let file = |rows: &[&str]| {

@@ -10,12 +10,12 @@ use serde_json::Value;
 use crate::directory::CliTestCluster;
 
 fn run(directory: &CliTestCluster, command: &str) -> Value {
-    let words = Vec::from_iter(command.split(' ').chain(["--output", "json"]));
+    let words: Vec<_> = command.split(' ').chain(["--output", "json"]).collect();
     serde_json::from_str(&directory.succeed(&words)).expect("JSON")
 }
 
 fn exit_code(directory: &CliTestCluster, command: &str) -> Option<i32> {
-    let words = Vec::from_iter(command.split(' '));
+    let words: Vec<_> = command.split(' ').collect();
     directory
         .operator(&words)
         .output()

@@ -201,11 +201,10 @@ async fn the_console_sets_mail_and_a_key_for_backups_and_says_what_they_lack() {
         .await;
     let key = directory.write_file("key", between(page.body(), "data-copy=\"Key\">", "<"));
     assert!(text(&directory.json_of("backup now"), "gap").contains("one server's host"));
-    let mut files = Vec::from_iter(
-        fs::read_dir(directory.file("backups"))
-            .expect("a folder")
-            .map(|entry| entry.expect("a file").path()),
-    );
+    let mut files: Vec<_> = fs::read_dir(directory.file("backups"))
+        .expect("a folder")
+        .map(|entry| entry.expect("a file").path())
+        .collect();
     files.retain(|path| path.is_file());
     files.sort();
     assert_eq!(files.len(), 2, "{files:?}");

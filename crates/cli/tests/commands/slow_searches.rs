@@ -14,7 +14,9 @@ const TIMEOUT: Duration = Duration::from_secs(60);
 #[ignore = "slow: make long-tests"]
 async fn a_slow_search_is_logged_without_its_values() {
     let directory = CliTestCluster::start().await;
-    let rows = String::from_iter((0..10_000).map(|n| format!("user{n},Person {n}\n")));
+    let rows: String = (0..10_000)
+        .map(|n| format!("user{n},Person {n}\n"))
+        .collect();
     let file = directory.write_file("users.csv", &format!("login_name,real_name\n{rows}"));
     directory.succeed(&["import", &file]);
     directory.succeed(&words("service create wiki"));

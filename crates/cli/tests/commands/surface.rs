@@ -184,7 +184,7 @@ async fn tokens_for_apis_and_the_json_of_their_commands_stay() {
     let document = serde_json::json!({"client_id": url, "redirect_uris": [CALLBACK]});
     directory.write_file("client.json", &document.to_string());
     let mut note = |command: &str| {
-        let name = Vec::from_iter(command.split(' ').take(2)).join(" ");
+        let name = command.split(' ').take(2).collect::<Vec<_>>().join(" ");
         let mut lines = run(&directory, command);
         for line in &lines {
             facts.add(&format!("quorid {name}"), line);

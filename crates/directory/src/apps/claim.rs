@@ -195,7 +195,7 @@ pub fn claim_path(name: &str) -> Vec<String> {
 
 /// Fills in a template with at most one claim in braces, once for each value that `values` returns for that claim.
 pub fn fill_template(template: &str, values: impl FnOnce(&str) -> Vec<String>) -> Vec<String> {
-    match Vec::from_iter(template.split(['{', '}']))[..] {
+    match template.split(['{', '}']).collect::<Vec<_>>()[..] {
         [before, claim, after] => {
             let values = values(claim).into_iter();
             values

@@ -155,7 +155,7 @@ fn patched(
     stored: Vec<ObjectId>,
     changes: impl Iterator<Item = (ObjectId, bool)>,
 ) -> impl Iterator<Item = ObjectId> {
-    let mut ids = BTreeMap::from_iter(stored.into_iter().map(|id| (id, true)));
+    let mut ids: BTreeMap<_, _> = stored.into_iter().map(|id| (id, true)).collect();
     ids.extend(changes);
     ids.into_iter()
         .filter_map(|(id, exists)| exists.then_some(id))
@@ -307,8 +307,10 @@ impl<V: StateView> StateView for Draft<'_, V> {
         let stored = self
             .base
             .objects_after(id, limit.saturating_add(changes.clone().count()))?;
-        let mut objects =
-            BTreeMap::from_iter(stored.into_iter().map(|object| (object.id, Some(object))));
+        let mut objects: BTreeMap<_, _> = stored
+            .into_iter()
+            .map(|object| (object.id, Some(object)))
+            .collect();
         objects.extend(changes.map(|(id, object)| (*id, object.clone())));
         Ok(objects.into_values().flatten().take(limit).collect())
     }

@@ -254,7 +254,7 @@ impl<V: StateView> OperationExecution<'_, V> {
         ended: &[GroupMembership],
     ) -> RuleResult<V> {
         let (view, existing) = (self.view, self.view.object(&group)?);
-        let of_group = BTreeSet::from_iter(view.former_memberships(&group)?);
+        let of_group: BTreeSet<_> = view.former_memberships(&group)?.into_iter().collect();
         let (mut events, mut members) = (Vec::new(), GroupMemberEdits::default());
         for &membership in ended {
             let GroupMembership { kind, member, .. } = membership;

@@ -111,8 +111,11 @@ impl<V: StateView> OperationExecution<'_, V> {
                     edits.retain(|edit| edit.attribute != DORMANCY_DEADLINE);
                 }
                 // A removed member returns with the end that it had, unless that has passed.
-                let ends =
-                    BTreeMap::from_iter(record.ends.iter().map(|end| (end.member, end.before)));
+                let ends: BTreeMap<_, _> = record
+                    .ends
+                    .iter()
+                    .map(|end| (end.member, end.before))
+                    .collect();
                 let is_over = |id| {
                     ends.get(&id)
                         .copied()

@@ -249,7 +249,11 @@ fn directions_fit(profile: &UsernameCaseMapped, name: &str) -> bool {
 /// right-to-left letters, digits and marks, but before one only letters.
 fn is_nonspacing_mark(profile: &UsernameCaseMapped, character: char) -> bool {
     const ALEF: char = '\u{5D0}';
-    let fits = |pair: [char; 2]| profile.directionality_rule(String::from_iter(pair)).is_ok();
+    let fits = |pair: [char; 2]| {
+        profile
+            .directionality_rule(pair.into_iter().collect::<String>())
+            .is_ok()
+    };
     fits([ALEF, character]) && !fits([character, ALEF]) && !character.is_numeric()
 }
 

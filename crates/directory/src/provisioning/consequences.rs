@@ -67,7 +67,7 @@ pub fn ended_members(record: &ChangeRecord) -> impl Iterator<Item = &GroupMember
     let over = record.ends.iter().filter(|end| {
         end.after.is_none() && end.before.is_some_and(|time| time <= record.stamp.time)
     });
-    let over = BTreeSet::from_iter(over.map(|end| end.member));
+    let over: BTreeSet<_> = over.map(|end| end.member).collect();
     let removed = record.members.iter().filter(|member| !member.added);
     removed.filter(move |member| over.contains(&member.member))
 }
@@ -142,7 +142,7 @@ impl<V: StateView> Scope<'_, V> {
 
 impl Consequences {
     fn add_members(&mut self, record: &ChangeRecord) {
-        let ended = BTreeSet::from_iter(ended_members(record).map(|member| member.member));
+        let ended: BTreeSet<_> = ended_members(record).map(|member| member.member).collect();
         let mut added = Vec::new();
         let mut removed = Vec::new();
         for member in &record.members {

@@ -207,8 +207,8 @@ mod tests {
 
     #[test]
     fn accounts_that_do_not_fit_keep_the_status_open() {
-        let ids = Vec::from_iter((0..=KNOWN_MAX).map(|id| id.to_string()));
-        let mut observations = Vec::from_iter(ids.iter().map(|id| Closed(id)));
+        let ids: Vec<_> = (0..=KNOWN_MAX).map(|id| id.to_string()).collect();
+        let mut observations: Vec<_> = ids.iter().map(|id| Closed(id)).collect();
         assert_eq!(status(&observations[1..]), Confirmed);
         let free = names("ana", "");
         observations.push(Created(&free));

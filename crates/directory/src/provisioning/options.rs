@@ -114,7 +114,7 @@ impl Options {
             .map(|address| OauthClient {
                 token_address: address.to_owned(),
                 client_id: app.text(SCIM_CLIENT_ID).to_owned(),
-                scope: Vec::from_iter(app.texts(SCIM_SCOPE)).join(" "),
+                scope: app.texts(SCIM_SCOPE).collect::<Vec<_>>().join(" "),
             });
         Self {
             adopts: app.is_set(SCIM_ADOPTS),

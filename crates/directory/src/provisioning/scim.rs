@@ -322,12 +322,11 @@ impl<'v, V: StateView> Scope<'v, V> {
 
     fn inactive(&self, person: &DirectoryObject, is_admitted: bool) -> Wanted {
         let login_name = (self.user_name == UserName::LoginName).then(|| person.login_name());
-        let mut names = Vec::from_iter(
-            login_name
-                .into_iter()
-                .chain(person.texts(MAIL))
-                .map(str::to_owned),
-        );
+        let mut names: Vec<_> = login_name
+            .into_iter()
+            .chain(person.texts(MAIL))
+            .map(str::to_owned)
+            .collect();
         names.dedup();
         Wanted::Inactive { names, is_admitted }
     }

@@ -254,7 +254,7 @@ mod tests {
             fix: String::new(),
         };
         let mut certificates = Certificates::default();
-        let mut days = Vec::from_iter(0..lifetime_days + 5);
+        let mut days: Vec<_> = (0..lifetime_days + 5).collect();
         days.retain(|today| {
             certificates.forget_expired(day(*today));
             let warning = certificates.due_warning(&expiring, day(*today));

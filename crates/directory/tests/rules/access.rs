@@ -350,7 +350,7 @@ fn a_client_has_the_flows_that_are_allowed_and_for_which_it_is_equipped() {
         let mut log = site(FeatureLevel::SUPPORTED);
         run_all(&mut log, [service(8, "client", attributes)]);
         assert_eq!(
-            Vec::from_iter(client::flows(&object(&log, 8), FeatureLevel::SUPPORTED)),
+            client::flows(&object(&log, 8), FeatureLevel::SUPPORTED).collect::<Vec<_>>(),
             flows,
             "{attributes:?}"
         );

@@ -97,7 +97,13 @@ impl Site {
     }
 
     fn take_notices(&mut self) -> Vec<Notice> {
-        let notices = Vec::from_iter(self.log.directory.group_notices().clone());
+        let notices: Vec<_> = self
+            .log
+            .directory
+            .group_notices()
+            .clone()
+            .into_iter()
+            .collect();
         for notice in &notices {
             self.operate(Operation::Delegation(Step::Mailed(*notice)));
         }

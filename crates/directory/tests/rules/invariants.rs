@@ -161,7 +161,10 @@ fn operations() -> impl Strategy<Value = Operation> {
         |(target, expected_version, add, remove, described)| Operation::Change {
             target,
             expected_version,
-            edits: Vec::from_iter(described.map(|text| set("description", &text))),
+            edits: described
+                .map(|text| set("description", &text))
+                .into_iter()
+                .collect(),
             verifier: HashChange::Keep,
             members: Some(GroupMemberEdits { add, remove }),
         },

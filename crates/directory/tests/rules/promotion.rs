@@ -164,7 +164,13 @@ fn operations(kind: usize, random: &mut TestRng, site: &Site) -> Vec<Operation> 
         }
         16 => configure(group, "member_rule", &format!("department={department}")),
         _ => {
-            let revisions = Vec::from_iter(site.log.directory.changes().keys().copied());
+            let revisions = site
+                .log
+                .directory
+                .changes()
+                .keys()
+                .copied()
+                .collect::<Vec<_>>();
             Operation::Revert {
                 revision: pick(random, &revisions),
             }

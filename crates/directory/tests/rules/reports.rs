@@ -126,7 +126,14 @@ impl Site {
     }
 
     fn forget_history(&mut self) {
-        for revision in Vec::from_iter(self.log.directory.changes().keys().copied()) {
+        for revision in self
+            .log
+            .directory
+            .changes()
+            .keys()
+            .copied()
+            .collect::<Vec<_>>()
+        {
             self.log
                 .directory
                 .apply(&StateChangeEvent::ChangeForgotten { revision });
@@ -438,7 +445,7 @@ fn a_shared_role_is_listed_at_the_apps_that_learn_it() {
 
     rights.retain(|_, roles| roles.contains("/clerk"));
     assert_eq!(
-        Vec::from_iter(rights.into_keys()),
+        rights.into_keys().collect::<Vec<_>>(),
         [(account_id(1), ResourceKind::App, "crm".to_owned())]
     );
 }

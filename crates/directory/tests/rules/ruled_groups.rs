@@ -289,7 +289,7 @@ proptest! {
             let filter = SearchFilter::parse(Schema::builtin(), group.text(MEMBER_RULE)).expect("a filter");
             let persons = state.objects().values().filter(|object| object.kind == ObjectKind::Person);
             let found = persons.filter(|person| filter.matches(state, person) == Ok(true));
-            prop_assert_eq!(site.persons(id), Vec::from_iter(found.map(|person| person.id.as_bytes()[0])));
+            prop_assert_eq!(site.persons(id), found.map(|person| person.id.as_bytes()[0]).collect::<Vec<_>>());
         }
     }
 }

@@ -152,7 +152,7 @@ fn readers_see_nothing_before_the_commit_and_everything_after_it() {
         .expect("staged");
     log.step(stage(1, STAFF, 1, edits([], (0..10).chain([39]))))
         .expect("staged");
-    assert_eq!(log.accounts_in(STAFF), Vec::from_iter(0..20));
+    assert_eq!(log.accounts_in(STAFF), (0..20).collect::<Vec<_>>());
     assert_eq!(log.version_of(STAFF), version);
 
     let renaming = StagedChangeCommit {
@@ -167,15 +167,17 @@ fn readers_see_nothing_before_the_commit_and_everything_after_it() {
 
     assert_eq!(group.name(), "admins");
     while log.has_staged_changes() {
-        assert_eq!(log.accounts_in(STAFF), Vec::from_iter(10..39));
+        assert_eq!(log.accounts_in(STAFF), (10..39).collect::<Vec<_>>());
         assert!(log.events.len() <= 11, "{:?}", log.events);
         log.step_as(Principal::Unauthenticated, finish(1))
             .expect("settled");
     }
-    assert_eq!(log.accounts_in(STAFF), Vec::from_iter(10..39));
+    assert_eq!(log.accounts_in(STAFF), (10..39).collect::<Vec<_>>());
     assert_eq!(log.staff_by_history(), (10..39).map(account_id).collect());
     let records = log.directory.changes().range(Revision(revision + 1)..);
-    let authors = Vec::from_iter(records.map(|(_, record)| record.stamp().actor.clone()));
+    let authors: Vec<_> = records
+        .map(|(_, record)| record.stamp().actor.clone())
+        .collect();
     assert_eq!(authors, vec![operator().actor(); 15]);
 }
 
@@ -204,7 +206,7 @@ fn a_new_group_appears_with_all_of_its_members() {
     assert_eq!(log.accounts_in(251), []);
 
     log.step(creation("everybody")).expect("created");
-    assert_eq!(log.accounts_in(251), Vec::from_iter(0..30));
+    assert_eq!(log.accounts_in(251), (0..30).collect::<Vec<_>>());
     assert_eq!(
         log.directory.groups_of(&account_id(STAFF)),
         Ok(vec![account_id(251)])
@@ -234,7 +236,7 @@ fn a_change_that_lacks_a_step_or_was_abandoned_is_not_committed() {
         );
     }
 
-    assert_eq!(log.accounts_in(STAFF), Vec::from_iter(0..20));
+    assert_eq!(log.accounts_in(STAFF), (0..20).collect::<Vec<_>>());
     assert_eq!(log.directory.staged_member_count(), 0);
 }
 
@@ -327,7 +329,7 @@ fn a_group_is_settled_before_its_deletion_or_next_commit() {
     log.step(commit).expect("committed");
     assert_eq!(
         log.accounts_in(STAFF),
-        Vec::from_iter((10..20).chain(30..40))
+        (10..20).chain(30..40).collect::<Vec<_>>()
     );
 }
 

@@ -259,7 +259,7 @@ mod tests {
         lines
             .for_each(|line| numbers.push(line.number))
             .expect("read");
-        assert_eq!(numbers, Vec::from_iter(0..600));
+        assert_eq!(numbers, (0..600).collect::<Vec<_>>());
         let lines: Vec<_> = lines.into_lines().flatten().collect();
         assert_eq!(lines.len(), 600);
         for (number, found) in (0..).zip(lines) {

@@ -106,7 +106,7 @@ mod tests {
 
     #[test]
     fn the_key_is_the_immutable_id_as_the_server_displays_it() {
-        let guid = Vec::from_iter(0..16);
+        let guid: Vec<_> = (0..16).collect();
         let records = records(&[
             &[("objectGUID", &guid)],
             &[("entryUUID", b"AB-1")],
@@ -119,7 +119,7 @@ mod tests {
             key.map_or("", |key| &key.values[0])
         });
         let guid = "03020100-0504-0706-0809-0a0b0c0d0e0f";
-        assert_eq!(Vec::from_iter(keys), [guid, "ab-1", "cd-2", ""]);
+        assert_eq!(keys.collect::<Vec<_>>(), [guid, "ab-1", "cd-2", ""]);
     }
 
     #[test]

@@ -62,11 +62,10 @@ pub(crate) fn rewrite(
             .iter()
             .any(|(name, _)| columns.mapped(name).iter().any(|field| field.name() == key))
     };
-    let converted = Vec::from_iter(
-        converted
-            .into_iter()
-            .filter(|(key, value)| !value.is_null() && !is_mapped(key)),
-    );
+    let converted: Vec<_> = converted
+        .into_iter()
+        .filter(|(key, value)| !value.is_null() && !is_mapped(key))
+        .collect();
     *members = converted.into_iter().chain(named).chain(own).collect();
     Ok("")
 }
@@ -141,7 +140,7 @@ fn from_okta(user: &mut Map<String, Value>, _: &mut ParsedAccount) -> Vec<(Strin
         .filter_map(|key| user.remove(key))
         .filter(|value| !value.is_null());
     vec![
-        member("phone", Vec::from_iter(phones)),
+        member("phone", phones.collect::<Vec<_>>()),
         member("login_name", user.remove("login")),
         member("former_subject", user.remove("id")),
     ]
@@ -153,7 +152,7 @@ fn from_keycloak(
     columns: &ImportColumnRules<'_>,
     left_out: &mut Vec<String>,
 ) -> Result<(), String> {
-    let user = keycloak::User::deserialize(Value::from_iter(members.clone()))
+    let user = keycloak::User::deserialize(members.clone().into_iter().collect::<Value>())
         .map_err(|_| format!("{KEYCLOAK}this user is invalid"))?;
     if !user.is_person() {
         return Err(format!("{KEYCLOAK}this user is a client's service account"));

@@ -95,15 +95,17 @@ pub(super) fn demand(realm: &Realm, client: &realm::Client) -> Demand {
     let passes = |proof| passes_with(level, proof);
     // Each level of the flow, with the seconds for which a session keeps it.
     let conditions = all.iter().filter(|step| authenticator(step) == LEVEL);
-    let max_ages = BTreeMap::from_iter(conditions.filter_map(|step| {
-        let settings = settings(realm, step)?;
-        Some((
-            number(&settings["loa-condition-level"])?,
-            number(&settings["loa-max-age"]),
-        ))
-    }));
+    let max_ages: BTreeMap<_, _> = conditions
+        .filter_map(|step| {
+            let settings = settings(realm, step)?;
+            Some((
+                number(&settings["loa-condition-level"])?,
+                number(&settings["loa-max-age"]),
+            ))
+        })
+        .collect();
     let numbers = max_ages.keys().map(|level| (level.to_string(), *level));
-    let mut levels = BTreeMap::from_iter(numbers);
+    let mut levels: BTreeMap<_, _> = numbers.collect();
     for map in level_maps(realm, client).iter().rev() {
         let named = map.as_object().into_iter().flatten();
         levels.extend(named.filter_map(|(name, level)| Some((name.clone(), number(level)?))));
@@ -133,7 +135,7 @@ pub(super) fn demand(realm: &Realm, client: &realm::Client) -> Demand {
         .iter()
         .filter(|step| !step["flowAlias"].is_string())
         .map(|step| authenticator(step));
-    let unknown = Vec::from_iter(names.filter(|name| !is_known(name)));
+    let unknown: Vec<_> = names.filter(|name| !is_known(name)).collect();
     let unknown = if unknown.is_empty() {
         (!passes(Proof::Code))
             .then(|| format!("the flow `{alias}` let nobody in by a password and a code"))
@@ -155,7 +157,7 @@ pub(super) fn demand(realm: &Realm, client: &realm::Client) -> Demand {
         needs_fresh_login: unknown.is_none() && (is_expired || !passes(Proof::Session)),
         levels: levels.collect(),
         unknown,
-        digest: digest(&[&Value::from_iter(described).to_string()], 8),
+        digest: digest(&[&described.collect::<Value>().to_string()], 8),
     }
 }
 

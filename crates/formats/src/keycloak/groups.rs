@@ -60,7 +60,12 @@ impl Groups {
         {
             let joined = match survey.service_accounts.get(&client.record.source_name) {
                 Some(user) => groups.of(user, &mut Vec::new()),
-                None => Vec::from_iter(groups.by_role.get(&roles.default()).copied()),
+                None => groups
+                    .by_role
+                    .get(&roles.default())
+                    .copied()
+                    .into_iter()
+                    .collect::<Vec<_>>(),
             };
             joined
                 .into_iter()
@@ -108,7 +113,7 @@ impl Groups {
     }
 
     fn add_roles(&mut self, realm: &Realm, roles: &Roles<'_>, clients: &[Client], survey: &Survey) {
-        let mut held = Vec::from_iter(survey.roles.iter().cloned());
+        let mut held: Vec<_> = survey.roles.iter().cloned().collect();
         collect_roles(&realm.groups, &mut held);
         let held = roles.expand(held.into_iter());
         for (role, definition) in roles.iter() {

@@ -165,7 +165,7 @@ impl PersonRules {
         ]) {
             put(
                 AccountField::Attribute(schema.by_name(name).expect("it is built in")),
-                Vec::from_iter(value.cloned()),
+                value.cloned().into_iter().collect::<Vec<_>>(),
             );
         }
         let mut unread = Vec::new();
@@ -180,7 +180,10 @@ impl PersonRules {
                 .map_or(std::slice::from_ref(value), Vec::as_slice)
                 .iter()
                 .filter_map(Value::as_str);
-            let texts = Vec::from_iter(texts.filter(|text| !text.is_empty()).map(str::to_owned));
+            let texts: Vec<_> = texts
+                .filter(|text| !text.is_empty())
+                .map(str::to_owned)
+                .collect();
             let mut fields = self.columns.mapped(name);
             // People edit their attributes in Keycloak, so only `--map` lets one decide anything here.
             let row = schema
@@ -223,11 +226,11 @@ impl PersonRules {
 
     fn credentials(&self, user: &User, left_out: &mut Vec<String>) -> ImportedCredentials {
         let mut taken = ImportedCredentials::default();
-        let mut factors = Vec::from_iter(
-            user.credentials
-                .iter()
-                .filter(|credential| credential.is_factor()),
-        );
+        let mut factors: Vec<_> = user
+            .credentials
+            .iter()
+            .filter(|credential| credential.is_factor())
+            .collect();
         factors.sort_by_key(|factor| std::cmp::Reverse(factor.number("createdDate")));
         for factor in factors {
             let (what, result) = match factor.kind() {
@@ -383,21 +386,23 @@ impl Person {
     /// letter for each of the names and the address that the person lacks.
     pub fn state(&self) -> String {
         let (account, credentials) = (&self.account, &self.credentials);
-        let mut passkeys = Vec::from_iter(credentials.passkeys.iter().map(|passkey| &passkey.id));
-        let mut links = Vec::from_iter(
-            credentials
-                .links
-                .iter()
-                .map(|link| [&link.provider, &link.subject]),
-        );
+        let mut passkeys: Vec<_> = credentials
+            .passkeys
+            .iter()
+            .map(|passkey| &passkey.id)
+            .collect();
+        let mut links: Vec<_> = credentials
+            .links
+            .iter()
+            .map(|link| [&link.provider, &link.subject])
+            .collect();
         passkeys.sort();
         links.sort();
-        let attributes = BTreeMap::from_iter(
-            account
-                .attributes
-                .iter()
-                .map(|attribute| (&attribute.name, &attribute.values)),
-        );
+        let attributes: BTreeMap<_, _> = account
+            .attributes
+            .iter()
+            .map(|attribute| (&attribute.name, &attribute.values))
+            .collect();
         let parts = [
             serde_json::to_vec(&(&account.login_name, &account.real_name, attributes)),
             serde_json::to_vec(&self.is_enabled),
@@ -472,10 +477,12 @@ impl Person {
                 .providers
                 .values()
                 .filter(|name| credentials.links.iter().all(|link| link.provider != **name));
-            let unlinked = Vec::from_iter(unlinked.map(|provider| ImportedLink {
-                provider: provider.clone(),
-                ..ImportedLink::default()
-            }));
+            let unlinked: Vec<_> = unlinked
+                .map(|provider| ImportedLink {
+                    provider: provider.clone(),
+                    ..ImportedLink::default()
+                })
+                .collect();
             credentials.links.extend(unlinked);
         }
         let is_needed = others && (was_migrated || credentials != ImportedCredentials::default());

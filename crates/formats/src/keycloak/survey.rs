@@ -29,7 +29,7 @@ pub struct Survey {
 impl Survey {
     /// Counts a user.
     pub fn add(&mut self, user: User) {
-        let mut held = BTreeSet::from_iter(roles::of_user(&user));
+        let mut held: BTreeSet<_> = roles::of_user(&user).collect();
         self.roles.extend(held.iter().cloned());
         held.retain(roles::is_own);
         self.own_roles.insert(held);

@@ -202,7 +202,7 @@ fn empty_end_date_differs_from_a_missing_column() {
     let fields = open(text, &preset(Preset::Personio))
         .unwrap()
         .header_fields();
-    let names = Vec::from_iter(fields.iter().map(|field| field.name()));
+    let names: Vec<_> = fields.iter().map(|field| field.name()).collect();
     assert_eq!(names, ["mail", "valid_from", "expires", "manager"]);
     for empty in ["null", "\"\"", "\"0000-00-00\""] {
         let text = format!(r#"{{"login_name":"ana","terminationDate":{empty}}}"#);
@@ -271,7 +271,7 @@ fn only_missing_usernames_are_derived() {
             .iter()
             .map(|row| (&*row.login_name, row.has_derived_name));
         let expected = [(expected, template.is_some()), ("ben", false), ("", false)];
-        assert_eq!(Vec::from_iter(names), expected);
+        assert_eq!(names.collect::<Vec<_>>(), expected);
     }
 }
 

@@ -30,7 +30,7 @@ pub async fn send_warnings(frontend: &Frontend) -> Result<(), SsoUpdateError> {
     let due = all
         .iter()
         .filter_map(|item| Some((item, stored.due_warning(item, now)?)));
-    let due = Vec::from_iter(due);
+    let due: Vec<_> = due.collect();
     if due.is_empty() {
         return Ok(());
     }
@@ -51,7 +51,9 @@ pub async fn send_warnings(frontend: &Frontend) -> Result<(), SsoUpdateError> {
     }
 
     let contact = stored.acme.iter().map(|acme| &acme.settings.email);
-    let mut emails = BTreeMap::from_iter(contact.map(|address| (address.clone(), email.clone())));
+    let mut emails: BTreeMap<_, _> = contact
+        .map(|address| (address.clone(), email.clone()))
+        .collect();
     for admin in certificates.admins().await?.iter().map(Recipient::new) {
         emails.insert(admin.address, email.clone().greet(&admin.name));
     }

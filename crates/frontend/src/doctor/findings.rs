@@ -186,22 +186,24 @@ pub(super) fn judge(facts: &Facts) -> Vec<Check> {
         .as_deref()
         .map(|effects| (Topic::FeatureLevel, feature_level(effects)));
     let findings = findings.into_iter().chain(sources).chain(level);
-    Vec::from_iter(findings.map(|(topic, finding)| {
-        let Problem(status, summary, fix) = match finding {
-            Ok(summary) => Problem(Status::Ok, summary, String::new()),
-            Err(problem) => problem,
-        };
-        Check {
-            topic,
-            status,
-            summary,
-            fix,
-            details: match &facts.upgrade {
-                Some(effects) if topic == Topic::FeatureLevel => effects.clone(),
-                Some(_) | None => Vec::new(),
-            },
-        }
-    }))
+    findings
+        .map(|(topic, finding)| {
+            let Problem(status, summary, fix) = match finding {
+                Ok(summary) => Problem(Status::Ok, summary, String::new()),
+                Err(problem) => problem,
+            };
+            Check {
+                topic,
+                status,
+                summary,
+                fix,
+                details: match &facts.upgrade {
+                    Some(effects) if topic == Topic::FeatureLevel => effects.clone(),
+                    Some(_) | None => Vec::new(),
+                },
+            }
+        })
+        .collect()
 }
 
 fn feature_level(effects: &[String]) -> Finding {
@@ -622,7 +624,7 @@ fn problem(status: Status, summary: impl Into<String>, fix: impl Into<String>) -
 }
 
 fn list(items: impl Iterator<Item = impl ToString>) -> String {
-    let items = Vec::from_iter(items.map(|item| item.to_string()));
+    let items: Vec<_> = items.map(|item| item.to_string()).collect();
     match items.split_at_checked(NAMES_MAX) {
         Some((shown, more @ [_, ..])) => format!("{} and {} more", shown.join(", "), more.len()),
         Some(_) | None => items.join(", "),

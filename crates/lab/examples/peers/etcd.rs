@@ -154,7 +154,10 @@ fn record(id: &str, account: &BenchAccount) -> String {
         ("changed_by", client),
     ];
     let fields = fields.into_iter().chain(account.attributes());
-    Vec::from_iter(fields.map(|(name, value)| format!("{name}={value}"))).join("\n")
+    fields
+        .map(|(name, value)| format!("{name}={value}"))
+        .collect::<Vec<_>>()
+        .join("\n")
 }
 
 fn failed(status: tonic::Status) -> FailedLoadTestRequest {

@@ -172,7 +172,10 @@ impl DemoBenchmarkRunner {
 
     async fn run(&self, what: &'static str, args: &str) -> LabResult<DemoBenchmarkResult> {
         let line = format!("bench {args} --output json");
-        let said = self.commands.run(&Vec::from_iter(line.split(' '))).await?;
+        let said = self
+            .commands
+            .run(&line.split(' ').collect::<Vec<_>>())
+            .await?;
         match serde_json::from_str(&said.text) {
             Ok(found) if said.exit == Some(0) => Ok(DemoBenchmarkResult { what, found }),
             Ok(_) | Err(_) => Err(LabError::fault(format!("{}: {}", said.line, said.text))),

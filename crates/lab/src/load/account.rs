@@ -117,11 +117,11 @@ mod tests {
     #[test]
     fn names_and_mail_addresses_are_unique_and_in_random_order() {
         let series = series();
-        let accounts = Vec::from_iter((0..10_000).map(|number| series.account(number)));
-        let names = Vec::from_iter(accounts.iter().map(|account| &account.login_name));
-        let mails = Vec::from_iter(accounts.iter().map(|account| &account.mail));
+        let accounts: Vec<_> = (0..10_000).map(|number| series.account(number)).collect();
+        let names: Vec<_> = accounts.iter().map(|account| &account.login_name).collect();
+        let mails: Vec<_> = accounts.iter().map(|account| &account.mail).collect();
         for values in [names, mails] {
-            assert_eq!(BTreeSet::from_iter(&values).len(), 10_000);
+            assert_eq!(values.iter().collect::<BTreeSet<_>>().len(), 10_000);
             let ascents = values.windows(2).filter(|pair| pair[0] < pair[1]).count();
             assert!((4_800..5_200).contains(&ascents), "{ascents}");
         }

@@ -161,7 +161,7 @@ mod tests {
         let load = SourceLoad::new(&ActiveClientAddressCount::default(), 2000);
         let _others = all(&load);
         let logins = std::iter::from_fn(|| load.requests.begin(Urgency::Urgent));
-        assert_eq!(Vec::from_iter(logins).len(), 500);
+        assert_eq!(logins.collect::<Vec<_>>().len(), 500);
     }
 
     #[test]

@@ -78,8 +78,12 @@ async fn entries_are_read_in_pieces_of_limited_size() {
     let entries: Vec<_> = entries.collect();
     let appended = log.append(entries.clone(), IOFlushed::noop()).await;
     appended.expect("appended");
-    let indexes =
-        |entries: Vec<RaftEntry>| Vec::from_iter(entries.iter().map(|entry| entry.log_id.index));
+    let indexes = |entries: Vec<RaftEntry>| {
+        entries
+            .iter()
+            .map(|entry| entry.log_id.index)
+            .collect::<Vec<_>>()
+    };
 
     for (start, expected) in [(0, &[0, 1][..]), (2, &[2]), (3, &[3]), (4, &[4, 5])] {
         let piece = log.limited_get_log_entries(start, 6).await.expect("read");
@@ -90,7 +94,7 @@ async fn entries_are_read_in_pieces_of_limited_size() {
     let sizes = backlog
         .iter()
         .map(|entry| wire::payload(entry.clone()).1.bytes().len());
-    assert_eq!(Vec::from_iter(sizes), [0, 0, 0, 1 << 10]);
+    assert_eq!(sizes.collect::<Vec<_>>(), [0, 0, 0, 1 << 10]);
     for (entry, expected) in backlog.into_iter().zip(&entries[1..]) {
         assert_eq!(log.load_command(entry).await.expect("read"), *expected);
     }
@@ -148,7 +152,7 @@ async fn small_commands_that_change_many_rows_are_applied_in_several_batches() {
             let payload = EntryPayload::Normal(EncodedLogCommand(command.into()));
             Ok((RaftEntry { log_id, payload }, None))
         });
-        stream::iter(Vec::from_iter(entries))
+        stream::iter(entries.collect::<Vec<_>>())
     };
     let groups = || {
         store

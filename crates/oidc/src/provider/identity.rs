@@ -59,8 +59,14 @@ impl Identity {
         let domain = mail
             .and_then(|email| email.split_once('@'))
             .map(|(_, domain)| domain.to_ascii_lowercase());
-        flat.insert("email_domain".to_owned(), Vec::from_iter(domain));
-        flat.insert("email".to_owned(), Vec::from_iter(mail.map(str::to_owned)));
+        flat.insert(
+            "email_domain".to_owned(),
+            domain.into_iter().collect::<Vec<_>>(),
+        );
+        flat.insert(
+            "email".to_owned(),
+            mail.map(str::to_owned).into_iter().collect::<Vec<_>>(),
+        );
         Ok(Self {
             subject: subject.to_owned(),
             mail: mail.map(str::to_owned),

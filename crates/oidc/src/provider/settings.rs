@@ -247,7 +247,10 @@ impl Settings {
             .filter(|scope| !self.scopes.contains(scope));
         self.scopes.extend(scope);
         self.quirks.extend(self.preset.quirk());
-        self.quirks = Vec::from_iter(Quirk::ALL.into_iter().filter(|quirk| self.has(*quirk)));
+        self.quirks = Quirk::ALL
+            .into_iter()
+            .filter(|quirk| self.has(*quirk))
+            .collect::<Vec<_>>();
         if self.preset.is_plain() {
             self.preset = Preset::Oidc;
         }

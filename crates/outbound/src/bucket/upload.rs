@@ -41,16 +41,18 @@ impl Client {
         let uploads = document
             .descendants()
             .filter(|node| node.tag_name().name() == "Upload");
-        let uploads = Vec::from_iter(uploads.filter_map(|upload| {
-            Some(Upload {
-                client: self,
-                key: child_text(upload, "Key")
-                    .filter(|key| key.starts_with(&prefix))?
-                    .to_owned(),
-                id: child_text(upload, "UploadId")?.to_owned(),
-                etags: Vec::new(),
+        let uploads: Vec<_> = uploads
+            .filter_map(|upload| {
+                Some(Upload {
+                    client: self,
+                    key: child_text(upload, "Key")
+                        .filter(|key| key.starts_with(&prefix))?
+                        .to_owned(),
+                    id: child_text(upload, "UploadId")?.to_owned(),
+                    etags: Vec::new(),
+                })
             })
-        }));
+            .collect();
         for upload in uploads {
             upload.abort().await?;
         }

@@ -124,7 +124,7 @@ impl Schedule<'_> {
     /// Puts new urgent changes before the older ones, which may be thousands.
     fn read_urgent(&mut self) -> Result<(), Stop> {
         let overtaking = &mut *self.sender.overtaking;
-        let records = Vec::from_iter(std::iter::from_fn(|| overtaking.try_recv().ok()));
+        let records: Vec<_> = std::iter::from_fn(|| overtaking.try_recv().ok()).collect();
         if records.is_empty() {
             return Ok(());
         }

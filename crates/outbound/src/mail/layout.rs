@@ -56,12 +56,12 @@ pub(super) fn text(brand: &Brand, email: &Email) -> String {
         let values = [("label", label), ("value", value)];
         email.language.format("email-fact", &values)
     };
-    let mut blocks = Vec::from_iter(email.greeting.clone());
+    let mut blocks: Vec<_> = email.greeting.clone().into_iter().collect();
     blocks.extend(email.message.clone());
     blocks.extend(email.paragraphs.iter().cloned());
     if !email.facts.is_empty() {
         let facts = email.facts.iter();
-        let lines = Vec::from_iter(facts.map(|fact| labeled(fact.label, &fact.value)));
+        let lines: Vec<_> = facts.map(|fact| labeled(fact.label, &fact.value)).collect();
         blocks.push(lines.join("\n"));
     }
     if let Some(button) = &email.button {
@@ -72,7 +72,7 @@ pub(super) fn text(brand: &Brand, email: &Email) -> String {
     let help = [help(brand, email)]
         .into_iter()
         .chain(brand.help.as_deref());
-    blocks.push(Vec::from_iter(help).join("\n"));
+    blocks.push(help.collect::<Vec<_>>().join("\n"));
     blocks.push(sent_by(brand, email));
     blocks.join("\n\n") + "\n"
 }
@@ -134,7 +134,10 @@ mod tests {
             html.matches(&format!("href=\"{URL}\"")).count()
         );
         let text = text(&brand, &email);
-        let links = Vec::from_iter(text.lines().filter(|line| line.starts_with("https:")));
+        let links: Vec<_> = text
+            .lines()
+            .filter(|line| line.starts_with("https:"))
+            .collect();
         assert_eq!(links, [URL]);
     }
 

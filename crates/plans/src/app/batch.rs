@@ -130,7 +130,7 @@ fn check_unique(specs: &[(&String, CheckedSpec)]) -> Result {
         let mut seen = BTreeSet::new();
         for (place, spec) in specs {
             let name = (attribute == CLIENT_ALIAS).then_some(&spec.name);
-            let values = BTreeSet::from_iter(spec.values(attribute).iter().chain(name));
+            let values: BTreeSet<_> = spec.values(attribute).iter().chain(name).collect();
             if let Some(twice) = values.into_iter().find(|value| !seen.insert(*value)) {
                 let why = format!("the {what} `{twice}` appears twice in the file");
                 return Err(Error::input(why).after(place));

@@ -221,7 +221,11 @@ pub fn redirect_hosts(uris: &[String]) -> Vec<String> {
         let authority = rest.trim_start_matches('/').split(['/', '?']).next();
         authority.unwrap_or_default().to_owned()
     };
-    Vec::from_iter(uris.iter().map(host).collect::<BTreeSet<_>>())
+    uris.iter()
+        .map(host)
+        .collect::<BTreeSet<_>>()
+        .into_iter()
+        .collect()
 }
 
 #[cfg(test)]

@@ -385,7 +385,11 @@ impl Plan {
     ) -> Result<Account> {
         let attributes = self.spec.attributes.iter().map(|(name, values)| Attribute {
             name: self.names.actual(name).to_owned(),
-            values: Vec::from_iter(values.iter().filter(|value| !omits(name, value)).cloned()),
+            values: values
+                .iter()
+                .filter(|value| !omits(name, value))
+                .cloned()
+                .collect(),
         });
         let new = NewAccount {
             login_name: self.spec.name.clone(),

@@ -481,7 +481,10 @@ impl CheckedSpec {
     /// Sets or clears an attribute, unless it is requested already.
     pub(crate) fn set_default(&mut self, attribute: &'static str, value: Option<&str>) {
         if self.requested(attribute).is_none() {
-            self.set(attribute, Vec::from_iter(value.map(str::to_owned)));
+            self.set(
+                attribute,
+                value.map(str::to_owned).into_iter().collect::<Vec<_>>(),
+            );
         }
     }
 

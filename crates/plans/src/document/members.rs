@@ -150,7 +150,7 @@ async fn check_confirmed(client: &Client, directory: &Directory, names: Vec<Stri
     let schema = &directory.schema;
     let services = directory.services.iter();
     let providers = services.filter(|service| confirmation::is_provider(schema, service));
-    let providers = Vec::from_iter(providers.map(|provider| provider.id.clone()));
+    let providers: Vec<_> = providers.map(|provider| provider.id.clone()).collect();
     let lookups = stream::iter(names).map(async |name| {
         let name = AccountName::Login(name);
         client.get_account(&name, Read::Linearizable).await

@@ -105,13 +105,12 @@ impl<'a> Migration<'a> {
             .iter()
             .map(|group| matcher.find(Kind::Group, &group.record, false))
             .collect();
-        let matched = BTreeSet::from_iter(
-            providers
-                .iter()
-                .chain(&clients)
-                .chain(&groups)
-                .filter_map(Match::id),
-        );
+        let matched: BTreeSet<_> = providers
+            .iter()
+            .chain(&clients)
+            .chain(&groups)
+            .filter_map(Match::id)
+            .collect();
         // Services come first, because groups may open them.
         let owned = directory
             .objects
@@ -259,7 +258,7 @@ impl<'a> Migration<'a> {
             self.providers[index].settle(state);
         }
         // A stored client may give up the client id that a new one takes.
-        let mut order = Vec::from_iter(site.clients.iter().enumerate());
+        let mut order: Vec<_> = site.clients.iter().enumerate().collect();
         order.sort_by_key(|(index, _)| self.clients[*index].id().is_none());
         for (index, source) in order {
             let found = &self.clients[index];

@@ -139,8 +139,11 @@ impl Object {
     /// The attributes that differ, with their new values.
     pub(super) fn changes(&self, schema: &Schema, stored: Option<&Stored>) -> Vec<Attribute> {
         let surplus = self.omitted(schema, stored).filter(|(_, is_kept)| !is_kept);
-        let names =
-            BTreeSet::from_iter(self.attributes.keys().chain(surplus.map(|(name, _)| name)));
+        let names: BTreeSet<_> = self
+            .attributes
+            .keys()
+            .chain(surplus.map(|(name, _)| name))
+            .collect();
         let differing = names.into_iter().filter_map(|name| {
             let row = schema.by_name(name).ok()?;
             let values = self.attributes.get(name);
@@ -207,7 +210,7 @@ impl Object {
                 AttributeEdit::replace(&attribute.name, attribute.values)
             }
         };
-        let edits = Vec::from_iter(attributes.into_iter().map(edit));
+        let edits: Vec<_> = attributes.into_iter().map(edit).collect();
         let etag = Some(stored.etag.clone());
         match self.kind {
             _ if edits.is_empty() => {}

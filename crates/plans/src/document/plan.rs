@@ -109,13 +109,12 @@ impl<'a> Plan<'a> {
         let mut directory = Directory::read(client).await?;
         let mut identities = identities::renamed(document, &mut directory, client).await?;
         let (attributes, schema) = site::attributes(document, &directory.schema)?;
-        let first = Vec::from_iter(
-            site::sso(document, client)
-                .await?
-                .into_iter()
-                .chain(site::mail_and_backups(document, client).await?)
-                .chain(attributes),
-        );
+        let first: Vec<_> = site::sso(document, client)
+            .await?
+            .into_iter()
+            .chain(site::mail_and_backups(document, client).await?)
+            .chain(attributes)
+            .collect();
         let mut wanted = entries::read(document, &options, &schema, &directory, client).await?;
         identities.extend(identities::restored(&wanted, document, &directory, client).await?);
 
@@ -124,7 +123,7 @@ impl<'a> Plan<'a> {
             options.prunes && Some(directory.owner(stored)) == document.managed_by.as_deref()
         });
         let mut pruned = Vec::new();
-        for (kind, stored) in Vec::from_iter(owned) {
+        for (kind, stored) in owned.collect::<Vec<_>>() {
             pruned.push((
                 kind,
                 leftovers::deletion(kind, stored, &directory, client).await?,
@@ -242,8 +241,11 @@ impl<'a> Plan<'a> {
         let services = document.service.iter().map(|entry| &entry.value.name);
         let apps = document.app.iter().map(|entry| &entry.value.name);
         let providers = document.provider.iter().map(|entry| &entry.value.name);
-        let listed =
-            BTreeSet::from_iter(services.chain(apps).chain(providers).map(|name| key(name)));
+        let listed: BTreeSet<_> = services
+            .chain(apps)
+            .chain(providers)
+            .map(|name| key(name))
+            .collect();
         let surplus = stored.iter().filter(|receiver| {
             listed.contains(&key(&receiver.app)) && leftovers::is_unlisted(receiver, document)
         });

@@ -70,7 +70,12 @@ impl Saving {
 
 /// The settings as the values of their attributes, without the keys.
 fn attributes(settings: &ProviderSettings) -> [(&'static str, Vec<String>); 9] {
-    let one = |text: &str| Vec::from_iter((!text.is_empty()).then(|| text.to_owned()));
+    let one = |text: &str| {
+        (!text.is_empty())
+            .then(|| text.to_owned())
+            .into_iter()
+            .collect::<Vec<_>>()
+    };
     [
         ("app_name", one(&settings.label)),
         ("provider_preset", one(&settings.preset)),

@@ -178,7 +178,7 @@ impl Step {
                 .secret
                 .iter()
                 .map(|secret| Control::Secret(secret.reveal().to_owned()));
-            for control in Vec::from_iter(header.chain(secret)) {
+            for control in header.chain(secret).collect::<Vec<_>>() {
                 client
                     .control_receiver(
                         &AccountName::meant_by(&stored.id),
@@ -205,7 +205,10 @@ fn object(
 ) -> Result<Object> {
     let row = |number| schema.by_number(number).expect("the attribute is built in");
     let mut app = Object::new(Kind::Service, name, place);
-    app.set(row(protocol.address()), &Vec::from_iter(address.cloned()))?;
+    app.set(
+        row(protocol.address()),
+        &address.cloned().into_iter().collect::<Vec<_>>(),
+    )?;
     if protocol == Protocol::Scim {
         for (number, values) in options
             .attributes()

@@ -37,12 +37,11 @@ impl Secrets {
             let chosen =
                 chosen.and_then(|(secret, id)| PresentedToken::chosen(&id, secret.reveal()));
             let parsed = supplied.and_then(|secret| PresentedToken::parse(secret.reveal()));
-            let ids = Vec::from_iter(
-                chosen
-                    .into_iter()
-                    .chain(parsed)
-                    .map(|token| token.id.to_string()),
-            );
+            let ids: Vec<_> = chosen
+                .into_iter()
+                .chain(parsed)
+                .map(|token| token.id.to_string())
+                .collect();
             let stored =
                 client.client_secrets(Some(&AccountName::meant_by(&app.id)), Read::Linearizable);
             for Token { id, label, .. } in stored.try_collect::<Vec<_>>().await? {

@@ -143,7 +143,10 @@ pub(super) async fn sso(document: &Document, client: &Client) -> Result<Option<S
         ..ChangeSsoRequest::default()
     };
     let changed = |name, old: &String, new: &Option<String>| {
-        let old = Vec::from_iter(Some(old.clone()).filter(|old| !old.is_empty()));
+        let old: Vec<_> = Some(old.clone())
+            .filter(|old| !old.is_empty())
+            .into_iter()
+            .collect();
         new.as_ref()
             .map(|new| Change::between(name, &old, slice::from_ref(new)))
     };

@@ -75,11 +75,11 @@ impl ScimOptions {
             .into_iter()
             .flat_map(|preset| preset.lacks.iter().copied());
         let lacks = lacks.chain(self.no_groups.then(|| Feature::Groups.as_str()));
-        let flag = |is_set: bool| Vec::from_iter(is_set.then_some("true"));
+        let flag = |is_set: bool| is_set.then_some("true").into_iter().collect::<Vec<_>>();
         let attributes = [
             (SCIM_ADOPTS, flag(self.adopt)),
             (SCIM_DELETES, flag(self.delete)),
-            (SCIM_USER_NAME, Vec::from_iter(user_name)),
+            (SCIM_USER_NAME, user_name.into_iter().collect::<Vec<_>>()),
             (
                 SCIM_LACKS,
                 lacks.chain(self.lacks.iter().map(String::as_str)).collect(),
@@ -90,9 +90,15 @@ impl ScimOptions {
             ),
             (
                 SCIM_TOKEN_ADDRESS,
-                Vec::from_iter(self.token_address.as_deref()),
+                self.token_address
+                    .as_deref()
+                    .into_iter()
+                    .collect::<Vec<_>>(),
             ),
-            (SCIM_CLIENT_ID, Vec::from_iter(self.client_id.as_deref())),
+            (
+                SCIM_CLIENT_ID,
+                self.client_id.as_deref().into_iter().collect::<Vec<_>>(),
+            ),
             (SCIM_SCOPE, self.scope.iter().map(String::as_str).collect()),
         ];
         attributes

@@ -205,7 +205,7 @@ impl SourceClient for Client {
             let results = tests.await;
             let works = results.iter().all(Result::is_ok);
             let line = |result: Result<String>| result.unwrap_or_else(|error| explain(&error));
-            let lines = Vec::from_iter(results.into_iter().map(line));
+            let lines: Vec<_> = results.into_iter().map(line).collect();
             if works {
                 Ok(lines)
             } else {

@@ -36,8 +36,16 @@ pub(crate) fn reject_quotes(text: &str) -> Result {
 
 fn parse_standard(text: &str) -> Option<LdapFilter> {
     // Like `ldapsearch`, allow whitespace between filters. Values contain no bare parentheses.
-    let text = Vec::from_iter(text.split('(').map(str::trim_end)).join("(");
-    let text = Vec::from_iter(text.split(')').map(str::trim_start)).join(")");
+    let text = text
+        .split('(')
+        .map(str::trim_end)
+        .collect::<Vec<_>>()
+        .join("(");
+    let text = text
+        .split(')')
+        .map(str::trim_start)
+        .collect::<Vec<_>>()
+        .join(")");
     let mut depth = 0_usize;
     for byte in text.bytes() {
         match byte {

@@ -132,7 +132,7 @@ impl Report for &mut RunReport {
             self.note(format!("disable {name}"));
         }
         if !loss.groups.is_empty() {
-            let groups = Vec::from_iter(loss.groups.iter().map(String::as_str));
+            let groups: Vec<_> = loss.groups.iter().map(String::as_str).collect();
             self.note(format!("remove {name} from {}", groups.join(", ")));
         }
         Ok(())

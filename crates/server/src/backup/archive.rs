@@ -60,8 +60,10 @@ impl Archive {
     /// Returns the lineages that have a backup, the oldest first. Reads only names.
     pub fn lineages(&self) -> io::Result<Vec<Lineage>> {
         let files = self.files()?;
-        let marked =
-            BTreeSet::from_iter(files.iter().filter_map(|(name, _)| name.strip_suffix(MARK)));
+        let marked: BTreeSet<_> = files
+            .iter()
+            .filter_map(|(name, _)| name.strip_suffix(MARK))
+            .collect();
         let needs_mark = matches!(self.0, Location::Bucket(..));
         let mut lineages = BTreeMap::<(String, u32), Lineage>::new();
         for (name, bytes) in &files {

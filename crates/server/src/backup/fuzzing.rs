@@ -72,9 +72,9 @@ fn replay(content: &[u8]) {
     if let Ok(segment) = Segment::open(&*file, &BackupDecryptionKeys::default()) {
         // A restore replays only the indexes that follow its state.
         let entries = segment.entries().zip(1..);
-        let entries = Vec::from_iter(
-            entries.map(|((at, payload), index)| (RaftLogPosition { index, ..at }, payload)),
-        );
+        let entries: Vec<_> = entries
+            .map(|((at, payload), index)| (RaftLogPosition { index, ..at }, payload))
+            .collect();
         drop(apply_entries(&empty(), &entries));
     }
 }

@@ -325,10 +325,13 @@ mod tests {
             (&[(11, 12), (14, 20)], 12),
             (&[(12, 20)], 10),
         ] {
-            let segments = Vec::from_iter(ranges.iter().map(|(first, last)| {
-                let name = SegmentName::format("q-", *first, *last, Time(last * 1000));
-                SegmentName::parse(&name, "q-", 0).unwrap()
-            }));
+            let segments: Vec<_> = ranges
+                .iter()
+                .map(|(first, last)| {
+                    let name = SegmentName::format("q-", *first, *last, Time(last * 1000));
+                    SegmentName::parse(&name, "q-", 0).unwrap()
+                })
+                .collect();
             let base = Made::at(Time(10_000), 10, "").point();
             let end = reach(base, &segments);
             assert_eq!(
@@ -353,7 +356,7 @@ mod tests {
                 ..Made::at(Time(0), 1, "")
             });
             let surplus = surplus(made.collect(), 3, Duration::from_secs(24 * 3600));
-            let surplus = Vec::from_iter(surplus.iter().map(|made| made.time.0 / 3_600_000));
+            let surplus: Vec<_> = surplus.iter().map(|made| made.time.0 / 3_600_000).collect();
             assert_eq!(surplus, expected, "{hours:?}");
         }
     }

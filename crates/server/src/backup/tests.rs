@@ -196,10 +196,10 @@ fn only_an_encrypted_backup_contains_the_cluster_secret() {
             let directory = DataDirectory::open(&data).expect("a data directory");
             directory.cluster_secrets().expect("read")
         };
-        assert_eq!(secrets(), Vec::from_iter(expected));
+        assert_eq!(secrets(), expected.into_iter().collect::<Vec<_>>());
         // `quorid recover` rewrites the data directory, but must keep the cluster secrets.
         recover(&data, false, Time(0)).expect("recovered");
-        assert_eq!(secrets(), Vec::from_iter(expected));
+        assert_eq!(secrets(), expected.into_iter().collect::<Vec<_>>());
     }
 }
 

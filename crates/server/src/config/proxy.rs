@@ -109,7 +109,7 @@ mod tests {
         let mut lines = Vec::new();
         let result = match resolve(&toml::from_str(file).unwrap(), &variables, &mut lines) {
             Ok(Some(proxy)) => {
-                let exceptions = Vec::from_iter(proxy.exceptions.iter().map(ToString::to_string));
+                let exceptions: Vec<_> = proxy.exceptions.iter().map(ToString::to_string).collect();
                 format!("{} [{}]", proxy.address, exceptions.join(" "))
             }
             Ok(None) => "direct".to_owned(),

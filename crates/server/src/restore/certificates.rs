@@ -8,12 +8,16 @@ use super::Revocations;
 
 pub(super) fn revoke(state: &DirectoryStore, revocations: &Revocations) -> Result<(), Fault> {
     let view = state.read()?;
-    let mut events = Vec::from_iter(revocations.servers.map(|issued_until| {
-        StateChangeEvent::Revoked(HolderRevocation {
-            holder: HolderName::all_servers(),
-            issued_until,
+    let mut events: Vec<_> = revocations
+        .servers
+        .map(|issued_until| {
+            StateChangeEvent::Revoked(HolderRevocation {
+                holder: HolderName::all_servers(),
+                issued_until,
+            })
         })
-    }));
+        .into_iter()
+        .collect();
     let mut certificates = view.certificates()?;
     if revocations.drops_ca && certificates != Default::default() {
         certificates.ca_key.clear();

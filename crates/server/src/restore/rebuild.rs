@@ -634,7 +634,7 @@ impl RebuildError {
         match self {
             Self::TooEarly(_, start) => vec![format!("--until {}", start.revision)],
             Self::TooLate(..) => vec![IDLE.to_owned()],
-            Self::Backup(_, error) => Vec::from_iter(error.hint().map(str::to_owned)),
+            Self::Backup(_, error) => error.hint().map(str::to_owned).into_iter().collect(),
             Self::Gap {
                 good, needs_key, ..
             } => {
@@ -653,7 +653,7 @@ impl RebuildError {
                 format!("--until {}, which includes them", revisions.end()),
                 format!("--until {}, which leaves them out", revisions.start() - 1),
             ],
-            Self::Restore(error) => Vec::from_iter(error.hint().map(str::to_owned)),
+            Self::Restore(error) => error.hint().map(str::to_owned).into_iter().collect(),
         }
     }
 }

@@ -298,15 +298,18 @@ impl Reports<'_> {
             .authorize(caller, Action::ReadHistory(None), WHAT)
             .await?;
         let seen = service.node.read()?.revision()?;
-        let commands = Vec::from_iter(steps.into_iter().map(|step| {
-            let request = RequestId::new(seen, u64::from_be_bytes(service.random_bytes()));
-            service.command(
-                &caller.address,
-                principal.clone(),
-                Some(request),
-                self.operation(step),
-            )
-        }));
+        let commands: Vec<_> = steps
+            .into_iter()
+            .map(|step| {
+                let request = RequestId::new(seen, u64::from_be_bytes(service.random_bytes()));
+                service.command(
+                    &caller.address,
+                    principal.clone(),
+                    Some(request),
+                    self.operation(step),
+                )
+            })
+            .collect();
         self.run(caller, false, move |view, setup, now| {
             let began = Instant::now();
             let revision = view.revision()?;
@@ -384,8 +387,10 @@ impl Reports<'_> {
         let work = move || {
             // The work goes on if the client gives up.
             let _turn = turn;
-            let mut services =
-                BTreeSet::from_iter(view.holders_with_prefix(REDIRECT_URI, "", usize::MAX)?);
+            let mut services: BTreeSet<_> = view
+                .holders_with_prefix(REDIRECT_URI, "", usize::MAX)?
+                .into_iter()
+                .collect();
             services.extend(view.holders_with_prefix(API_ADDRESS, "", usize::MAX)?);
             let value = work(&view, Setup { services, is_open }, now)?;
             Ok(AtRevision::read_from(&view, value)?)

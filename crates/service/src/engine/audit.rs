@@ -542,8 +542,9 @@ fn operation_line(operation: &Operation, schema: &Schema, by: AuditLine) -> Audi
             let factors = factors
                 .iter()
                 .map(|factor| format!("{} {}", factor.kind.as_str(), factor.id));
-            let added =
-                Vec::from_iter(factors.chain(links.iter().map(|link| format!("link {link}"))));
+            let added: Vec<_> = factors
+                .chain(links.iter().map(|link| format!("link {link}")))
+                .collect();
             let added = named_first(added.iter());
             match &import.account {
                 ImportedAccount::New {

@@ -63,7 +63,7 @@ impl Offer {
     /// Names what is requested: the group's apps and the group, or only the group.
     pub fn title(offer: Option<&Self>, group_name: &str) -> String {
         let apps = offer.iter().flat_map(|offer| &offer.apps);
-        let apps = Vec::from_iter(apps.map(|app| app.registration.name.as_str()));
+        let apps: Vec<_> = apps.map(|app| app.registration.name.as_str()).collect();
         if apps.is_empty() {
             group_name.to_owned()
         } else {
@@ -281,7 +281,7 @@ impl Delegation<'_> {
             return Ok(None);
         };
         let apps = delegation::offered_apps(&view, self.service.clock.now(), &group)?;
-        let mut apps = Vec::from_iter(apps.into_iter().map(to_sso_app));
+        let mut apps: Vec<_> = apps.into_iter().map(to_sso_app).collect();
         apps.sort_by_cached_key(|app| app.registration.name.to_lowercase());
         Ok(Some(Offer {
             apps,

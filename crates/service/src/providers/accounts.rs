@@ -222,7 +222,7 @@ fn membership_changes(
     identity: &Identity,
     person: &ObjectId,
 ) -> Result<BTreeMap<ObjectId, bool>, Fault> {
-    let present = BTreeSet::from_iter(view.groups_of(person)?);
+    let present: BTreeSet<_> = view.groups_of(person)?.into_iter().collect();
     let mut candidates = present.clone();
     for (claim, value) in identity.pairs() {
         let followed = AttributeValue::Text(format!("{}:{claim}={value}", provider.login_name()));
@@ -278,7 +278,7 @@ fn new_person(settings: &Settings, identity: &Identity) -> Result<Vec<AttributeE
     };
     let Some(login_name) = first(
         LOGIN_NAME,
-        &Vec::from_iter(names.into_iter().filter(is_free)),
+        &names.into_iter().filter(is_free).collect::<Vec<_>>(),
     ) else {
         return invalid(
             "the identity provider sent neither a preferred_username nor a verified email address \

@@ -84,7 +84,7 @@ impl Providers<'_> {
     ) -> Result<AtRevision<Vec<Status>>, Error> {
         let view = self.service.read_as_admin(caller, MANAGING).await?;
         let providers = match name {
-            Some(name) => Vec::from_iter(Provider::find(&view, name)?),
+            Some(name) => Provider::find(&view, name)?.into_iter().collect::<Vec<_>>(),
             None => Provider::all(&view)?,
         };
         let statuses = providers
@@ -126,12 +126,11 @@ impl Providers<'_> {
                 .as_ref()
                 .map_or(&[][..], |provider| &provider.settings.quirks)
         {
-            let names = Vec::from_iter(
-                settings
-                    .quirks
-                    .iter()
-                    .map(|quirk| quirk.as_str().to_owned()),
-            );
+            let names: Vec<_> = settings
+                .quirks
+                .iter()
+                .map(|quirk| quirk.as_str().to_owned())
+                .collect();
             edits.push(edit(PROVIDER_QUIRK, &names)?);
         }
         // Another issuer must not get the secret of the former one.
@@ -331,7 +330,12 @@ fn edits(settings: &Settings) -> Result<Vec<AttributeEdit>, Error> {
              `-`",
         );
     }
-    let one = |text: &str| Vec::from_iter((!text.is_empty()).then(|| text.to_owned()));
+    let one = |text: &str| {
+        (!text.is_empty())
+            .then(|| text.to_owned())
+            .into_iter()
+            .collect::<Vec<_>>()
+    };
     [
         (LOGIN_NAME, one(name)),
         (APP_NAME, one(&settings.label)),

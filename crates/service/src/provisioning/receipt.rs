@@ -163,7 +163,7 @@ impl Deliveries<'_> {
                 line.protocol == Some(Protocol::Scim)
                     && (asks_anew || matches!(line.answer, Answer::Unasked { .. }))
             });
-            let apps = Vec::from_iter(unasked.map(|line| line.app_id));
+            let apps: Vec<_> = unasked.map(|line| line.app_id).collect();
             let asked = self.ask(account.id, apps).await;
             if std::mem::take(&mut asks_anew) {
                 asked?;

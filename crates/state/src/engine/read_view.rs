@@ -383,7 +383,11 @@ impl ReadView {
     ) -> Result<Option<Vec<ObjectId>>, Fault> {
         let (mut found, mut nested) = (Vec::new(), BTreeSet::new());
         // A deleted group may have suspended memberships.
-        let mut groups = Vec::from_iter(self.object(group)?.map(|object| object.id));
+        let mut groups: Vec<_> = self
+            .object(group)?
+            .map(|object| object.id)
+            .into_iter()
+            .collect();
         while let Some(group) = groups.pop() {
             let GroupMembersStep { members, next } =
                 self.members_step(&group, None, limit.max(1))?;

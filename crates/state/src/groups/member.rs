@@ -242,19 +242,18 @@ fn merged_step(
     // Beyond the end of a full list, rows of its table may be missing.
     let staged_end = staged.get(rows_max - 1).map(membership);
     let mut next = [stored.next, staged_end].into_iter().flatten().min();
-    let mut merged = BTreeMap::from_iter(
-        stored
-            .members
-            .into_iter()
-            .map(|membership| (membership, true)),
-    );
+    let mut merged: BTreeMap<_, _> = stored
+        .members
+        .into_iter()
+        .map(|membership| (membership, true))
+        .collect();
     merged.extend(
         staged
             .iter()
             .map(|change| (membership(change), change.added)),
     );
     merged.retain(|key, is_member| *is_member && next.is_none_or(|end| *key <= end));
-    let mut members = Vec::from_iter(merged.into_keys());
+    let mut members: Vec<_> = merged.into_keys().collect();
     if members.len() > limit {
         members.truncate(limit);
         next = members.last().copied();

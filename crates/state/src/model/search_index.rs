@@ -195,7 +195,7 @@ impl SearchIndex {
             .pending
             .iter()
             .take_while(|(changed, _)| *changed <= revision);
-        let due = Vec::from_iter(due.take(limit).copied());
+        let due: Vec<_> = due.take(limit).copied().collect();
         // A reader that is too old scans anyway.
         if due.is_empty() || revision < content.floor {
             return Ok(true);
@@ -239,13 +239,16 @@ impl SearchIndex {
         };
         drop(content);
         let objects = object::after(view.rows(), &from, limit)?;
-        let rows = Vec::from_iter(objects.iter().map(|object| Row::new(view.schema(), object)));
+        let rows: Vec<_> = objects
+            .iter()
+            .map(|object| Row::new(view.schema(), object))
+            .collect();
 
         let mut content = self.content.write();
         if revision < content.floor || content.extent != Extent::Until(from) {
             return Ok(());
         }
-        let newer = Vec::from_iter(content.changed_since(revision));
+        let newer: Vec<_> = content.changed_since(revision).collect();
         content.extent = match objects.last() {
             Some(last) if objects.len() == limit => Extent::Until(last.id),
             Some(_) | None => Extent::All,

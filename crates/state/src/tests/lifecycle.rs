@@ -125,7 +125,7 @@ fn delegation_and_rules_are_stored_as_in_the_model_and_pass_the_checks_of_a_snap
     }
 
     assert_eq!(
-        Vec::from_iter(accepted).join(" "),
+        accepted.into_iter().collect::<Vec<_>>().join(" "),
         "approve ask deadline delete dormancy move refuse restore rule setup withdraw"
     );
 }
@@ -170,7 +170,7 @@ fn the_cached_groups_around_a_ruled_group_follow_their_changes() {
         });
         assert_eq!(
             outer.expect("written"),
-            Vec::from_iter(expected.into_iter().map(object_id)),
+            expected.into_iter().map(object_id).collect::<Vec<_>>(),
             "at {index}"
         );
     }

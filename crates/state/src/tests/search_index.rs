@@ -153,7 +153,7 @@ impl Writer {
     }
 
     fn write_random(&mut self, store: &DirectoryStore, count: usize) {
-        let operations = Vec::from_iter((0..count).map(|_| self.operation()));
+        let operations: Vec<_> = (0..count).map(|_| self.operation()).collect();
         self.write(store, operations);
         let view = store.read().expect("a view");
         let all = view.objects(
@@ -329,7 +329,12 @@ impl Search {
             .objects(all, None, SearchPageLimits::ALL, |object| {
                 self.filter.matches(&self.view, object)
             });
-        let scanned = Vec::from_iter(page.expect("read").0.iter().map(|object| object.id));
+        let scanned: Vec<_> = page
+            .expect("read")
+            .0
+            .iter()
+            .map(|object| object.id)
+            .collect();
         assert_eq!(self.found, scanned, "{:?}", self.filter);
     }
 }
@@ -447,19 +452,22 @@ fn no_step_of_a_search_depends_on_a_hidden_attribute() {
             writer = Writer::new(seed);
             writer.write_random(store, 600);
             let mut other = Writer::new(values);
-            let changes = Vec::from_iter((0..IDS).map(|number| {
-                // Addresses are unique, and no change may be refused in one directory alone.
-                let mail = format!("{}.{number}@example.org", other.pick(&["ana", "lima", "o"]));
-                let edit = if hidden == MAIL {
-                    edit(MAIL, &mail)
-                } else {
-                    edit(
-                        hidden,
-                        &format!("{} {number}", other.word(3).replace(['ª', 'ﬁ'], "a")),
-                    )
-                };
-                change(ObjectSelector::AccountId(id(number)), edit)
-            }));
+            let changes: Vec<_> = (0..IDS)
+                .map(|number| {
+                    // Addresses are unique, and no change may be refused in one directory alone.
+                    let mail =
+                        format!("{}.{number}@example.org", other.pick(&["ana", "lima", "o"]));
+                    let edit = if hidden == MAIL {
+                        edit(MAIL, &mail)
+                    } else {
+                        edit(
+                            hidden,
+                            &format!("{} {number}", other.word(3).replace(['ª', 'ﬁ'], "a")),
+                        )
+                    };
+                    change(ObjectSelector::AccountId(id(number)), edit)
+                })
+                .collect();
             writer.write(store, changes);
         }
         for _ in 0..100 {
@@ -476,7 +484,10 @@ fn no_step_of_a_search_depends_on_a_hidden_attribute() {
                     let page = view.objects(&search.source, after, limits, |_| Ok(true));
                     let (candidates, next) = page.expect("read");
                     steps.push((
-                        Vec::from_iter(candidates.iter().map(|candidate| candidate.id)),
+                        candidates
+                            .iter()
+                            .map(|candidate| candidate.id)
+                            .collect::<Vec<_>>(),
                         next,
                     ));
                     after = next;

@@ -60,11 +60,10 @@ fn staged_members_are_read_as_in_the_model_and_pass_the_checks_of_a_snapshot() {
     };
     let (group, change) = (object_id(0), StagedChangeId(7));
     let accounts = |is_wanted: fn(&u64) -> bool| {
-        Vec::from_iter(
-            (0..ACCOUNTS)
-                .filter(is_wanted)
-                .map(|number| ObjectSelector::AccountId(account_id(number))),
-        )
+        (0..ACCOUNTS)
+            .filter(is_wanted)
+            .map(|number| ObjectSelector::AccountId(account_id(number)))
+            .collect::<Vec<_>>()
     };
     let step = |earlier_steps| StagedChangeStep {
         change,
@@ -131,7 +130,7 @@ fn staged_members_are_read_as_in_the_model_and_pass_the_checks_of_a_snapshot() {
         }
         assert_eq!(
             paged,
-            Vec::from_iter(model.current_memberships()),
+            model.current_memberships().into_iter().collect::<Vec<_>>(),
             "{index}"
         );
         if !view.staged_changes().expect("read").is_empty() {

@@ -81,7 +81,9 @@ fn assert_shows(view: &StateReadView, model: &Model) {
 fn assert_reads(view: &impl StateTableReader, model: &Model) {
     for table in &TABLES[1..] {
         let all = model.iter().filter(|(key, _)| key.0 == table.number);
-        let all = Vec::from_iter(all.map(|(key, value)| (key.1.clone(), value.clone())));
+        let all: Vec<_> = all
+            .map(|(key, value)| (key.1.clone(), value.clone()))
+            .collect();
         let scan = |after: Option<&[u8]>, limit: usize| {
             let mut rows = Vec::new();
             let scanned = view.scan(table, after, |key, value| {
@@ -239,7 +241,7 @@ fn rows_in_a_tail_read_like_stored_ones() {
 
 /// Inserts rows with scattered keys, ten in a batch.
 fn insert_numbers(store: &StateStore, model: &mut Model, numbers: std::ops::Range<u32>) {
-    for numbers in Vec::from_iter(numbers).chunks(10) {
+    for numbers in numbers.collect::<Vec<_>>().chunks(10) {
         let written = store.write(|batch| {
             batch.allow_deferring();
             for number in numbers {

@@ -294,18 +294,18 @@ fn entries_are_read_from_several_files_and_purged_files_are_removed() {
     };
     let log = disk(&folder).open_log(&options).expect("a log");
     (0..10).for_each(|run| append(&*log, run * 5, 5));
-    assert_eq!(indexes(&*log, 3, 48), Vec::from_iter(3..48));
+    assert_eq!(indexes(&*log, 3, 48), (3..48).collect::<Vec<_>>());
     let files = || files::list(&folder.path().join("data/log")).expect("listed");
     let before = files().len();
     log.truncate(40, Box::new(drop)).expect("truncated");
     let upto = RaftLogPosition { term: 1, index: 19 };
     log.purge(upto, Box::new(drop)).expect("purged");
-    assert_eq!(indexes(&*log, 0, u64::MAX), Vec::from_iter(20..40));
+    assert_eq!(indexes(&*log, 0, u64::MAX), (20..40).collect::<Vec<_>>());
     drop(log);
     assert!(files().len() < before && files()[0].0 > 0);
     let log = disk(&folder).open_log(&options).expect("a log");
     append(&*log, 40, 1);
-    assert_eq!(indexes(&*log, 0, u64::MAX), Vec::from_iter(20..41));
+    assert_eq!(indexes(&*log, 0, u64::MAX), (20..41).collect::<Vec<_>>());
 }
 
 #[test]

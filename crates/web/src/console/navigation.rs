@@ -57,7 +57,7 @@ pub(super) fn frame(visit: &Visit) -> NavigationBar {
             is_here: url.to_string() == parent,
             ..PageLink::new(name, *url)
         });
-        let mut links = Vec::from_iter(links);
+        let mut links: Vec<_> = links.collect();
         let link = PageLink::new(area.name, area.pages[0].1);
         let is_here = links.iter().any(|link| link.is_here);
         if is_here && is_top && links.len() > 1 {
@@ -101,7 +101,7 @@ fn area(
     pages: &[(&'static str, Url<'static>, bool)],
 ) -> Option<Area> {
     let open = pages.iter().filter(|(.., is_open)| *is_open);
-    let pages = Vec::from_iter(open.map(|(name, url, _)| (*name, *url)));
+    let pages: Vec<_> = open.map(|(name, url, _)| (*name, *url)).collect();
     let name = visit.language.text(name);
     (!pages.is_empty()).then_some(Area { name, icon, pages })
 }

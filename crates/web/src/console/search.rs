@@ -38,7 +38,7 @@ pub(super) async fn page(visit: &Visit) -> Result<Page, ServiceError> {
         if !rows.is_empty() {
             let more = (rows.len() > RESULTS_MAX)
                 .then(|| PageLink::new(language.text("desk-all-results"), all));
-            let head = Vec::from_iter(head.iter().map(|id| language.text(id)));
+            let head: Vec<_> = head.iter().map(|id| language.text(id)).collect();
             let table = HtmlTable::new(&head, "", rows.into_iter().take(RESULTS_MAX));
             page.sections
                 .push(PageSection::new(language.text(title)).table(HtmlTable { more, ..table }));

@@ -88,11 +88,14 @@ fn bars(values: &[f64], places: usize, top: f64) -> String {
 /// Creates the chart of today's logins and those of the six days before, on one scale with the failed ones.
 pub(crate) fn of_logins(hours: &[LoginCounts], zone: &VisitorTimeZone) -> BarChart {
     let weekday = |hour: &LoginCounts| zone.weekday(hour.start);
-    let days = Vec::from_iter(hours.chunk_by(|one, other| weekday(one) == weekday(other)));
+    let days: Vec<_> = hours
+        .chunk_by(|one, other| weekday(one) == weekday(other))
+        .collect();
     let days = &days[days.len().saturating_sub(DAYS)..];
     let sums = |count: fn(&LoginCounts) -> u64| {
         let sums = days.iter().map(|day| day.iter().map(count).sum::<u64>());
-        Vec::from_iter(sums.map(|sum| f64::from(u32::try_from(sum).unwrap_or(u32::MAX))))
+        sums.map(|sum| f64::from(u32::try_from(sum).unwrap_or(u32::MAX)))
+            .collect::<Vec<_>>()
     };
     let all = sums(|hour| hour.succeeded + hour.failed);
     let failed = sums(|hour| hour.failed);
@@ -170,11 +173,13 @@ mod tests {
     #[test]
     fn failed_logins_share_the_scale_of_their_day() {
         const HOUR_MS: u64 = 3_600_000;
-        let hours = Vec::from_iter((12..180).map(|hour| LoginCounts {
-            start: quorid_directory::Time(hour * HOUR_MS),
-            succeeded: if hour == 179 { 5 } else { 0 },
-            failed: u64::from(hour == 170 || hour == 12),
-        }));
+        let hours: Vec<_> = (12..180)
+            .map(|hour| LoginCounts {
+                start: quorid_directory::Time(hour * HOUR_MS),
+                succeeded: if hour == 179 { 5 } else { 0 },
+                failed: u64::from(hour == 170 || hour == 12),
+            })
+            .collect();
         let chart = of_logins(&hours, &VisitorTimeZone::UTC);
         assert_eq!(chart.said, "5 successful, 1 failed");
         assert_eq!(

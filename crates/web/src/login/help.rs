@@ -63,7 +63,7 @@ fn password(web: &Web, language: Language, next: &str) -> PageSection {
 
 fn providers(web: &Web, language: Language) -> Option<PageSection> {
     let offers = web.service.providers().offers().ok()?;
-    let labels = Vec::from_iter(offers.into_iter().map(|offer| offer.label));
+    let labels: Vec<_> = offers.into_iter().map(|offer| offer.label).collect();
     (!labels.is_empty()).then(|| {
         let labels = labels.join(", ");
         PageSection::new(language.text("login-help-provider"))

@@ -112,15 +112,14 @@ pub(crate) fn set_cookies(
         .as_bytes()
         .chunks(PART_BYTES)
         .map(String::from_utf8_lossy);
-    let mut new = Vec::from_iter(
-        (0..)
-            .zip(parts)
-            .map(|(number, part)| (format!("{NEXT_COOKIE}{number}"), part)),
-    );
+    let mut new: Vec<_> = (0..)
+        .zip(parts)
+        .map(|(number, part)| (format!("{NEXT_COOKIE}{number}"), part))
+        .collect();
     // Browsers send older cookies first.
-    let earlier = Vec::from_iter(names_with(COOKIE, headers));
+    let earlier: Vec<_> = names_with(COOKIE, headers).collect();
     let kept = if new.is_empty() { EARLIER_MAX } else { 0 };
-    let mut surplus = Vec::from_iter(earlier.into_iter().rev().skip(kept));
+    let mut surplus: Vec<_> = earlier.into_iter().rev().skip(kept).collect();
     if !new.is_empty() {
         surplus.extend(
             names_with(NEXT_COOKIE, headers).filter(|old| new.iter().all(|(name, _)| name != old)),
@@ -156,7 +155,7 @@ pub(crate) fn attempt(
     let name = format!("{COOKIE}{state}");
     let parts =
         (0..PARTS_MAX).map_while(|number| cookies::get(headers, &format!("{NEXT_COOKIE}{number}")));
-    let long_next = percent_decode_str(&String::from_iter(parts))
+    let long_next = percent_decode_str(&parts.collect::<String>())
         .decode_utf8_lossy()
         .into_owned();
     let sealed = cookies::get(headers, &name)?;

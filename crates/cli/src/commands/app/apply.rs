@@ -73,7 +73,7 @@ async fn preview(batch: &Batch, context: &Context) -> CommandResult {
     }
     batch.conclude(failed)?;
     Plan::draft(
-        &Vec::from_iter(batch.iter()),
+        &batch.iter().collect::<Vec<_>>(),
         &context.client,
         &context.draft,
     )

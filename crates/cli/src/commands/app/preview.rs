@@ -103,7 +103,7 @@ impl Preview {
         let lines = lines
             .filter(|line| !line.is_empty())
             .map(|line| escape(line));
-        let mut text = Vec::from_iter(lines).join("\n");
+        let mut text = lines.collect::<Vec<_>>().join("\n");
         for (title, claims) in [
             ("SAML assertion", &self.assertion),
             ("ID token", &self.id_token),

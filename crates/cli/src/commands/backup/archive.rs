@@ -118,14 +118,17 @@ impl ArchiveOptions {
                 Ok(None)
             };
         }
-        let choices = Vec::from_iter(lineages.iter().map(|lineage| {
-            format!(
-                "--cluster {}    from {} to {}",
-                lineage.label(),
-                lineage.start(),
-                lineage.end()
-            )
-        }));
+        let choices: Vec<_> = lineages
+            .iter()
+            .map(|lineage| {
+                format!(
+                    "--cluster {}    from {} to {}",
+                    lineage.label(),
+                    lineage.start(),
+                    lineage.end()
+                )
+            })
+            .collect();
         let abandoned: Vec<_> = lineages
             .iter()
             .filter(|lineage| lineage.is_abandoned)

@@ -71,7 +71,11 @@ pub(super) async fn run(args: ManageArgs, context: &Context) -> CommandResult {
         fs::remove_file(&key_file).or_failure(CommandFailure::io, key_file.display())?;
     }
 
-    let servers = Vec::from_iter(status.servers.iter().map(|server| server.server.as_str()));
+    let servers: Vec<_> = status
+        .servers
+        .iter()
+        .map(|server| server.server.as_str())
+        .collect();
     let recipients = &status.backup_recipients;
     let until = time_of_ms(authority.expires().0);
     let mut text = format!(

@@ -308,7 +308,9 @@ fn lease_line(members: &[ClusterMemberStatus]) -> Option<String> {
         .read_lease_ms;
     if length_ms > 0 {
         let holders = answers(members).filter(|(_, status)| status.holds_read_lease);
-        let names = Vec::from_iter(holders.map(|(server, _)| escape(&server.name).to_string()));
+        let names: Vec<_> = holders
+            .map(|(server, _)| escape(&server.name).to_string())
+            .collect();
         let names = if names.is_empty() {
             "no server".to_owned()
         } else {

@@ -158,7 +158,7 @@ impl Receipt {
     }
 
     pub(crate) fn to_text(&self) -> String {
-        let mut lines = Vec::from_iter(self.receipt.iter().map(Line::describe));
+        let mut lines: Vec<_> = self.receipt.iter().map(Line::describe).collect();
         if lines.is_empty() {
             lines.push("this account is not provisioned to any app".to_owned());
         }

@@ -64,7 +64,11 @@ fn describe(receiver: &Receiver) -> String {
         );
     }
     if !receiver.lacks.is_empty() {
-        let names = Vec::from_iter(receiver.lacks.iter().map(|feature| feature.name.as_str()));
+        let names: Vec<_> = receiver
+            .lacks
+            .iter()
+            .map(|feature| feature.name.as_str())
+            .collect();
         rows.push("lacks", &names.join(", "));
     }
     if !receiver.header_fingerprint.is_empty() {
@@ -161,11 +165,10 @@ pub(super) async fn plan(selection: Selection, context: &Context) -> CommandResu
             *counts.entry(action).or_default() += 1;
         }
     }
-    let counts = Vec::from_iter(
-        counts
-            .iter()
-            .map(|(action, count)| format!("{count} {action}")),
-    );
+    let counts: Vec<_> = counts
+        .iter()
+        .map(|(action, count)| format!("{count} {action}"))
+        .collect();
     let summary = if counts.is_empty() {
         "nothing to do".to_owned()
     } else {

@@ -110,8 +110,8 @@ impl Memberships {
     /// The cells with an account's direct groups, inherited groups and roles.
     fn cells(&self, account: &str) -> [String; 3] {
         let direct = self.of(account);
-        let mut open = Vec::from_iter(direct.iter().map(|(group, _)| *group));
-        let mut reached = BTreeSet::from_iter(open.iter().copied());
+        let mut open: Vec<_> = direct.iter().map(|(group, _)| *group).collect();
+        let mut reached: BTreeSet<_> = open.iter().copied().collect();
         let (mut inherited, mut roles) = (BTreeSet::new(), BTreeSet::new());
         while let Some(group) = open.pop() {
             let (id, _, own_roles) = &self.groups[group];
@@ -129,7 +129,7 @@ impl Memberships {
             .iter()
             .map(|membership| self.describe(membership))
             .collect();
-        [direct, inherited, roles].map(|names| Vec::from_iter(names).join("; "))
+        [direct, inherited, roles].map(|names| names.into_iter().collect::<Vec<_>>().join("; "))
     }
 }
 
@@ -184,7 +184,7 @@ fn status(user: &Account, schema: &Schema) -> String {
         Some(AccountBar::NotYetValid) => "not started".to_owned(),
         Some(AccountBar::Disabled) => {
             let holds = Hold::list(is_set(all(DISABLED)), all(HOLDS).iter().map(String::as_str));
-            let holds = Vec::from_iter(holds.iter().map(Hold::to_string));
+            let holds: Vec<_> = holds.iter().map(Hold::to_string).collect();
             format!("disabled ({})", holds.join(", "))
         }
     }

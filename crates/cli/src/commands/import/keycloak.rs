@@ -272,7 +272,7 @@ fn add_users(
         }
         let user = rules.person(&user);
         let mfa_group = user.needs_factor.then_some(rules.site.factor_group());
-        let groups = Vec::from_iter(user.groups.iter().copied().chain(mfa_group));
+        let groups: Vec<_> = user.groups.iter().copied().chain(mfa_group).collect();
         if let Some(row) = planner.add(position, user, rules) {
             needs_mfa_group |= mfa_group.is_some();
             memberships.add(row, &groups);
@@ -337,7 +337,7 @@ impl Progress for Results<'_> {
             .into_iter()
             .chain(error.hints.iter().map(|hint| format!("try: {hint}")));
         self.report
-            .left_out(NO_LINE, name, Vec::from_iter(message).join("; "))
+            .left_out(NO_LINE, name, message.collect::<Vec<_>>().join("; "))
     }
 
     fn warn(&mut self, warning: &str) {

@@ -454,7 +454,11 @@ impl Report for ImportProgressReporter {
             let action = if loss.is_disabled { "disable" } else { "leave" };
             to_json(&json!({"login_name": login_name, "action": action, "groups": loss.groups}))?
         } else {
-            let mut steps = Vec::from_iter(loss.is_disabled.then(|| "disable".to_owned()));
+            let mut steps: Vec<_> = loss
+                .is_disabled
+                .then(|| "disable".to_owned())
+                .into_iter()
+                .collect();
             steps.extend(
                 loss.groups
                     .iter()

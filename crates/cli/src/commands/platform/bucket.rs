@@ -155,7 +155,10 @@ async fn create(
 ) -> CommandResult {
     let mut files = credentials::issue_admin(&admin.dir)?;
     let servers = config.initial_servers.iter();
-    let addresses = Vec::from_iter(servers.clone().map(|server| server.client_address.clone()));
+    let addresses: Vec<_> = servers
+        .clone()
+        .map(|server| server.client_address.clone())
+        .collect();
     admin.write_config(OPERATOR, &addresses)?;
     let client_config = credentials::read(&admin.dir.join("client.toml"))?;
     files.insert("client.toml".to_owned(), client_config);

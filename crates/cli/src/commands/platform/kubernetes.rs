@@ -81,11 +81,13 @@ impl OperatorArgs {
     /// All servers that the StatefulSet can have, by ordinal.
     fn servers(&self) -> Vec<NamedServer> {
         let names = (0..SERVERS_MAX).map(|ordinal| format!("{}-{ordinal}", self.name));
-        Vec::from_iter(names.map(|name| NamedServer {
-            client_address: format!("{}:7400", self.host_of(&name)),
-            peer_address: format!("{}:7401", self.host_of(&name)),
-            name,
-        }))
+        names
+            .map(|name| NamedServer {
+                client_address: format!("{}:7400", self.host_of(&name)),
+                peer_address: format!("{}:7401", self.host_of(&name)),
+                name,
+            })
+            .collect()
     }
 
     fn host_of(&self, pod: &str) -> String {
@@ -152,7 +154,9 @@ impl Operator<'_> {
             Some(session) if session.files == files => session,
             outdated => {
                 let initial = servers[..SERVERS_MIN].iter();
-                let addresses = Vec::from_iter(initial.map(|server| server.client_address.clone()));
+                let addresses: Vec<_> = initial
+                    .map(|server| server.client_address.clone())
+                    .collect();
                 self.admin.write_config(OPERATOR, &addresses)?;
                 outdated.insert(Session::open(&self.admin.dir, &addresses, files)?)
             }

@@ -68,7 +68,11 @@ pub(super) async fn confirm(
                 .warn(&format!("{} does not resolve on this host", new.host()));
         }
     }
-    let names = Vec::from_iter(stranded.locked_out.iter().map(|person| &person.login_name));
+    let names: Vec<_> = stranded
+        .locked_out
+        .iter()
+        .map(|person| &person.login_name)
+        .collect();
     if dry_run {
         let json = json!({ "dry_run": true, "locked_out": names, "others": stranded.others });
         context.out.result(

@@ -63,7 +63,13 @@ async fn add(_: NoArgs, context: &Context) -> CommandResult {
 
 async fn remove(RemoveArgs { id }: RemoveArgs, context: &Context) -> CommandResult {
     let (client, read) = (&context.client, Read::Linearizable);
-    let ids = Vec::from_iter(client.sso().await?.saml_keys.into_iter().map(|key| key.id));
+    let ids: Vec<_> = client
+        .sso()
+        .await?
+        .saml_keys
+        .into_iter()
+        .map(|key| key.id)
+        .collect();
     if !ids.contains(&id) || ids.len() == 1 {
         let why = format!("`{id}` is not a SAML key, or is the only SAML key");
         return Err(CommandFailure::usage(why).hint("quorid sso show"));
@@ -81,11 +87,11 @@ async fn remove(RemoveArgs { id }: RemoveArgs, context: &Context) -> CommandResu
             .find(|value| ids.contains(value));
         *chosen.unwrap_or(&ids[0]) == id
     };
-    let users = Vec::from_iter(
-        apps.iter()
-            .filter(uses_it)
-            .map(|app| app.login_name.as_str()),
-    );
+    let users: Vec<_> = apps
+        .iter()
+        .filter(uses_it)
+        .map(|app| app.login_name.as_str())
+        .collect();
     if let (Some(first), Some(other)) = (users.first(), ids.iter().find(|other| **other != id)) {
         let why = format!("the key is still used by {}", users.join(", "));
         return Err(CommandFailure::usage(why)

@@ -174,7 +174,13 @@ impl SsoAppSettingsOutput {
                 machine::snippet(account, apis, access, issuer, &secret)
             }
             None => Snippet {
-                notes: Vec::from_iter(plan.spec.saml.preset.map(|preset| preset.steps.to_owned())),
+                notes: plan
+                    .spec
+                    .saml
+                    .preset
+                    .map(|preset| preset.steps.to_owned())
+                    .into_iter()
+                    .collect(),
                 ..Snippet::default()
             },
         };

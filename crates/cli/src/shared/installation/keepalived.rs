@@ -163,7 +163,7 @@ fn running_daemon() -> Option<Pid> {
 fn interface_of(address: Ipv4Addr, routes: &str) -> Option<String> {
     let address = u32::from_ne_bytes(address.octets());
     let direct = routes.lines().filter_map(|line| {
-        let fields = Vec::from_iter(line.split_whitespace());
+        let fields: Vec<_> = line.split_whitespace().collect();
         let number = |index: usize| u32::from_str_radix(fields.get(index)?, 16).ok();
         let (network, gateway, mask) = (number(1)?, number(2)?, number(7)?);
         (gateway == 0 && mask != 0 && address & mask == network)

@@ -14,7 +14,7 @@ fn the_page_of_commands_is_current() {
     cli.build();
     let find = |name: &str| cli.find_subcommand(name).expect("a command");
     let names = PARTS.iter().flat_map(|(_, names)| names.split(' '));
-    let commands = Vec::from_iter(names.filter(|name| *name != "help").map(find));
+    let commands: Vec<_> = names.filter(|name| *name != "help").map(find).collect();
     let overview = commands.iter().map(|command| {
         let name = command.get_name();
         [
@@ -22,10 +22,13 @@ fn the_page_of_commands_is_current() {
             inline(&command.get_about().expect("a summary").to_string()),
         ]
     });
-    let shared = Vec::from_iter(find("lookup").get_arguments().filter(|arg| {
-        arg.get_help_heading()
-            .is_some_and(|heading| SHARED.contains(&heading))
-    }));
+    let shared: Vec<_> = find("lookup")
+        .get_arguments()
+        .filter(|arg| {
+            arg.get_help_heading()
+                .is_some_and(|heading| SHARED.contains(&heading))
+        })
+        .collect();
     let mut blocks = vec![
         "[The command line](command-line.md) explains connections, output and exit codes."
             .to_owned(),
@@ -90,13 +93,18 @@ fn paragraphs(help: &str) -> impl Iterator<Item = String> {
 
 fn options<'a>(args: impl Iterator<Item = &'a Arg>) -> Option<String> {
     let shown = args.filter(|arg| !arg.is_hide_set() && arg.get_id() != "help");
-    let rows = Vec::from_iter(shown.map(|arg| [format!("`{arg}`"), meaning(arg)]));
+    let rows: Vec<_> = shown
+        .map(|arg| [format!("`{arg}`"), meaning(arg)])
+        .collect();
     (!rows.is_empty()).then(|| table(["option", "meaning"], rows))
 }
 
 fn meaning(arg: &Arg) -> String {
     let help = arg.get_long_help().or(arg.get_help());
-    let mut parts = Vec::from_iter(help.map(|help| inline(&help.to_string())));
+    let mut parts: Vec<_> = help
+        .map(|help| inline(&help.to_string()))
+        .into_iter()
+        .collect();
     let mut add = |label: &str, list: String| {
         if !list.is_empty() {
             parts.push(format!("[{label}: {list}]"));

@@ -44,9 +44,9 @@ fn the_pages_of_presets_are_current() {
             .map(|section| format!("## {}\n\n{}", section.heading, section.blocks.join("\n\n")));
         assert_current(
             &format!("{FOLDER}/{preset}.md"),
-            &page(program, &Vec::from_iter(blocks)),
+            &page(program, &blocks.collect::<Vec<_>>()),
         );
-        let headings = Vec::from_iter(sections.iter().map(|section| section.heading));
+        let headings: Vec<_> = sections.iter().map(|section| section.heading).collect();
         overview.push([format!("[{program}]({preset}.md)"), headings.join("; ")]);
     }
     let blocks = [
@@ -119,7 +119,7 @@ fn single_sign_on(preset: &SsoAppPreset) -> Section {
             format!("    quorid app create {name} --preset {}{address} --group staff", preset.name),
             format!("This registers {} and prints the following settings, filled in with your values. {}:", code_list(redirect_uris), snippet.place),
             code_block(&snippet.settings),
-            Vec::from_iter(notes).join("\n"),
+            notes.collect::<Vec<_>>().join("\n"),
             reference.to_owned(),
         ],
     }

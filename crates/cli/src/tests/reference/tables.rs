@@ -27,31 +27,34 @@ fn the_table_of_the_configuration_is_current() {
     let keys = config_keys::all();
     let cli = crate::command();
     let serve = cli.find_subcommand("serve").expect("a command");
-    let rows = Vec::from_iter(serve.get_arguments().filter_map(|arg| {
-        let flag = arg.get_long()?;
-        let key = keys
-            .iter()
-            .find(|key| key.replace(['.', '_'], "-") == flag)?;
-        let help = inline(&arg.get_help()?.to_string());
-        let (meaning, default) = help.split_once(" [default: ").unwrap_or((&help, "none"));
-        let default = default.trim_end_matches(']');
-        let is_value = !default.contains(' ') && !["none", "all"].contains(&default);
-        let flags = [
-            Some(format!("--{flag}")),
-            arg.get_short().map(|short| format!("-{short}")),
-        ];
-        Some([
-            Fact(format!("`{key}`")),
-            Fact(code_list(flags.into_iter().flatten())),
-            Fact(format!("`{}`", arg.get_env()?.display())),
-            if is_value {
-                Fact(format!("`{default}`"))
-            } else {
-                Prose(default.to_owned())
-            },
-            Prose(meaning.to_owned()),
-        ])
-    }));
+    let rows: Vec<_> = serve
+        .get_arguments()
+        .filter_map(|arg| {
+            let flag = arg.get_long()?;
+            let key = keys
+                .iter()
+                .find(|key| key.replace(['.', '_'], "-") == flag)?;
+            let help = inline(&arg.get_help()?.to_string());
+            let (meaning, default) = help.split_once(" [default: ").unwrap_or((&help, "none"));
+            let default = default.trim_end_matches(']');
+            let is_value = !default.contains(' ') && !["none", "all"].contains(&default);
+            let flags = [
+                Some(format!("--{flag}")),
+                arg.get_short().map(|short| format!("-{short}")),
+            ];
+            Some([
+                Fact(format!("`{key}`")),
+                Fact(code_list(flags.into_iter().flatten())),
+                Fact(format!("`{}`", arg.get_env()?.display())),
+                if is_value {
+                    Fact(format!("`{default}`"))
+                } else {
+                    Prose(default.to_owned())
+                },
+                Prose(meaning.to_owned()),
+            ])
+        })
+        .collect();
     assert_eq!(
         rows.len(),
         keys.len(),
@@ -107,7 +110,13 @@ fn the_table_of_attributes_is_current() {
         };
         [
             Fact(format!("`{}`", row.name)),
-            Fact(Vec::from_iter(accounts.into_iter().chain(groups)).join(", ")),
+            Fact(
+                accounts
+                    .into_iter()
+                    .chain(groups)
+                    .collect::<Vec<_>>()
+                    .join(", "),
+            ),
             Fact(values),
             Prose(flag.map_or_else(String::new, |(_, flag)| inline(flag.help))),
             Fact(if row.unique { "yes" } else { "" }.to_owned()),
@@ -127,14 +136,18 @@ fn the_table_of_attributes_is_current() {
 
 #[test]
 fn the_page_of_metrics_is_current() {
-    let mut rows = Vec::from_iter(Metrics::new().descriptions().iter().map(|metric| {
-        [
-            format!("`{}`", metric.name),
-            format!("{:?}", metric.kind).to_lowercase(),
-            code_list(&metric.labels),
-            inline(&metric.help),
-        ]
-    }));
+    let mut rows: Vec<_> = Metrics::new()
+        .descriptions()
+        .iter()
+        .map(|metric| {
+            [
+                format!("`{}`", metric.name),
+                format!("{:?}", metric.kind).to_lowercase(),
+                code_list(&metric.labels),
+                inline(&metric.help),
+            ]
+        })
+        .collect();
     rows.sort();
     let blocks = [
         "Each server exposes these metrics at `/metrics`. See [Monitoring](../operations/monitoring.md) for alerts and a dashboard.".to_owned(),

@@ -79,7 +79,7 @@ async fn a_file_defines_apis_in_any_order_and_replaces_what_it_lists() {
     let (exit, apps) = apply(&directory, APPS, &[]);
     assert_eq!(exit, Some(0), "{apps:?}");
     let has_secret = apps.values().map(|app| app["client_secret"] != "");
-    assert_eq!(Vec::from_iter(has_secret), [true, true, false, false]);
+    assert_eq!(has_secret.collect::<Vec<_>>(), [true, true, false, false]);
     assert_eq!(apps["orders"]["calls"], json!(["billing"]));
     assert_eq!(apps["billing"]["calls"], json!(["orders"]));
     let reports = directory.object("app show reports");

@@ -188,7 +188,7 @@ async fn a_check_sees_new_members_objects_and_secrets() {
             (0, Vec::new()),
             "before {command}"
         );
-        directory.succeed(&Vec::from_iter(command.split(' ')));
+        directory.succeed(&command.split(' ').collect::<Vec<_>>());
         assert_eq!(directory.exit_of_check(&before), Some(1), "{command}");
     }
 }

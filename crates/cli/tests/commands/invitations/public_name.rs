@@ -45,7 +45,7 @@ impl Drop for Started {
 }
 
 pub(super) fn run(machine: &JoiningTestServerFixture, line: &str) -> std::process::Output {
-    let mut command = machine.command(&Vec::from_iter(line.split(' ')));
+    let mut command = machine.command(&line.split(' ').collect::<Vec<_>>());
     command.current_dir(machine.dir.parent().expect("a folder"));
     command.output().expect("run")
 }

@@ -242,7 +242,7 @@ async fn a_run_keeps_what_an_operator_has_added() {
         "group add writers local",
         "modify ben --add mail=ben@ldap.example.org",
     ] {
-        directory.succeed(&Vec::from_iter(command.split(' ')));
+        directory.succeed(&command.split(' ').collect::<Vec<_>>());
     }
     realm["clients"][1]["redirectUris"] = json!(["https://other.example.org/new"]);
     let ended = directory.migrate_realm(&realm, &users(), &["--delete"]);

@@ -117,11 +117,14 @@ async fn an_app_keeps_its_secret_and_sees_the_old_subject_after_the_old_password
 #[tokio::test(flavor = "multi_thread")]
 async fn the_hashes_of_every_version_admit_the_password_and_no_other() {
     let directory = CliTestCluster::with_sso().await;
-    let users = Vec::from_iter((0..).zip(passwords()).map(|(number, password)| {
-        let mut user = user(&format!("user{number}"), number);
-        user["credentials"] = json!([password]);
-        user
-    }));
+    let users: Vec<_> = (0..)
+        .zip(passwords())
+        .map(|(number, password)| {
+            let mut user = user(&format!("user{number}"), number);
+            user["credentials"] = json!([password]);
+            user
+        })
+        .collect();
     directory.migrate_realm(&realm(), &users, &[]);
     for name in users.iter().map(|user| text(user, "username")) {
         let logins = ["correct horse battery!", PASSWORD].map(|password| {

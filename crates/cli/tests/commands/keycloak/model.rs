@@ -158,7 +158,7 @@ impl Realm {
     }
 
     fn expand(&self, roles: impl Iterator<Item = u32>) -> Ids {
-        let mut next = Vec::from_iter(roles);
+        let mut next: Vec<_> = roles.collect();
         let mut all = Ids::new();
         while let Some(id) = next.pop() {
             if all.insert(id) {
@@ -193,11 +193,11 @@ impl Realm {
             "clients": [],
             "scopeMappings": [],
         });
-        let mut users = Vec::from_iter(
-            self.users
-                .iter()
-                .map(|(id, user)| self.export_user(*id, user)),
-        );
+        let mut users: Vec<_> = self
+            .users
+            .iter()
+            .map(|(id, user)| self.export_user(*id, user))
+            .collect();
         for (id, source) in &self.clients {
             realm["roles"]["client"][source.name] = self.export_roles(Some(*id));
             let overrides = source

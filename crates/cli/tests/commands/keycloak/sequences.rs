@@ -169,12 +169,11 @@ async fn compare(directory: &CliTestCluster, realm: &Realm, ended: &Ended, vault
 
 fn token(claims: &Value) -> Token {
     let texts = |list: &Value| {
-        Vec::from_iter(
-            list.as_array()
-                .into_iter()
-                .flatten()
-                .map(|item| item.as_str().expect("text").to_owned()),
-        )
+        list.as_array()
+            .into_iter()
+            .flatten()
+            .map(|item| item.as_str().expect("text").to_owned())
+            .collect::<Vec<_>>()
     };
     let of_clients = claims["resource_access"].as_object().into_iter().flatten();
     let owners = of_clients
@@ -189,7 +188,7 @@ fn token(claims: &Value) -> Token {
                     .map(move |role| (owner.clone(), role))
             })
             .collect(),
-        groups: BTreeSet::from_iter(texts(&claims["groups"])),
+        groups: texts(&claims["groups"]).into_iter().collect(),
     }
 }
 
@@ -307,13 +306,12 @@ impl History {
             );
             return Some(());
         };
-        let below = Ids::from_iter(
-            realm
-                .groups
-                .keys()
-                .copied()
-                .filter(|other| realm.ancestry(*other).any(|above| above == id)),
-        );
+        let below: Ids = realm
+            .groups
+            .keys()
+            .copied()
+            .filter(|other| realm.ancestry(*other).any(|above| above == id))
+            .collect();
         let group = realm.groups.get_mut(&id)?;
         match random.random_range(0..8) {
             0 => realm.groups.retain(|other, _| !below.contains(other)),
@@ -407,10 +405,13 @@ impl History {
             ..
         } = &mut self.realm;
         roles.retain(|_, role| role.client.is_none_or(|id| clients.contains_key(&id)));
-        let present = Ids::from_iter(roles.keys().chain(groups.keys()).copied());
-        let mut lists = Vec::from_iter(roles.values_mut().map(|role| &mut role.composites));
+        let present: Ids = roles.keys().chain(groups.keys()).copied().collect();
+        let mut lists: Vec<_> = roles
+            .values_mut()
+            .map(|role| &mut role.composites)
+            .collect();
         lists.extend(groups.values_mut().map(|group| &mut group.roles));
-        let mut holders = Vec::from_iter(users.values_mut());
+        let mut holders: Vec<_> = users.values_mut().collect();
         for client in clients.values_mut() {
             lists.extend(&mut client.scope);
             holders.extend(&mut client.service_account);

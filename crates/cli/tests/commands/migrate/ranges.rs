@@ -36,7 +36,7 @@ fn answer(request: &LdapSearchRequest, ranges: &[&str]) -> Vec<LdapSearchResultE
         let attributes = [("objectClass", "group"), ("cn", "staff")]
             .into_iter()
             .chain(range);
-        entry("cn=staff,dc=corp", &Vec::from_iter(attributes))
+        entry("cn=staff,dc=corp", &attributes.collect::<Vec<_>>())
     };
     match (request.base.as_str(), request.attrs[0].as_str()) {
         ("", _) => Vec::new(),

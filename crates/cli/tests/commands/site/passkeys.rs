@@ -170,7 +170,7 @@ async fn a_new_name_counts_whom_it_locks_out_and_invites_only_them_again() {
     // Notices are sent in the order of their changes, so one about ben's password would precede this one.
     directory.succeed(&words("modify dora --set mail=lima@example.org"));
     let mails = mail.wait_for(4).await;
-    let mut recipients = Vec::from_iter(mails.iter().map(|mail| mail.to.as_str()));
+    let mut recipients: Vec<_> = mails.iter().map(|mail| mail.to.as_str()).collect();
     recipients.sort_unstable();
     assert_eq!(
         recipients,

@@ -104,7 +104,7 @@ async fn every_command_has_recorded_json_that_stays() {
         missing.remove(&format!("quorid {command}"));
     }
     assert_eq!(
-        Vec::from_iter(missing),
+        missing.into_iter().collect::<Vec<_>>(),
         WITHOUT_JSON.map(|command| format!("quorid {command}")),
         "commands have no recorded JSON; add a step for each to this test, and run `make surface`"
     );
@@ -302,7 +302,9 @@ impl Recorder {
     async fn deliveries(&mut self) {
         let receiver = Receiver::listen(scim_app()).await;
         // The brake holds the removal of so many.
-        let people = Vec::from_iter((0..14).map(|number| format!("p{number},P,floor\n")));
+        let people: Vec<_> = (0..14)
+            .map(|number| format!("p{number},P,floor\n"))
+            .collect();
         self.directory.write_file(
             "floor.csv",
             &format!("login_name,real_name,groups\n{}", people.concat()),

@@ -58,7 +58,7 @@ fn every_sender_has_samples() {
         .iter()
         .filter(|(_, text)| text.contains("http_client") && builds_request(text));
     assert_eq!(
-        Vec::from_iter(senders.map(|(path, _)| path.as_str())),
+        senders.map(|(path, _)| path.as_str()).collect::<Vec<_>>(),
         SENDERS.map(|(path, _)| path),
         "record the messages of a new sender, and add it to SENDERS"
     );
@@ -74,7 +74,7 @@ async fn webhooks_stay() {
     let mut receiver = Receiver::listen(|_| String::new()).await;
     directory.write_file("password", "violet-ladder-orbit-17");
     // So many long names make a message too large for their list.
-    let crowd = Vec::from_iter((0..900).map(|number| format!("p{number:030}")));
+    let crowd: Vec<_> = (0..900).map(|number| format!("p{number:030}")).collect();
     let file = format!("login_name,real_name\n{},P\n", crowd.join(",P\n"));
     directory.succeed(&["import", &directory.write_file("crowd.csv", &file)]);
     run(
@@ -214,7 +214,7 @@ async fn requests_to_scim_receivers_stay() {
         supported totalResults";
     facts.assert_cover(
         "outbound/src/deliveries/scim/",
-        &Vec::from_iter(not_sent.split(' ')),
+        &not_sent.split(' ').collect::<Vec<_>>(),
     );
     assert_kept(
         "scim-requests.txt",
@@ -267,7 +267,7 @@ pub(crate) fn scim_app() -> impl Fn(&Request) -> String + Clone + Send + Sync {
             }
             (_, None) => {
                 let listed = resources.iter().filter(|(at, _)| at.starts_with(path));
-                let listed = Vec::from_iter(listed.map(|(_, resource)| resource));
+                let listed: Vec<_> = listed.map(|(_, resource)| resource).collect();
                 json!({"totalResults": listed.len(), "Resources": listed})
             }
         };
@@ -423,7 +423,7 @@ impl Facts {
             words.extend(methods.filter_map(|rest| rest.split(|letter| !is_letter(letter)).next()));
         }
         assert_eq!(
-            Vec::from_iter(words.difference(&known).copied()),
+            words.difference(&known).copied().collect::<Vec<_>>(),
             exceptions,
             "{module} has words that are in no sample; add a step that makes a server send them"
         );
@@ -432,5 +432,5 @@ impl Facts {
 
 /// Replaces each text in quotes by `VALUE`.
 fn without_quoted(text: &str) -> String {
-    Vec::from_iter(text.split('"').step_by(2)).join("VALUE")
+    text.split('"').step_by(2).collect::<Vec<_>>().join("VALUE")
 }

@@ -84,7 +84,7 @@ impl Entitlements {
         Self::new(
             applicant,
             client,
-            &Vec::from_iter(optional.map(str::to_owned)),
+            &optional.map(str::to_owned).collect::<Vec<_>>(),
         )
     }
 

@@ -118,7 +118,7 @@ pub(crate) fn keep_apps_closed<V: StateView>(
         return Ok(events);
     }
     let [before, after] = [&change.before, &change.after]
-        .map(|apps| BTreeSet::from_iter(apps.iter().filter_map(referenced)));
+        .map(|apps| apps.iter().filter_map(referenced).collect::<BTreeSet<_>>());
     for &id in before.symmetric_difference(&after) {
         // The value of `open_to` with which the service must be closed.
         let open = if after.contains(&id) {

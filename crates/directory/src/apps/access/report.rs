@@ -234,12 +234,11 @@ impl<'a, V: StateView> Report<'a, V> {
     /// Finds the last deleted group of the period without whose attributes or members the report would be a guess.
     fn unknown_group(&self, resource: &[DirectoryObject]) -> Result<Option<Obstacle>, V::Error> {
         let timeline = self.period.first.timeline;
-        let mut groups = Vec::from_iter(
-            timeline
-                .deletions()
-                .iter()
-                .filter(|(_, deletion)| deletion.kind == ObjectKind::Group),
-        );
+        let mut groups: Vec<_> = timeline
+            .deletions()
+            .iter()
+            .filter(|(_, deletion)| deletion.kind == ObjectKind::Group)
+            .collect();
         groups.sort_by_key(|(_, deletion)| deletion.time);
         for (&id, deletion) in groups.into_iter().rev() {
             let deleted = deletion.time;

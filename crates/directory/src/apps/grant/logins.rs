@@ -289,8 +289,12 @@ impl<'a, V: StateView> Logins<'a, V> {
         self.prune();
         let mut events = logout_notices(self.view, self.now, &self.account, &self.announced)?;
         if self.view.level()? >= FeatureLevel::BOUNDED_WORK {
-            let [before, after] = [&self.before, &self.tokens]
-                .map(|tokens| BTreeSet::from_iter(tokens.values().filter_map(session_deadline)));
+            let [before, after] = [&self.before, &self.tokens].map(|tokens| {
+                tokens
+                    .values()
+                    .filter_map(session_deadline)
+                    .collect::<BTreeSet<_>>()
+            });
             events.extend(
                 before
                     .difference(&after)

@@ -85,7 +85,10 @@ pub fn concerned_by<O: ObjectView>(
             | DirectoryWideChange::Revoked(_) => false,
         },
     };
-    Ok(Vec::from_iter(is_general.then_some(Concerned::Everybody)))
+    Ok(is_general
+        .then_some(Concerned::Everybody)
+        .into_iter()
+        .collect())
 }
 
 /// A new member can lose a login too, if the group needs a second factor.
@@ -97,7 +100,7 @@ fn concerned_by_group<O: ObjectView>(
         .members
         .iter()
         .map(|change| Concerned::member(change.kind, change.member));
-    let mut concerned = Vec::from_iter(members);
+    let mut concerned: Vec<_> = members.collect();
     if !record.attributes.is_empty() {
         concerned.push(Concerned::Members(record.id));
     }

@@ -86,12 +86,11 @@ impl<V: StateView> OperationExecution<'_, V> {
             } => {
                 let mut person = self.new_object(*id, ObjectKind::Person);
                 person.password_version = verifier.as_ref().map(|_| self.revision);
-                let added = Vec::from_iter(
-                    credentials
-                        .factors
-                        .iter()
-                        .map(|factor| factor_token(factor, *id, &self.stamp)),
-                );
+                let added: Vec<_> = credentials
+                    .factors
+                    .iter()
+                    .map(|factor| factor_token(factor, *id, &self.stamp))
+                    .collect();
                 list_credentials(&mut person, &added, credentials);
                 check_limits(&person, &added)?;
                 let mut created = create(self.view, person, edits, verifier.clone(), &[])?;
@@ -134,13 +133,12 @@ impl<V: StateView> OperationExecution<'_, V> {
             kept.iter().all(|factor| factor.digest != new.digest)
                 && !(has_app && new.kind == SecondFactorKind::Totp)
         };
-        let added = Vec::from_iter(
-            credentials
-                .factors
-                .iter()
-                .filter(is_new)
-                .map(|factor| factor_token(factor, id, &self.stamp)),
-        );
+        let added: Vec<_> = credentials
+            .factors
+            .iter()
+            .filter(is_new)
+            .map(|factor| factor_token(factor, id, &self.stamp))
+            .collect();
         kept.extend(added.iter().cloned());
         // Recovery codes end with the last other factor.
         if lasting_kinds(&kept).is_empty() {

@@ -95,7 +95,7 @@ pub fn owned_groups<O: ObjectView>(
             &AttributeValue::Text(id.to_string()),
         ))
     };
-    let mut owned = BTreeSet::from_iter(naming(OWNED_BY, account)?);
+    let mut owned: BTreeSet<_> = naming(OWNED_BY, account)?.into_iter().collect();
     for group in all_groups_of(account, |member| view.groups_of(member))? {
         owned.extend(naming(OWNED_BY_GROUP, &group)?);
     }
@@ -112,7 +112,7 @@ pub fn owners<V: StateView>(
     group: &DirectoryObject,
     limit: usize,
 ) -> Result<Vec<DirectoryObject>, V::Error> {
-    let mut accounts = BTreeSet::from_iter(references(group, OWNED_BY));
+    let mut accounts: BTreeSet<_> = references(group, OWNED_BY).into_iter().collect();
     let mut next = references(group, OWNED_BY_GROUP);
     let mut known = BTreeSet::new();
     while accounts.len() < limit

@@ -6,8 +6,12 @@ use crate::model::schema::Schema;
 impl SearchFilter {
     /// The filter's structure in the syntax of LDAP, such as `(&(kind)(title=*?*))`. Each value is a `?`.
     pub fn shape(&self, schema: &Schema) -> String {
-        let all =
-            |filters: &[Self]| String::from_iter(filters.iter().map(|filter| filter.shape(schema)));
+        let all = |filters: &[Self]| {
+            filters
+                .iter()
+                .map(|filter| filter.shape(schema))
+                .collect::<String>()
+        };
         let inner = match self {
             Self::And(filters) => format!("&{}", all(filters)),
             Self::Or(filters) => format!("|{}", all(filters)),

@@ -76,7 +76,7 @@ pub(super) fn translate(source: &Client, has_logins: bool, record: &mut Record) 
     let bases = bases.filter(|base| {
         base.starts_with("https://") && base.ends_with('/') && base.chars().all(is_plain)
     });
-    let bases = Vec::from_iter(bases);
+    let bases: Vec<_> = bases.collect();
     if bases.is_empty() || source.protocol() == SAML {
         return;
     }

@@ -147,9 +147,10 @@ impl Mappers<'_, '_> {
                 vec!["{realm_roles}".to_owned(), "{client_roles}".to_owned()]
             }
             "saml-group-membership-mapper" => vec![groups(config).to_owned()],
-            "saml-user-property-mapper" | "saml-user-attribute-mapper" => {
-                Vec::from_iter(self.source_of(config.text("user.attribute"), "all")?)
-            }
+            "saml-user-property-mapper" | "saml-user-attribute-mapper" => self
+                .source_of(config.text("user.attribute"), "all")?
+                .into_iter()
+                .collect::<Vec<_>>(),
             "saml-hardcode-attribute-mapper" => {
                 vec![without_braces(config.text("attribute.value"))?.to_owned()]
             }

@@ -117,7 +117,7 @@ impl Sender<'_> {
         if let Some(names) = &names {
             copy.record(Observation::Conflict(names));
             // The account may be newer than the searches above.
-            let names = Vec::from_iter(names.iter().map(str::to_owned));
+            let names: Vec<_> = names.iter().map(str::to_owned).collect();
             let found = self.by_names(&names, "", false).await?;
             if let Some(user) = self.choose(present, found.clone(), copy)? {
                 let id = user.id.clone();

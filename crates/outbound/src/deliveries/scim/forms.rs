@@ -273,8 +273,9 @@ impl Remote {
             Form::Pathless => {
                 let whole = whole();
                 let names = edits.iter().map(Edit::outer_name);
-                let value =
-                    Map::from_iter(names.map(|name| (name.to_owned(), whole[name].clone())));
+                let value: Map<_, _> = names
+                    .map(|name| (name.to_owned(), whole[name].clone()))
+                    .collect();
                 self.patch(&path, vec![json!({"op": "replace", "value": value})])
                     .await
             }

@@ -162,7 +162,7 @@ impl Remote {
         };
         let (had, has) = (before.members(), after.members());
         let lost = had.difference(&has).map(String::as_str);
-        let lost = Vec::from_iter(lost.filter(|member| !users.contains(member)));
+        let lost: Vec<_> = lost.filter(|member| !users.contains(member)).collect();
         if !lost.is_empty() {
             self.misreads_values = true;
             for members in lost.chunks(MEMBERS_MAX) {
@@ -272,7 +272,7 @@ fn listed(group: &Resource, users: &[&str]) -> usize {
 }
 
 fn by_value(op: &str, users: &[&str]) -> Value {
-    let members = Vec::from_iter(users.iter().map(|id| json!({"value": id})));
+    let members: Vec<_> = users.iter().map(|id| json!({"value": id})).collect();
     json!({"op": op, "path": "members", "value": members})
 }
 

@@ -102,7 +102,7 @@ impl<'a> Sender<'a> {
             return Ok(());
         }
         let (mut tasks, mut round) = (Vec::new(), Round::default());
-        let first = Vec::from_iter(queue.iter().take(OBJECTS_MAX).copied());
+        let first: Vec<_> = queue.iter().take(OBJECTS_MAX).copied().collect();
         for (task, steps) in first.iter().zip(self.needed(&first)?) {
             if round.open.len() < ITEMS_MAX {
                 queue.pop_front();
@@ -150,7 +150,7 @@ impl<'a> Sender<'a> {
     /// The items of each task that have something to send.
     fn needed(&mut self, tasks: &[Task]) -> Result<Vec<Vec<Step>>, Stop> {
         let view = self.worker.view()?;
-        let plans = view.plans(&Vec::from_iter(tasks.iter().map(|task| task.id)))?;
+        let plans = view.plans(&tasks.iter().map(|task| task.id).collect::<Vec<_>>())?;
         let mut needed = Vec::new();
         for (mut plan, task) in plans.into_iter().zip(tasks) {
             let is_held_back = !task.is_exempt && plan.activates() && self.brakes_creation();
@@ -185,12 +185,12 @@ impl<'a> Sender<'a> {
         self.worker
             .report(round.open.values().map(unknown).collect())
             .await?;
-        let mut wanted = BTreeMap::from_iter(
-            self.needed(tasks)?
-                .into_iter()
-                .flatten()
-                .map(|step| (step.item, step.wanted)),
-        );
+        let mut wanted: BTreeMap<_, _> = self
+            .needed(tasks)?
+            .into_iter()
+            .flatten()
+            .map(|step| (step.item, step.wanted))
+            .collect();
         for (item, mut step) in std::mem::take(&mut round.open) {
             match wanted.remove(&item) {
                 Some(wanted) => {
@@ -204,13 +204,12 @@ impl<'a> Sender<'a> {
     }
 
     async fn send_objects(&mut self, round: &mut Round, is_urgent: bool) -> Result<(), Stop> {
-        let mut steps = Vec::from_iter(
-            round
-                .open
-                .values()
-                .filter(|step| step.item.group.is_none())
-                .cloned(),
-        );
+        let mut steps: Vec<_> = round
+            .open
+            .values()
+            .filter(|step| step.item.group.is_none())
+            .cloned()
+            .collect();
         steps.sort_by_key(|step| !step.revokes());
         let mut left = steps.len();
         for step in steps {
@@ -279,7 +278,7 @@ impl<'a> Sender<'a> {
 
     /// The memberships of a user who has failed wait with her, so that her task leaves the front of its queue.
     fn postpone_members(&self, round: &mut Round) {
-        for step in Vec::from_iter(round.open.values().cloned()) {
+        for step in round.open.values().cloned().collect::<Vec<_>>() {
             let user = round.results.get(&Item::from(step.item.object));
             if user
                 .and_then(Option::as_ref)
@@ -293,13 +292,13 @@ impl<'a> Sender<'a> {
 
     async fn send_members(&mut self, round: &mut Round, is_urgent: bool) -> Result<(), Stop> {
         let mut batches: BTreeMap<(bool, String), Vec<(Step, RemoteCopy)>> = BTreeMap::new();
-        for mut step in Vec::from_iter(
-            round
-                .open
-                .values()
-                .filter(|step| step.item.group.is_some())
-                .cloned(),
-        ) {
+        for mut step in round
+            .open
+            .values()
+            .filter(|step| step.item.group.is_some())
+            .cloned()
+            .collect::<Vec<_>>()
+        {
             let own = Item::from(step.item.object);
             if round.open.contains_key(&own) {
                 continue;
@@ -344,12 +343,12 @@ impl<'a> Sender<'a> {
             }
         }
         for ((is_added, group), members) in batches {
-            let mut chunks = Vec::from_iter(members.chunks(MEMBERS_MAX));
+            let mut chunks: Vec<_> = members.chunks(MEMBERS_MAX).collect();
             while let Some(chunk) = chunks.pop() {
                 if !self.may_send(is_urgent).await? {
                     return Ok(());
                 }
-                let ids = Vec::from_iter(chunk.iter().map(|(_, copy)| copy.id.as_str()));
+                let ids: Vec<_> = chunk.iter().map(|(_, copy)| copy.id.as_str()).collect();
                 // A removal is never interrupted: it may have to add members again.
                 let sent = if is_added {
                     let group_copy = chunk[0]

@@ -338,7 +338,11 @@ impl Remote {
         if total.is_none() && !listed.is_array() {
             return Err(no_scim("has no totalResults"));
         }
-        let resources = Vec::from_iter(entries(listed).iter().cloned().filter_map(Resource::new));
+        let resources: Vec<_> = entries(listed)
+            .iter()
+            .cloned()
+            .filter_map(Resource::new)
+            .collect();
         if resources.is_empty() && total > Some(0) && path.contains("?filter=") {
             return Err(no_scim(
                 "reports matching resources, but contains none with an id",

@@ -127,7 +127,8 @@ fn of_object(record: &ChangeRecord, change: &VisibleChange) -> (String, Value) {
         ObjectChangeKind::Restored => "restored",
         ObjectChangeKind::Purged => "purged",
     };
-    let texts = |values: &[AttributeValue]| Vec::from_iter(values.iter().map(ToString::to_string));
+    let texts =
+        |values: &[AttributeValue]| values.iter().map(ToString::to_string).collect::<Vec<_>>();
     let attributes = record.attributes.iter().map(|(number, diff)| {
         (
             change.schema.name(*number).name,
@@ -148,17 +149,17 @@ fn of_object(record: &ChangeRecord, change: &VisibleChange) -> (String, Value) {
     let data = json!({
         "id": record.id.to_string(),
         "name": record.name,
-        "attributes": BTreeMap::from_iter(attributes),
+        "attributes": attributes.collect::<BTreeMap<_, _>>(),
         "password": match record.password {
             PasswordEffect::Kept => "kept",
             PasswordEffect::Set { .. } => "set",
             PasswordEffect::Removed { .. } => "removed",
         },
-        "members": Vec::from_iter(members),
-        "ends": Vec::from_iter(ends),
-        "groups": Vec::from_iter(record.groups.iter().map(|membership| membership.group.to_string())),
-        "groups_joined": Vec::from_iter(joined.map(|(group, _)| group.to_string())),
-        "tokens": Vec::from_iter(tokens),
+        "members": members.collect::<Vec<_>>(),
+        "ends": ends.collect::<Vec<_>>(),
+        "groups": record.groups.iter().map(|membership| membership.group.to_string()).collect::<Vec<_>>(),
+        "groups_joined": joined.map(|(group, _)| group.to_string()).collect::<Vec<_>>(),
+        "tokens": tokens.collect::<Vec<_>>(),
         "reason": record.reason,
         "reverts": record.reverts.map(|revision| revision.0),
     });

@@ -61,7 +61,10 @@ impl GroupChanges {
         let grants = spec.scopes.iter().chain(&spec.roles).flatten();
         let names = spec.groups.iter().flatten();
         let mut named = NamedGroups::new();
-        for name in BTreeSet::from_iter(names.chain(grants.flat_map(|grant| &grant.groups))) {
+        for name in names
+            .chain(grants.flat_map(|grant| &grant.groups))
+            .collect::<BTreeSet<_>>()
+        {
             let group = if planned.groups.contains(&name.to_ascii_lowercase()) {
                 // Requests take a name wherever they take an id.
                 Group {

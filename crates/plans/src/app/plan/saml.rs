@@ -31,7 +31,7 @@ pub(super) fn complete(spec: &mut CheckedSpec, stored: Stored<'_>) -> Result<Vec
     if is_new && spec.requested(SAML_STRICT).is_none() {
         spec.set_default(SAML_STRICT, Some("true"));
     }
-    let mut warnings = Vec::from_iter(replaced_by_preset(spec, stored));
+    let mut warnings: Vec<_> = replaced_by_preset(spec, stored).into_iter().collect();
     let Some(app) = spec.saml.metadata.take() else {
         return Ok(warnings);
     };
@@ -83,7 +83,10 @@ fn set_logout(spec: &mut CheckedSpec, logout: &LogoutEndpoint, keys: &[String]) 
     let is_post = logout.binding == Binding::Post;
     spec.set(
         SAML_LOGOUT_POST,
-        Vec::from_iter(is_post.then(|| "true".to_owned())),
+        is_post
+            .then(|| "true".to_owned())
+            .into_iter()
+            .collect::<Vec<_>>(),
     );
     let syntax = AttributeSyntax::Oauth(OauthSyntax::PublicKey);
     let keys = keys.iter().filter_map(|key| valid(syntax, key, "key").ok());

@@ -8,7 +8,7 @@ fn toml_and_json_describe_the_same_apps_with_their_lines() {
     let [toml, json] =
         [toml, json].map(|text| Document::parse(text, "f").expect("valid").app.remove(0));
     assert_eq!(toml.value, json.value);
-    assert_eq!(Vec::from_iter(toml.value.group_names()), ["dev"]);
+    assert_eq!(toml.value.group_names().collect::<Vec<_>>(), ["dev"]);
     assert_eq!([toml.place, json.place], ["f, line 2: app `gitea`"; 2]);
 }
 

@@ -20,7 +20,11 @@ impl Baseline {
 
     /// The value of `migrated_values`.
     pub(super) fn text(&self) -> String {
-        Vec::from_iter(self.0.iter().map(String::as_str)).join(" ")
+        self.0
+            .iter()
+            .map(String::as_str)
+            .collect::<Vec<_>>()
+            .join(" ")
     }
 
     /// `key` is the usual name of an attribute, or a word for another fact.
@@ -63,7 +67,11 @@ mod tests {
 
     #[test]
     fn a_run_changes_only_what_has_changed_at_the_source() {
-        let words = |text: &str| Vec::from_iter(text.split_whitespace().map(str::to_owned));
+        let words = |text: &str| {
+            text.split_whitespace()
+                .map(str::to_owned)
+                .collect::<Vec<_>>()
+        };
         for (last, source, stored, is_single, expected) in [
             ("", "a", "", false, "a"),
             ("a", "a", "a x", false, "a x"),

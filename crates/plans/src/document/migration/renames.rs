@@ -59,7 +59,7 @@ impl Migration<'_> {
             Kind::Service.label(),
             &new,
             false,
-            Vec::from_iter(change),
+            change.into_iter().collect::<Vec<_>>(),
         ))
     }
 

@@ -54,7 +54,7 @@ impl<'a> Wanted<'a> {
             .restrictions
             .iter()
             .map(|reason| format!("{reason} {}", client.rules));
-        for reason in &Vec::from_iter(restrictions.chain(disabled)) {
+        for reason in &restrictions.chain(disabled).collect::<Vec<_>>() {
             self.values.insert(DISABLED, vec!["true".to_owned()]);
             self.facts.add(RESTRICTION, reason);
             if !last.has(RESTRICTION, reason) {
@@ -201,7 +201,10 @@ impl Migration<'_> {
     ) -> Result<Object> {
         values.insert(
             MIGRATED_VALUES,
-            Vec::from_iter(Some(next.text()).filter(|text| !text.is_empty())),
+            Some(next.text())
+                .filter(|text| !text.is_empty())
+                .into_iter()
+                .collect::<Vec<_>>(),
         );
         let is_supported = |attribute| {
             Schema::builtin()

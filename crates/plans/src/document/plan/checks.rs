@@ -30,7 +30,7 @@ pub(super) async fn references(
     schema: &Schema,
     client: &Client,
 ) -> Result<BTreeSet<String>> {
-    let mut names = BTreeSet::from_iter(directory.objects.keys().cloned());
+    let mut names: BTreeSet<_> = directory.objects.keys().cloned().collect();
     names.extend(
         wanted
             .iter()
@@ -151,11 +151,10 @@ async fn cycles(wanted: &[Wanted], directory: &Directory, client: &Client) -> Re
     let nesting = wanted
         .iter()
         .filter_map(|wanted| Some((&wanted.object, wanted.object.members.groups.as_ref()?)));
-    let mut inner = BTreeMap::from_iter(
-        nesting
-            .clone()
-            .map(|(object, groups)| (key(&object.name), groups.clone())),
-    );
+    let mut inner: BTreeMap<_, _> = nesting
+        .clone()
+        .map(|(object, groups)| (key(&object.name), groups.clone()))
+        .collect();
     for (object, _) in nesting {
         if let Some(way) = find_cycle(client, directory, &mut inner, &key(&object.name)).await? {
             return Err(

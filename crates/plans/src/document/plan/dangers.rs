@@ -26,7 +26,7 @@ impl Plan<'_> {
                 "`{caller}` is applying the file, and would no longer be an admin"
             ));
         } else if !before.is_subset(&after) && !self.has_enabled(&after, client).await? {
-            let lost = Vec::from_iter(before.difference(&after).map(String::as_str));
+            let lost: Vec<_> = before.difference(&after).map(String::as_str).collect();
             dangers.push(format!(
                 "no admin account would remain after the removal of {}",
                 lost.join(", ")
@@ -95,12 +95,11 @@ impl Plan<'_> {
                 Some(stored) => Present::read(client, &self.directory, &stored.id).await?,
                 None => Present::default(),
             };
-            let mut accounts = BTreeSet::from_iter(
-                lasting(&present.persons)
-                    .chain(lasting(&present.services))
-                    .cloned(),
-            );
-            let mut groups = BTreeSet::from_iter(lasting(&present.groups).cloned());
+            let mut accounts: BTreeSet<_> = lasting(&present.persons)
+                .chain(lasting(&present.services))
+                .cloned()
+                .collect();
+            let mut groups: BTreeSet<_> = lasting(&present.groups).cloned().collect();
             if let Some(step) = find(steps, Kind::Group, &group) {
                 for member in step.members.remove.iter().chain(&step.members.add) {
                     let names = match member {

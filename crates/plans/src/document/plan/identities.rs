@@ -56,7 +56,11 @@ pub(super) async fn renamed(
     directory: &mut Directory,
     client: &Client,
 ) -> Result<Vec<Identity>> {
-    let listed = BTreeSet::from_iter(document.group.iter().map(|entry| key(&entry.value.name)));
+    let listed: BTreeSet<_> = document
+        .group
+        .iter()
+        .map(|entry| key(&entry.value.name))
+        .collect();
     let mut missing: Vec<_> = document.group.iter().collect();
     missing.retain(|entry| directory.get(Kind::Group, &entry.value.name).is_none());
     if missing.is_empty() {

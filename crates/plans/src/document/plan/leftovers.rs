@@ -45,9 +45,9 @@ impl Leftovers {
         let kept = object
             .omitted(schema, Some(stored))
             .filter(|(_, is_kept)| *is_kept);
-        let mut changes = Vec::from_iter(
-            kept.map(|(name, _)| Change::between(name, &stored.attributes[name], &[])),
-        );
+        let mut changes: Vec<_> = kept
+            .map(|(name, _)| Change::between(name, &stored.attributes[name], &[]))
+            .collect();
         let accepted = match object.secret {
             Some(_) => 0,
             None => wanted
@@ -137,7 +137,11 @@ impl Leftovers {
                 self.differences.push(surplus(*kind, stored));
             }
         }
-        let listed = BTreeSet::from_iter(document.attribute.iter().map(|entry| entry.value.name()));
+        let listed: BTreeSet<_> = document
+            .attribute
+            .iter()
+            .map(|entry| entry.value.name())
+            .collect();
         let rows = directory.schema.site_attributes().iter();
         let surplus = rows.filter(|row| !listed.contains(&*row.name));
         self.differences
@@ -148,11 +152,10 @@ impl Leftovers {
 
 /// The groups and services that the file does not have. Services come first, because groups may open them.
 pub(super) fn unlisted<'a>(wanted: &[Wanted], directory: &'a Directory) -> Vec<(Kind, &'a Stored)> {
-    let names = BTreeSet::from_iter(
-        wanted
-            .iter()
-            .map(|wanted| (wanted.object.kind, key(&wanted.object.name))),
-    );
+    let names: BTreeSet<_> = wanted
+        .iter()
+        .map(|wanted| (wanted.object.kind, key(&wanted.object.name)))
+        .collect();
     let objects = directory.objects.iter().rev();
     objects
         .filter(|(name, _)| !names.contains(name))

@@ -101,7 +101,7 @@ fn step(
         .then(|| omission_warning(&format!("[{kind}]")));
     Some(Step {
         difference: Difference::new(kind, "", false, changes)?,
-        warnings: Vec::from_iter(removal),
+        warnings: removal.into_iter().collect(),
         place: place.map_or(kind, String::as_str).to_owned(),
         request: Request::Site(Box::new(request)),
     })
@@ -113,7 +113,7 @@ pub(super) fn compare<T: Serialize>(old: &T, new: &T) -> Vec<Change> {
         match value {
             Value::Null => Vec::new(),
             Value::Array(values) => values.iter().flat_map(texts).collect(),
-            Value::String(text) => Vec::from_iter(non_default(text.clone())),
+            Value::String(text) => non_default(text.clone()).into_iter().collect(),
             Value::Bool(_) | Value::Number(_) | Value::Object(_) => vec![value.to_string()],
         }
     }
@@ -122,7 +122,7 @@ pub(super) fn compare<T: Serialize>(old: &T, new: &T) -> Vec<Change> {
         .iter()
         .filter_map(Value::as_object)
         .flat_map(|entry| entry.keys());
-    let changes = BTreeSet::from_iter(keys).into_iter().filter_map(|key| {
+    let changes = keys.collect::<BTreeSet<_>>().into_iter().filter_map(|key| {
         let [old, new] = entries.each_ref().map(|entry| texts(&entry[key]));
         (old != new).then(|| Change::between(key, &old, &new))
     });

@@ -51,13 +51,16 @@ impl Planner {
         reader.is_strict = true;
         let fields = reader.header_fields();
         self.has_groups = fields.contains(&AccountField::Groups);
-        let columns = Vec::from_iter(fields.iter().map(|field| {
-            if matches!(field, AccountField::AccountExpires | AccountField::LastDay) {
-                EXPIRES
-            } else {
-                field.name()
-            }
-        }));
+        let columns: Vec<_> = fields
+            .iter()
+            .map(|field| {
+                if matches!(field, AccountField::AccountExpires | AccountField::LastDay) {
+                    EXPIRES
+                } else {
+                    field.name()
+                }
+            })
+            .collect();
         while let Some(line) = reader.next() {
             let mut line = line.map_err(|error| Error::input(error.to_string()))?;
             if let Ok(record) = &mut line.content {

@@ -214,7 +214,11 @@ impl Status {
         if bar == Some(AccountBar::Disabled) {
             let holds = values(account, &schema.name(HOLDS).name).iter();
             let holds = Hold::list(true, holds.map(String::as_str));
-            let holds = Vec::from_iter(holds.iter().map(Hold::to_string)).join(", ");
+            let holds = holds
+                .iter()
+                .map(Hold::to_string)
+                .collect::<Vec<_>>()
+                .join(", ");
             return Some(format!(
                 "the user stays disabled ({holds}) until you run `quorid enable`"
             ));

@@ -212,7 +212,7 @@ impl Planner {
                         let mut edits = change.attributes.iter();
                         edits.any(|edit| edit.attribute == name && edit.after.contains(value))
                     });
-                    Vec::from_iter(changes.map(|change| &change.actor))
+                    changes.map(|change| &change.actor).collect::<Vec<_>>()
                 };
                 if name == SSH_KEY && values.iter().any(|value| authors(value).is_empty()) {
                     self.warnings.insert((number, format!(

@@ -68,7 +68,9 @@ impl Writer {
         let mut take = |number| {
             let name = self.schema.name(number).name;
             let taken = record.attributes.extract_if(.., |known| known.name == name);
-            Vec::from_iter(taken.flat_map(|attribute| attribute.values))
+            taken
+                .flat_map(|attribute| attribute.values)
+                .collect::<Vec<_>>()
         };
         for number in [HOLDS, SOURCE_ATTRIBUTES, SOURCE_REVOCATIONS] {
             take(number);

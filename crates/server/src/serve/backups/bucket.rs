@@ -69,11 +69,10 @@ impl<'a> BucketStore<'a> {
 
     async fn marked_and_others(&self, beginning: &str) -> Result<(Vec<Made>, Vec<Made>)> {
         let objects = self.client.list(beginning, "").await?;
-        let marked = BTreeSet::from_iter(
-            objects
-                .iter()
-                .filter_map(|(name, _)| name.strip_suffix(MARK)),
-        );
+        let marked: BTreeSet<_> = objects
+            .iter()
+            .filter_map(|(name, _)| name.strip_suffix(MARK))
+            .collect();
         let mut all: Vec<_> = objects
             .iter()
             .filter_map(|(name, bytes)| Made::named(name, *bytes))

@@ -58,7 +58,9 @@ impl SegmentStore {
         let segments = names
             .iter()
             .filter_map(|name| SegmentName::parse(name, &self.beginning, 0));
-        let mut segments = Vec::from_iter(segments.filter(|segment| segment.last >= revision));
+        let mut segments: Vec<_> = segments
+            .filter(|segment| segment.last >= revision)
+            .collect();
         segments.sort_by_key(|segment| segment.first);
         Ok(segments)
     }
@@ -89,7 +91,7 @@ impl SegmentStore {
             .await?
             .into_iter()
             .filter(|segment| segment.last < revision);
-        let names = Vec::from_iter(old.map(|segment| segment.name().to_owned()));
+        let names: Vec<_> = old.map(|segment| segment.name().to_owned()).collect();
         match &self.backend {
             Backend::Bucket(client) => {
                 for name in names {

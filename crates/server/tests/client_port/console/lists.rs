@@ -216,7 +216,7 @@ async fn an_edit_form_has_the_fields_of_its_type_and_no_internal_ones() {
         assert!(form.contains("name=\"a-login_name\""), "{form}");
         let is_shown = |field: &&str| form.contains(&format!("name=\"a-{field}\""));
         assert_eq!(
-            Vec::from_iter(FIELDS.into_iter().filter(is_shown)),
+            FIELDS.into_iter().filter(is_shown).collect::<Vec<_>>(),
             expected,
             "{name}"
         );

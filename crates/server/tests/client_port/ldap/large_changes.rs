@@ -38,7 +38,7 @@ async fn ldap_and_scim_change_all_of_5001_members_or_none() {
         let found = operator.search(LDAP_BASE, "(cn=many)").await.entries;
         found.first().map(|entry| values(entry, "member").len())
     };
-    let everybody = Vec::from_iter((0..COUNT).map(dn)).join("|");
+    let everybody = (0..COUNT).map(dn).collect::<Vec<_>>().join("|");
     let with_unknown = format!("{everybody}|{}", dn(COUNT * 10));
     let (ok, unknown) = (LdapResultCode::Success, LdapResultCode::NoSuchObject);
 
@@ -50,7 +50,10 @@ async fn ldap_and_scim_change_all_of_5001_members_or_none() {
     audit.new_ones(&channel).await;
     assert_eq!(operator.add(MANY, &[("member", &everybody)]).await, ok);
     let lines = audit.new_ones(&channel).await;
-    let actions = Vec::from_iter(lines.iter().filter_map(|line| line["action"].as_str()));
+    let actions: Vec<_> = lines
+        .iter()
+        .filter_map(|line| line["action"].as_str())
+        .collect();
     assert_eq!(actions, [&["stage_members"; 6][..], &["create"]].concat());
     assert_eq!(members(&mut operator).await, Some(COUNT));
 
@@ -286,12 +289,11 @@ async fn an_interrupted_change_is_discarded_before_its_commit_and_completed_afte
 
     client.interrupt(false, |(_, count)| count == 0).await;
     let found = operator.search(LDAP_BASE, "(cn=many)").await.entries;
-    let names = Vec::from_iter(
-        found[0]
-            .attributes
-            .iter()
-            .map(|attribute| attribute.atype.as_str()),
-    );
+    let names: Vec<_> = found[0]
+        .attributes
+        .iter()
+        .map(|attribute| attribute.atype.as_str())
+        .collect();
     assert!(
         names.contains(&"cn") && !names.contains(&"member"),
         "{names:?}"

@@ -417,7 +417,10 @@ async fn a_login_rule_names_whom_it_affects_before_it_holds() {
         let persons = section(&preview, "Affected users");
         let is_named = |name: &&str| persons.contains(&format!("<bdi>{name}<"));
         assert_eq!(
-            Vec::from_iter(["ana", "ben", "opal"].into_iter().filter(is_named)),
+            ["ana", "ben", "opal"]
+                .into_iter()
+                .filter(is_named)
+                .collect::<Vec<_>>(),
             affected
         );
         assert!(!must_add_factor().await, "{query}");

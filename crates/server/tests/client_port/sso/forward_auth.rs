@@ -53,7 +53,7 @@ impl Visitor {
         headers.extend(more.iter().copied());
         let (path, headers) = (
             format!("/forward-auth?app={}", self.app),
-            Vec::from_iter(headers),
+            headers.into_iter().collect::<Vec<_>>(),
         );
         let response = self.browser.http.send("GET", &path, &headers, "").await;
         for line in response.headers().get_all(header::SET_COOKIE) {

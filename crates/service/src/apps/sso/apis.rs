@@ -162,7 +162,11 @@ impl Sso<'_> {
         }
         let mut chosen = apis.iter().map(|api| ChosenApi {
             id: api.id.to_string(),
-            scopes: Vec::from_iter(scopes.iter().filter(|scope| has_scope(api, scope)).cloned()),
+            scopes: scopes
+                .iter()
+                .filter(|scope| has_scope(api, scope))
+                .cloned()
+                .collect(),
             is_optional: false,
         });
         request.api = chosen.next();
@@ -236,7 +240,7 @@ pub(super) fn choose_api(
     client: &DirectoryObject,
     request: &ApiRequest,
 ) -> Result<Option<ScopedApi>, GrantError> {
-    let mut apis = Vec::from_iter(named_api(view, client, request)?);
+    let mut apis: Vec<_> = named_api(view, client, request)?.into_iter().collect();
     if client.values(CALLS_API).is_empty() {
         return Ok(None);
     }

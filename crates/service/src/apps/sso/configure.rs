@@ -327,7 +327,7 @@ impl Sso<'_> {
             return Err(SsoUpdateError::NoApp);
         }
         to.app_icons.insert(icon.app, icon.image.clone());
-        for app in Vec::from_iter(to.app_icons.keys().copied()) {
+        for app in to.app_icons.keys().copied().collect::<Vec<_>>() {
             if !to.icons_fit() && view.object(&app)?.is_none() {
                 to.app_icons.remove(&app);
             }

@@ -81,12 +81,12 @@ impl Sso<'_> {
                 if app.registration.is_public {
                     code.bind(client.proof_key.clone());
                 }
-                let allowed = Vec::from_iter(
-                    code.api
-                        .iter()
-                        .chain(&code.further_apis)
-                        .filter_map(stored_access),
-                );
+                let allowed: Vec<_> = code
+                    .api
+                    .iter()
+                    .chain(&code.further_apis)
+                    .filter_map(stored_access)
+                    .collect();
                 let target = self.target(client, request, allowed.iter())?;
                 let redeemed = Box::pin(self.redeem_code(caller, sso, app, &code)).await?;
                 let api = self.api_of_grant(&redeemed.active, target, None, GrantError::Code)?;
@@ -166,7 +166,7 @@ impl Sso<'_> {
         let apis: Vec<_> = apis
             .filter_map(|access| view.object(&access.api).transpose())
             .collect::<Result<_, _>>()?;
-        let services = Vec::from_iter(apis.iter().chain([&*app.account]));
+        let services: Vec<_> = apis.iter().chain([&*app.account]).collect();
         lifetime::of_refresh_token(&view, &services, grant.outlives_session())
     }
 

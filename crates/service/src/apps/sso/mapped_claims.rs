@@ -88,7 +88,7 @@ fn read(source: Source<'_>, profile: &Profile, entitlements: &Entitlements) -> O
                     json!({ "roles": roles(&|client| client == Some(id)) }),
                 )
             });
-            Some(Map::from_iter(access))
+            Some(access.collect::<Map<_, _>>())
                 .filter(|access| !access.is_empty())
                 .map(Value::Object)
         }
@@ -101,7 +101,7 @@ fn read(source: Source<'_>, profile: &Profile, entitlements: &Entitlements) -> O
         ),
         Source::Machine => (account.kind == ObjectKind::Service).then(|| json!(usual_id(account))),
         Source::First(name) => values(name).next().map(Value::from),
-        Source::All(name) => Some(Vec::from_iter(values(name)))
+        Source::All(name) => Some(values(name).collect::<Vec<_>>())
             .filter(|all| !all.is_empty())
             .map(Value::from),
         Source::Json(name) => serde_json::from_str(&values(name).next()?).ok(),

@@ -78,7 +78,7 @@ impl Delegation<'_> {
             return Ok(None);
         };
         let mut accounts = match notice {
-            Notice::Answered(key) => Vec::from_iter(view.object(&key.account)?),
+            Notice::Answered(key) => view.object(&key.account)?.into_iter().collect::<Vec<_>>(),
             Notice::Asked(_) | Notice::Review(_) => owners(&view, now, &group, OWNERS_MAX)?,
         };
         if let Notice::Asked(key) = notice {

@@ -56,7 +56,11 @@ impl Reader {
             let account = self.reader()?;
             let account = account.as_deref().unwrap_or("a client");
             let address = self.address.without_port();
-            let shape = String::from_iter(filter.shape(self.schema()).chars().take(SHAPE_MAX));
+            let shape: String = filter
+                .shape(self.schema())
+                .chars()
+                .take(SHAPE_MAX)
+                .collect();
             warn!(
                 event = "slow_search",
                 account,

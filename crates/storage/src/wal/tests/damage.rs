@@ -64,11 +64,10 @@ fn flip(folder: &TempDir, offset: usize, bit: usize) {
 /// Whether a start refuses the log as damaged. The reader of `quorid check` must agree, and no file may change.
 fn is_refused(folder: &TempDir) -> bool {
     let content = || {
-        Vec::from_iter(
-            paths(folder)
-                .iter()
-                .map(|path| fs::read(path).expect("read")),
-        )
+        paths(folder)
+            .iter()
+            .map(|path| fs::read(path).expect("read"))
+            .collect::<Vec<_>>()
     };
     let before = content();
     let checked = reader::read_each(folder.path(), |_, _, _| Ok(()));
@@ -218,7 +217,7 @@ fn the_tail_never_joins_replaced_entries_to_those_of_a_later_leader() {
         log.append(later.into(), Box::new(drop)).expect("appended");
     });
     let tail = || LogTail::read(folder.path(), Some(at(1, 1))).expect("read");
-    let positions = Vec::from_iter(tail().entries.iter().map(|(at, _)| *at));
+    let positions: Vec<_> = tail().entries.iter().map(|(at, _)| *at).collect();
     assert_eq!(positions, [at(1, 2), at(2, 3), at(2, 4)]);
     let mut records = records(&folder);
     records.pop();

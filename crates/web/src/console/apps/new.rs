@@ -212,11 +212,14 @@ async fn form_page(
         Some(input)
     };
     let attributes = preset.map_or(form.attributes, |_| PRESET_ATTRIBUTES);
-    let mut all = Vec::from_iter(saml_preset.map(|preset| {
-        HtmlFormField::new(TENANT, "Account or organization", visit.form.get(TENANT))
-            .with_help(format!("Enter {}.", preset.tenant))
-            .required()
-    }));
+    let mut all: Vec<_> = saml_preset
+        .map(|preset| {
+            HtmlFormField::new(TENANT, "Account or organization", visit.form.get(TENANT))
+                .with_help(format!("Enter {}.", preset.tenant))
+                .required()
+        })
+        .into_iter()
+        .collect();
     all.extend(attributes.iter().filter_map(given));
     let has_metadata = needs_metadata(visit, kind);
     all.extend(has_metadata.then(|| saml::metadata_field(visit)));
@@ -247,13 +250,12 @@ async fn form_page(
     let chosen = preset_names(visit, kind);
     let inputs = PageForm {
         id: Some("new-app"),
-        hidden: Vec::from_iter(
-            chosen
-                .map(|(name, _)| ("preset", name.to_owned()))
-                .or(has_metadata.then(|| ("protocol", "saml".to_owned())))
-                .into_iter()
-                .chain(has_flows),
-        ),
+        hidden: chosen
+            .map(|(name, _)| ("preset", name.to_owned()))
+            .or(has_metadata.then(|| ("protocol", "saml".to_owned())))
+            .into_iter()
+            .chain(has_flows)
+            .collect(),
         fields: all,
         dry_run: Some("Show changes"),
         ..PageForm::new(form.url, form.submit)
@@ -477,7 +479,7 @@ fn scope(line: &str) -> Grant {
     let (name, group) = line.split_once('=').unwrap_or((line, ""));
     Grant {
         name: name.trim().to_owned(),
-        groups: Vec::from_iter(non_empty(group.trim())),
+        groups: non_empty(group.trim()).into_iter().collect(),
     }
 }
 

@@ -31,7 +31,7 @@ pub(crate) fn lost_owners(
     let mut sentences = Vec::new();
     for user in users {
         let groups = visit.service().delegation().owned_groups(&user.id)?;
-        let names = Vec::from_iter(groups.iter().map(|group| group.name.as_str()));
+        let names: Vec<_> = groups.iter().map(|group| group.name.as_str()).collect();
         if !names.is_empty() {
             sentences.push(format!(
                 "{} owns {}. Make sure that another owner can approve requests.",
@@ -117,9 +117,10 @@ async fn named_members(visit: &Visit) -> Result<Vec<ObjectSelector>, ServiceErro
             .reading()
             .await?
             .find(&ObjectSelector::LoginName(name))?;
-        return Ok(Vec::from_iter(
-            account.map(|account| ObjectSelector::AccountId(account.id)),
-        ));
+        return Ok(account
+            .map(|account| ObjectSelector::AccountId(account.id))
+            .into_iter()
+            .collect::<Vec<_>>());
     }
     let ticked = visit.form.all("id").filter_map(parse_member);
     Ok(ticked

@@ -373,11 +373,10 @@ fn of_directory(change: &DirectoryWideChange) -> Vec<String> {
             keys,
             settings,
         } => {
-            let mut lines = Vec::from_iter(
-                settings
-                    .iter()
-                    .map(|name| format!("The settings for {name} have changed")),
-            );
+            let mut lines: Vec<_> = settings
+                .iter()
+                .map(|name| format!("The settings for {name} have changed"))
+                .collect();
             lines.push(format!(
                 "Single sign-on: {issuer}, with {keys} signing keys"
             ));

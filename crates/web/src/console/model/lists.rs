@@ -177,10 +177,13 @@ fn table(
     let has_menus = selects && query.kind == ListKind::Users;
     let mut rows = Vec::new();
     for object in objects {
-        let mut row = Vec::from_iter(selects.then(|| HtmlTableCell {
-            checkbox: Some((object.id.to_string(), object.name().to_owned())),
-            ..HtmlTableCell::default()
-        }));
+        let mut row: Vec<_> = selects
+            .then(|| HtmlTableCell {
+                checkbox: Some((object.id.to_string(), object.name().to_owned())),
+                ..HtmlTableCell::default()
+            })
+            .into_iter()
+            .collect();
         row.push(
             HtmlTableCell::link(object.name(), path(object.kind, object.id).into())
                 .with_avatar(avatar(object)),

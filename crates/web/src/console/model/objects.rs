@@ -454,7 +454,10 @@ async fn new_page(
         });
     }
     let form = PageForm {
-        hidden: Vec::from_iter(is_service.then(|| ("kind", "service".to_owned()))),
+        hidden: is_service
+            .then(|| ("kind", "service".to_owned()))
+            .into_iter()
+            .collect(),
         fields,
         ..PageForm::new(to, "Create")
     };

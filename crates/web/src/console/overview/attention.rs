@@ -48,7 +48,7 @@ pub(super) async fn sections(
     if section.steps.is_empty() {
         section = section.lead(language.text("desk-no-attention"));
     }
-    let steps = Vec::from_iter(with_status(Status::Todo, Tone::Plain));
+    let steps: Vec<_> = with_status(Status::Todo, Tone::Plain).collect();
     let passed = checks.iter().filter(|check| check.status == Status::Ok);
     let lead = format!(
         "{} of {} checks pass. Warnings and failures are listed under Needs attention.",

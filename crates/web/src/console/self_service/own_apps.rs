@@ -177,7 +177,7 @@ fn apis(visit: &Visit, grants: &[Arc<ActiveGrant>]) -> Result<Vec<String>, Servi
         lines.push(scopes::describe_api(
             visit.language,
             &name,
-            &Vec::from_iter(allowed),
+            &allowed.into_iter().collect::<Vec<_>>(),
         ));
     }
     Ok(lines)

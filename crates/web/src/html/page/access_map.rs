@@ -62,7 +62,7 @@ impl AccessMap {
             middle.push(group);
         }
         let rows = middle.len().max(apps.len()).max(1);
-        let memberships = Vec::from_iter((0..middle.len()).map(|group| (0, group)));
+        let memberships: Vec<_> = (0..middle.len()).map(|group| (0, group)).collect();
         let to_groups = edges(&memberships, [1, middle.len()], rows);
         let to_apps = edges(&grants, [middle.len(), apps.len()], rows);
         let column = |name, nodes, edges| Column { name, nodes, edges };

@@ -131,7 +131,7 @@ fn choose(
     mut all: BTreeMap<String, Found>,
     wanted: Option<&str>,
 ) -> CommandResult<(String, Found)> {
-    let names = Vec::from_iter(all.keys().cloned()).join(", ");
+    let names = all.keys().cloned().collect::<Vec<_>>().join(", ");
     if wanted.is_none() && all.len() > 1 {
         all.remove("master");
     }

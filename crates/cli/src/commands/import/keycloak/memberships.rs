@@ -54,7 +54,7 @@ impl Memberships {
     ) -> CommandResult {
         for (id, index) in migration.stored_groups() {
             let wanted = index.and_then(|index| self.joining.remove(&index));
-            let mut wanted = BTreeSet::from_iter(wanted.unwrap_or_default());
+            let mut wanted: BTreeSet<_> = wanted.unwrap_or_default().into_iter().collect();
             let mut leaving = Vec::new();
             let mut members = pin!(client.members(GroupName::meant_by(id), Read::Linearizable));
             while let Some(member) = members.try_next().await? {
@@ -69,7 +69,8 @@ impl Memberships {
                 leaving.extend(leaves.then_some(member));
             }
             if let Some(index) = index {
-                self.joining.insert(index, Vec::from_iter(wanted));
+                self.joining
+                    .insert(index, wanted.into_iter().collect::<Vec<_>>());
                 self.left.insert(index, leaving.len());
             }
             if index == Some(factor_group) {

@@ -90,9 +90,9 @@ impl Api {
         files: &Files,
     ) -> CommandResult {
         let data = files.iter();
-        let data = Map::from_iter(
-            data.map(|(name, text)| (name.clone(), BASE64.encode(text.as_bytes()).into())),
-        );
+        let data: Map<_, _> = data
+            .map(|(name, text)| (name.clone(), BASE64.encode(text.as_bytes()).into()))
+            .collect();
         let (method, path, metadata) = match old {
             Some(old) => (
                 Method::PATCH,

@@ -66,11 +66,10 @@ impl Members<'_> {
             ));
         }
         let entries_of = |server: &NamedServer| {
-            Vec::from_iter(
-                view.servers
-                    .iter()
-                    .filter(|entry| entry.name == server.name),
-            )
+            view.servers
+                .iter()
+                .filter(|entry| entry.name == server.name)
+                .collect::<Vec<_>>()
         };
         let steps = servers.iter().enumerate().map(async |(ordinal, server)| {
             let entries = entries_of(server);

@@ -169,7 +169,7 @@ impl<V: StateView> Report<'_, V> {
     /// The revisions in the period that have changed anything which decisions about this account read.
     fn revisions(&self, account: &ObjectId) -> Result<BTreeSet<Revision>, V::Error> {
         let timeline = self.period.first.timeline;
-        let mut revisions = BTreeSet::from_iter(timeline.raises());
+        let mut revisions: BTreeSet<_> = timeline.raises().collect();
         for id in timeline.groups_around(account)?.iter().chain([account]) {
             revisions.extend(timeline.edits(id).chain(timeline.moves(id)));
         }

@@ -323,7 +323,7 @@ impl<'a, V: StateView> Catalog<'a, V> {
 
     fn of_roles(&self, applicant: &Applicant) -> Result<Vec<Entry>, V::Error> {
         let mut granting = BTreeMap::<Role, Vec<ObjectId>>::new();
-        for id in BTreeSet::from_iter(applicant.group_ids()) {
+        for id in applicant.group_ids().collect::<BTreeSet<_>>() {
             for role in self
                 .moment
                 .shared(&id)?

@@ -148,11 +148,11 @@ impl<V: StateView> Moment<'_, V> {
         timeline.cache.groups.get((*member, self.revision), || {
             let present = timeline.present_groups(member)?;
             let mut groups = BTreeMap::new();
-            for group in BTreeSet::from_iter(
-                timeline
-                    .recorded_groups(member)
-                    .chain(present.keys().copied()),
-            ) {
+            for group in timeline
+                .recorded_groups(member)
+                .chain(present.keys().copied())
+                .collect::<BTreeSet<_>>()
+            {
                 let end = match timeline.former_end(member, &group, self.revision)? {
                     Some(end) => (end != ABSENT).then_some(end),
                     None => present.get(&group).copied(),

@@ -185,7 +185,7 @@ fn a_bad_row_spares_only_the_users_whose_row_it_may_be() {
     ] {
         let planner = plan(writer(Mode::Sync), &[&ana, &ben], records);
         let exits = planner.exits(&planner.absence());
-        let names = Vec::from_iter(exits.iter().map(|exit| exit.name.as_str()));
+        let names: Vec<_> = exits.iter().map(|exit| exit.name.as_str()).collect();
         assert_eq!(names, expected, "{records:?}");
     }
 }

@@ -466,8 +466,12 @@ async fn check_deliveries(world: &World, app: Key) {
         .into_iter()
         .filter(|person| world.model.is_delivered(person, app));
     assert_eq!(
-        BTreeSet::from_iter(created.map(|delivery| delivery.name.as_str())),
-        BTreeSet::from_iter(expected.map(|person| world.model.name(person))),
+        created
+            .map(|delivery| delivery.name.as_str())
+            .collect::<BTreeSet<_>>(),
+        expected
+            .map(|person| world.model.name(person))
+            .collect::<BTreeSet<_>>(),
         "deliveries to {app}"
     );
 }

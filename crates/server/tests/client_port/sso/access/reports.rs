@@ -105,7 +105,7 @@ fn check_doors(world: &World, entries: &[AccessEntry], admitted: &BTreeSet<(Key,
                     .end_time
                     .map_or(NEVER, |end| world.model_time(end.seconds));
                 (
-                    Vec::from_iter(entry.roles.iter().map(String::as_str)),
+                    entry.roles.iter().map(String::as_str).collect::<Vec<_>>(),
                     end_s,
                 )
             });

@@ -229,11 +229,13 @@ fn random_step(rng: &mut StdRng, model: &Model) -> Step {
     // Round times let the clock stop exactly at an end.
     let end_s = Some(model.now_s + pick(rng, &[100, 200, 400, 900]));
     let toggle = |key, attribute, value| {
-        let old = BTreeSet::from_iter(model.values(key, attribute).iter().copied());
+        let old: BTreeSet<_> = model.values(key, attribute).iter().copied().collect();
         Step::Set(
             key,
             attribute,
-            Vec::from_iter(&old ^ &BTreeSet::from([value])),
+            (&old ^ &BTreeSet::from([value]))
+                .into_iter()
+                .collect::<Vec<_>>(),
         )
     };
     match rng.random_range(0..35) {

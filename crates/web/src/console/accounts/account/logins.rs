@@ -101,7 +101,7 @@ pub(crate) fn login_row(
         HtmlTableCell::text(visit.zone.format_in(language, entry.time)),
         HtmlTableCell {
             badge: Some(badge),
-            ..HtmlTableCell::lines(Vec::from_iter(repeats))
+            ..HtmlTableCell::lines(repeats.into_iter().collect::<Vec<_>>())
         },
         HtmlTableCell::text(language.text(way_message(entry.way))),
         HtmlTableCell::text(entry.app.as_deref().unwrap_or(interface)),

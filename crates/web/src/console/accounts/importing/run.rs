@@ -102,7 +102,7 @@ pub(super) async fn import(
         rejects_denied: true,
     };
     let mut report = Recorder::new(Tally(state), &import);
-    let accounts = stream::iter(Vec::from_iter(lines.accounts.into_iter().map(Ok)));
+    let accounts = stream::iter(lines.accounts.into_iter().map(Ok).collect::<Vec<_>>());
     import.run(accounts, lines.others, &mut report).await
 }
 

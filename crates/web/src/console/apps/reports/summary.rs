@@ -27,9 +27,11 @@ pub(super) async fn section(visit: &Visit) -> Result<PageSection, ServiceError> 
             OpenTo::Everybody if App::parse(app).needs_scope() => "Users with a scope".to_owned(),
             OpenTo::Everybody => "All users".to_owned(),
             OpenTo::Groups(groups) if groups.is_empty() => "Nobody".to_owned(),
-            OpenTo::Groups(groups) => {
-                Vec::from_iter(groups.iter().map(DirectoryObject::name)).join(", ")
-            }
+            OpenTo::Groups(groups) => groups
+                .iter()
+                .map(DirectoryObject::name)
+                .collect::<Vec<_>>()
+                .join(", "),
         };
         let more = if count.is_partial { "+" } else { "" };
         let report = url([("app", app.name())]);

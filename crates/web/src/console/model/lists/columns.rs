@@ -166,12 +166,19 @@ impl ListColumn {
                     .map(|value| shortened(&value.to_string(), CHARS_MAX))
                     .collect()
             }
-            (Self::State, _) => Vec::from_iter(
-                AccountState::of(reading, object)
-                    .map(|state| state.label(Language::ENGLISH).to_owned()),
-            ),
-            (Self::LastLogin, _) => Vec::from_iter(reading.last_login(&object.id)?.map(day)),
-            (Self::Mfa, _) => Vec::from_iter(has_second_factor(object).then(|| "on".to_owned())),
+            (Self::State, _) => AccountState::of(reading, object)
+                .map(|state| state.label(Language::ENGLISH).to_owned())
+                .into_iter()
+                .collect(),
+            (Self::LastLogin, _) => reading
+                .last_login(&object.id)?
+                .map(day)
+                .into_iter()
+                .collect(),
+            (Self::Mfa, _) => has_second_factor(object)
+                .then(|| "on".to_owned())
+                .into_iter()
+                .collect(),
             (Self::Members, _) => {
                 let step = reading.members_step(&object.id, None, MEMBERS_MAX)?;
                 let more = if step.next.is_some() { "+" } else { "" };
@@ -192,7 +199,7 @@ impl ListColumn {
                 } else {
                     ""
                 };
-                Vec::from_iter(non_empty(names.join(", ") + more))
+                non_empty(names.join(", ") + more).into_iter().collect()
             }
             _ => vec![object.name().to_owned()],
         })

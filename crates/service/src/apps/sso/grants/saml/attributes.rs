@@ -61,7 +61,9 @@ fn templates(app: &DirectoryObject) -> Vec<(&str, String)> {
     let written = app
         .texts(SAML_ATTRIBUTE)
         .filter_map(|pair| pair.split_once('='));
-    let mut templates = Vec::from_iter(written.map(|(name, template)| (name, template.to_owned())));
+    let mut templates: Vec<_> = written
+        .map(|(name, template)| (name, template.to_owned()))
+        .collect();
     for name in app.texts(SAML_REQUESTED_ATTRIBUTE).chain(SCOPED_ATTRIBUTES) {
         if templates.iter().all(|(known, _)| *known != name) {
             templates.extend(usual_value(name, app.text(SAML_SCOPE)).map(|value| (name, value)));

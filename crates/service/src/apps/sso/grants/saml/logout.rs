@@ -113,7 +113,7 @@ impl Sso<'_> {
         signature: Option<&QuerySignature>,
     ) -> Result<Result<Vec<AccountToken>, &'static str>, ServiceError> {
         let keys = app.account.texts(SAML_APP_KEY);
-        let keys = Vec::from_iter(keys.filter_map(JwtVerificationKey::from_spki));
+        let keys: Vec<_> = keys.filter_map(JwtVerificationKey::from_spki).collect();
         if keys.is_empty() {
             return Ok(Ok(Vec::new()));
         }
@@ -179,10 +179,13 @@ impl Sso<'_> {
         let mut tokens = view.tokens_of(&session.account)?;
         tokens.sort_by_key(|token| token.created.time);
         // An app's session comes from its latest login.
-        let latest = BTreeMap::from_iter(tokens.into_iter().filter_map(|token| {
-            let grant = token.grant.filter(|grant| grant.session == session.id)?;
-            Some((grant.app, (token.id, grant)))
-        }));
+        let latest: BTreeMap<_, _> = tokens
+            .into_iter()
+            .filter_map(|token| {
+                let grant = token.grant.filter(|grant| grant.session == session.id)?;
+                Some((grant.app, (token.id, grant)))
+            })
+            .collect();
         for (id, grant) in latest.into_values() {
             let app_id = grant.app.to_string();
             let is_saml = view

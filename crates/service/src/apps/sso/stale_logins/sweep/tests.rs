@@ -175,7 +175,10 @@ fn delete(group: u64) -> Operation {
 fn a_change_visits_those_whom_it_concerns_also_across_a_failover() {
     let mut site = Site::new();
     let first = site.step(&mut site.new_leader());
-    assert_eq!(BTreeSet::from_iter(first.stale), ids(1..1_025));
+    assert_eq!(
+        first.stale.into_iter().collect::<BTreeSet<_>>(),
+        ids(1..1_025)
+    );
     let mut sweep = site.new_leader();
     assert_eq!(
         site.visited(&mut sweep),
