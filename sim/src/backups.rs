@@ -107,7 +107,7 @@ pub(crate) fn run(seed: u64, only: Option<&[usize]>) -> anyhow::Result<TestRunRe
     settings.certificates = certificates.folder().into();
     settings.data = data.path().into();
     note!("seed {seed}: {settings}");
-    let mut chance = SeededRandomGenerator::of(seed, "faults of backups");
+    let mut chance = SeededRandomGenerator::new(seed, "faults of backups");
     let mut run = Run::new(settings)?;
     let mut report = TestRunReport::default();
     for number in 0..FAULTS {
@@ -163,7 +163,7 @@ impl Run {
         let observer = SimulationRunRecorder::default();
         let middlebox = SimNetworkMiddlebox::default();
         let mut sim = Builder::new()
-            .rng_seed(SeededRandomGenerator::of(settings.seed, "network messages").next())
+            .rng_seed(SeededRandomGenerator::new(settings.seed, "network messages").next())
             .simulation_duration(Duration::from_secs(3600))
             .tick_duration(TICK)
             .min_message_latency(Duration::ZERO)
@@ -306,7 +306,7 @@ impl Clients {
             note!("backups are not set up: {error}");
             sleep(Duration::from_millis(300)).await;
         }
-        let mut chance = SeededRandomGenerator::of(self.settings.seed, "writer");
+        let mut chance = SeededRandomGenerator::new(self.settings.seed, "writer");
         let mut number = 0;
         loop {
             // A client remembers revisions, which a revert takes back.
@@ -361,7 +361,7 @@ impl Clients {
             let places = site.ok().and_then(|site| site.report).unwrap_or_default();
             let mut seen = self.seen();
             if seen.reverts == reverts {
-                seen.claim = places.places.iter().filter_map(Claim::of).max();
+                seen.claim = places.places.iter().filter_map(Claim::from_place).max();
             }
         }
     }

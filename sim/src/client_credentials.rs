@@ -102,7 +102,7 @@ impl MachineWorkload {
         observer: &SimulationRunRecorder,
         operator: &Client,
     ) -> anyhow::Result<Self> {
-        let mut chance = SeededRandomGenerator::of(settings.seed, MACHINE);
+        let mut chance = SeededRandomGenerator::new(settings.seed, MACHINE);
         let algorithm = JwtSigningAlgorithm::Es256;
         let private = generate_key(algorithm, &mut |bytes| chance.fill(bytes));
         let pair = rcgen::KeyPair::try_from(private.as_slice()).context("reading a new key")?;

@@ -49,7 +49,7 @@ impl Operator {
             note!("deliveries are not set up: {error}");
             sleep(Duration::from_millis(300)).await;
         }
-        let mut chance = SeededRandomGenerator::of(settings.seed, "deliveries");
+        let mut chance = SeededRandomGenerator::new(settings.seed, "deliveries");
         // The persons that may still change.
         let mut open: Vec<String> = Vec::new();
         for number in 0..=i32::MAX {

@@ -20,7 +20,7 @@ pub(crate) async fn follower(
     settings: &SimulationSettings,
     observer: &SimulationRunRecorder,
 ) -> anyhow::Result<()> {
-    let mut chance = SeededRandomGenerator::of(settings.seed, name);
+    let mut chance = SeededRandomGenerator::new(settings.seed, name);
     // Some subscribers of the change stream start late, when there are many changes already.
     let late = *chance.choose(&[0, 4000, 15_000]);
     sleep(Duration::from_millis(chance.in_range(0..=late))).await;

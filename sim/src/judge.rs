@@ -101,7 +101,7 @@ impl SimFinalChecker {
                 "the feature level could not be raised in time, although all servers were upgraded",
             )?;
         }
-        let mut chance = SeededRandomGenerator::of(self.settings.seed, "judge");
+        let mut chance = SeededRandomGenerator::new(self.settings.seed, "judge");
         let account = NewAccount {
             login_name: LAST_ACCOUNT.to_owned(),
             real_name: "The last one".to_owned(),

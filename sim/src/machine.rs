@@ -104,7 +104,7 @@ impl SimMachine {
         let place = settings.servers.iter().position(|server| *server == name);
         let older = place.is_some_and(|place| settings.older.contains(&place));
         let chance =
-            |what: &str| SeededRandomGenerator::of(settings.seed, &format!("{what} of {name}"));
+            |what: &str| SeededRandomGenerator::new(settings.seed, &format!("{what} of {name}"));
         Ok(Self {
             name,
             config,

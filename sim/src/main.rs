@@ -225,7 +225,9 @@ fn main() -> anyhow::Result<ExitCode> {
             seed,
             mutant,
             scenario,
-        } => sweep::shrink(&SimulationSeedAndFaultSelection::of(seed, scenario, mutant)),
+        } => sweep::shrink(&SimulationSeedAndFaultSelection::new(
+            seed, scenario, mutant,
+        )),
         SimulatorCommand::Mutants { many, report } => {
             sweep::mutants(many.seeds, many.scenario, many.jobs, report.as_deref())
         }

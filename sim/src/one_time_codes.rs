@@ -78,7 +78,7 @@ impl SimAuthenticatorUsers {
             settings: settings.clone(),
             plan: plan.to_vec(),
             observer: observer.clone(),
-            chance: SeededRandomGenerator::of(settings.seed, "one-time codes"),
+            chance: SeededRandomGenerator::new(settings.seed, "one-time codes"),
             operator,
         }
     }

@@ -178,7 +178,7 @@ pub(crate) fn plan(settings: &SimulationSettings) -> Vec<ScheduledSimFault> {
         lanes.push(("reads", formed, reads));
     }
     for (name, begin_ms, lane) in lanes {
-        let mut chance = SeededRandomGenerator::of(settings.seed, name);
+        let mut chance = SeededRandomGenerator::new(settings.seed, name);
         let pause_max = *chance.choose(&[800, 2000, 5000]);
         let mut at = begin_ms;
         loop {
@@ -204,7 +204,7 @@ pub(crate) fn plan(settings: &SimulationSettings) -> Vec<ScheduledSimFault> {
 
 /// Plans the upgrades of the servers with an older version, in random order and at random times.
 fn upgrades(settings: &SimulationSettings) -> Vec<ScheduledSimFault> {
-    let mut chance = SeededRandomGenerator::of(settings.seed, "upgrades");
+    let mut chance = SeededRandomGenerator::new(settings.seed, "upgrades");
     let mut older = settings.older.clone();
     let mut planned = Vec::new();
     while !older.is_empty() {
@@ -223,7 +223,7 @@ fn upgrades(settings: &SimulationSettings) -> Vec<ScheduledSimFault> {
 
 /// For every fourth seed, plans a period with little free space on the disks of some or all servers.
 fn little_space(settings: &SimulationSettings) -> Option<ScheduledSimFault> {
-    let mut chance = SeededRandomGenerator::of(settings.seed, "little space");
+    let mut chance = SeededRandomGenerator::new(settings.seed, "little space");
     let servers = any_of(&mut chance, settings.servers.len()) + 1;
     let from_ms = settings.formed_ms() + chance.in_range(0..=settings.faults_ms / 2);
     let to_ms = from_ms + chance.in_range(1500..=4000);

@@ -83,7 +83,7 @@ impl Workload {
     }
 
     async fn switch(&self) {
-        let mut chance = SeededRandomGenerator::of(self.settings.seed, "read leases");
+        let mut chance = SeededRandomGenerator::new(self.settings.seed, "read leases");
         let mut value = Some(1_000);
         loop {
             let change = SettingChange {
@@ -144,7 +144,7 @@ impl Workload {
     }
 
     async fn log_in(&self) {
-        let mut chance = SeededRandomGenerator::of(self.settings.seed, "logins with leases");
+        let mut chance = SeededRandomGenerator::new(self.settings.seed, "logins with leases");
         let servers = self.settings.servers;
         for round in 0_u64..=u64::MAX {
             let person = self.create_person(&format!("visitor{round}")).await;

@@ -53,7 +53,7 @@ pub(crate) fn run(
     faults_ms: u64,
     only: Option<&[usize]>,
 ) -> anyhow::Result<TestRunReport> {
-    let mut settings = SimulationSettings::of(seed, faults_ms);
+    let mut settings = SimulationSettings::from_seed(seed, faults_ms);
     let certificates = SimCertificateFolder::make(settings.machines)?;
     settings.certificates = PathBuf::from(certificates.folder());
     note!("seed {seed}: {settings}");
@@ -136,7 +136,7 @@ impl SimulationRun {
     fn simulation(&self, seed: u64) -> anyhow::Result<Sim<'static>> {
         let settings = &self.settings;
         let mut sim = Builder::new()
-            .rng_seed(SeededRandomGenerator::of(seed, "network messages").next())
+            .rng_seed(SeededRandomGenerator::new(seed, "network messages").next())
             .simulation_duration(Duration::from_millis(settings.faults_end_ms() + AFTER_MS))
             .tick_duration(Duration::from_millis(1))
             .min_message_latency(Duration::ZERO)

@@ -57,13 +57,13 @@ pub(crate) struct SimulationSettings {
 }
 
 impl SimulationSettings {
-    pub(crate) fn of(seed: u64, faults_ms: u64) -> Self {
-        let mut chance = SeededRandomGenerator::of(seed, "settings");
+    pub(crate) fn from_seed(seed: u64, faults_ms: u64) -> Self {
+        let mut chance = SeededRandomGenerator::new(seed, "settings");
         let servers: &[&str] = match seed % 5 {
             0 => &SERVERS[..5],
             _ => &SERVERS[..3],
         };
-        let mut versions = SeededRandomGenerator::of(seed, "versions");
+        let mut versions = SeededRandomGenerator::new(seed, "versions");
         let older = (0..servers.len()).filter(|_| seed % 3 == 1 && versions.percent(60));
         Self {
             seed,
@@ -97,7 +97,7 @@ impl SimulationSettings {
             // With few entries, an outage of the bucket leaves a gap in the archive.
             log_keep_entries: if seed.is_multiple_of(3) { 5 } else { 500_000 },
             snapshot_after_entries: 10,
-            ..Self::of(seed, 0)
+            ..Self::from_seed(seed, 0)
         }
     }
 

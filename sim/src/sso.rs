@@ -86,7 +86,7 @@ impl SimSsoWorkload {
         Ok(Self {
             settings: settings.clone(),
             observer: observer.clone(),
-            chance: SeededRandomGenerator::of(settings.seed, PEOPLE_HOST),
+            chance: SeededRandomGenerator::new(settings.seed, PEOPLE_HOST),
             operator: connect(settings)?.with_deadline(OPERATOR_DEADLINE),
         })
     }
@@ -373,7 +373,7 @@ async fn edit(operator: &Client, person: &str, edit: AttributeEdit) -> Result<()
 /// Runs the simulated app's HTTP server, which receives back-channel logout notices. It refuses
 /// some of them at random.
 pub(crate) async fn receive_notices(seed: u64, observer: SimulationRunRecorder) -> turmoil::Result {
-    let mut chance = SeededRandomGenerator::of(seed, APP_HOST);
+    let mut chance = SeededRandomGenerator::new(seed, APP_HOST);
     let listener = TcpListener::bind(("0.0.0.0", APP_PORT)).await?;
     loop {
         let (mut stream, _) = listener.accept().await?;

@@ -88,7 +88,7 @@ pub(crate) struct SimulationSeedAndFaultSelection {
 
 impl SimulationSeedAndFaultSelection {
     /// Returns the parameters of a simulation run with all planned faults of the seed.
-    pub(crate) fn of(seed: u64, scenario: Scenario, mutant: Option<SimInjectedBug>) -> Self {
+    pub(crate) fn new(seed: u64, scenario: Scenario, mutant: Option<SimInjectedBug>) -> Self {
         Self {
             seed,
             scenario,
@@ -251,7 +251,7 @@ pub(crate) fn sweep(
     let begun = uptime_s()?;
     let all = Mutex::new(TestRunReport::default());
     for_each(seeds, jobs, |seed| {
-        let case = SimulationSeedAndFaultSelection::of(seed, scenario, None);
+        let case = SimulationSeedAndFaultSelection::new(seed, scenario, None);
         let report = case.run()?;
         let enough = {
             let mut all = all.lock().unwrap_or_else(PoisonError::into_inner);
@@ -354,7 +354,7 @@ pub(crate) fn check_determinism(
 ) -> anyhow::Result<ExitCode> {
     let (same, differ) = (AtomicU64::new(0), AtomicU64::new(0));
     for_each(seeds, jobs, |seed| {
-        let case = SimulationSeedAndFaultSelection::of(seed, scenario, None);
+        let case = SimulationSeedAndFaultSelection::new(seed, scenario, None);
         let (first, second) = thread::scope(|scope| {
             let other = scope.spawn(|| case.run());
             (case.run(), other.join())
@@ -412,10 +412,13 @@ pub(crate) fn mutants(
             ..scenario
         };
         for seed in seeds.first..=seeds.last {
-            if !mutant.applies_to(&SimulationSettings::of(seed, scenario.seconds * 1000)) {
+            if !mutant.applies_to(&SimulationSettings::from_seed(
+                seed,
+                scenario.seconds * 1000,
+            )) {
                 continue;
             }
-            let case = SimulationSeedAndFaultSelection::of(seed, scenario, Some(mutant));
+            let case = SimulationSeedAndFaultSelection::new(seed, scenario, Some(mutant));
             if let Some(why) = case.run()?.violations.first() {
                 return Ok(Some(format!("found by seed {seed}: {}", shortened(why))));
             }

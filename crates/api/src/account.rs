@@ -195,31 +195,31 @@ impl UpdateAccount {
 impl AttributeEdit {
     /// An edit that adds values to an attribute.
     pub fn add(attribute: &str, values: impl IntoIterator<Item = String>) -> Self {
-        Self::of(attribute, Action::Add, values)
+        Self::new(attribute, Action::Add, values)
     }
 
     /// An edit that removes values from an attribute.
     pub fn remove(attribute: &str, values: impl IntoIterator<Item = String>) -> Self {
-        Self::of(attribute, Action::Remove, values)
+        Self::new(attribute, Action::Remove, values)
     }
 
     /// An edit that replaces all values of an attribute.
     pub fn replace(attribute: &str, values: impl IntoIterator<Item = String>) -> Self {
-        Self::of(attribute, Action::Replace, values)
+        Self::new(attribute, Action::Replace, values)
     }
 
     /// An edit that removes all values of an attribute.
     pub fn clear(attribute: &str) -> Self {
-        Self::of(attribute, Action::Clear, [])
+        Self::new(attribute, Action::Clear, [])
     }
 
     /// An edit that assigns the directory's next free POSIX number to the attribute `posix_number`,
     /// unless the attribute has a value.
     pub fn assign(attribute: &str) -> Self {
-        Self::of(attribute, Action::Assign, [])
+        Self::new(attribute, Action::Assign, [])
     }
 
-    fn of(attribute: &str, action: Action, values: impl IntoIterator<Item = String>) -> Self {
+    fn new(attribute: &str, action: Action, values: impl IntoIterator<Item = String>) -> Self {
         Self {
             attribute: attribute.to_owned(),
             action: action.into(),

@@ -259,7 +259,7 @@ pub(crate) fn has_role<O: ObjectView>(objects: &O, account: &ObjectId) -> Result
     let mut groups = Vec::new();
     for role in Role::ALL {
         let value = AttributeValue::Text(role.as_str().to_owned());
-        groups.extend(objects.indexed(&SearchKey::of(ROLE, &value))?);
+        groups.extend(objects.indexed(&SearchKey::new(ROLE, &value))?);
     }
     Ok(!groups.is_empty() && is_member_of_any(objects, account, groups)?)
 }
@@ -294,7 +294,7 @@ fn roles_from_above<O: ObjectView>(objects: &O, id: &ObjectId) -> Result<BTreeSe
     let mut roles = BTreeSet::new();
     for role in Role::ALL {
         let value = AttributeValue::Text(role.as_str().to_owned());
-        let groups = objects.indexed(&SearchKey::of(ROLE, &value))?;
+        let groups = objects.indexed(&SearchKey::new(ROLE, &value))?;
         if contain_any_of(objects, groups, &near)? {
             roles.insert(role);
         }
@@ -355,7 +355,7 @@ fn check_roles<O: ObjectView>(
     if let Principal::Token { id, account } = principal {
         check_token(objects, now, (id, account), action)?;
     }
-    let asking = ClientWithRoles::of(objects, now, principal)?;
+    let asking = ClientWithRoles::resolve(objects, now, principal)?;
     let level = |target| asking.level(objects, target);
     let schema = objects.schema();
     match action {
@@ -547,7 +547,7 @@ enum ObjectAccessLevel {
 impl ClientWithRoles {
     /// Determines the roles of `principal`. Rejects an account whose password has changed since the server checked it,
     /// or that is disabled, expired or not valid yet. Tokens must be checked before this call.
-    fn of<O: ObjectView>(
+    fn resolve<O: ObjectView>(
         objects: &O,
         now: Time,
         principal: &Principal,

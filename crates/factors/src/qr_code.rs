@@ -17,7 +17,7 @@ pub struct QrCodeImage {
 
 impl QrCodeImage {
     /// Encodes a text. Returns `None` if it is too long for a QR code.
-    pub fn of(text: &str) -> Option<Self> {
+    pub fn encode(text: &str) -> Option<Self> {
         let code = QrCode::encode_text(text, QrCodeEcc::Medium).ok()?;
         let mut path = String::new();
         for y in 0..code.size() {

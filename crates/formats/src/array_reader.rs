@@ -20,7 +20,7 @@ pub(super) enum JsonFileShape {
 impl JsonFileShape {
     /// Detects the shape from the beginning of a file. `None` if that is too short to tell.
     /// `is_array_key` says whether an object may have the array under a key, given in lower case.
-    pub(super) fn of(text: &[u8], is_array_key: impl Fn(&str) -> bool) -> Option<Self> {
+    pub(super) fn detect(text: &[u8], is_array_key: impl Fn(&str) -> bool) -> Option<Self> {
         let array_at = |rest: &[u8], is_in_object| Self::Array {
             offset: text.len() - rest.len(),
             is_in_object,

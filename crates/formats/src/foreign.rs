@@ -34,7 +34,9 @@ type Entry = (u64, Result<JsonObjectMembers, InvalidImportLine>);
 
 impl Kind {
     /// Detects the format by the first line with content.
-    pub(super) fn of(input: &mut TextDecodingReader<impl BufRead>) -> Result<Option<Self>, String> {
+    pub(super) fn detect(
+        input: &mut TextDecodingReader<impl BufRead>,
+    ) -> Result<Option<Self>, String> {
         let ahead = input.ahead_until(|bytes| {
             first_line(bytes).is_some_and(|line| line.last().is_some_and(is_break))
         });

@@ -34,7 +34,7 @@ pub enum LdapValueFormat {
 impl LdapValueFormat {
     /// Returns the LDAP value format for an attribute syntax of Quorid's schema.
     #[must_use]
-    pub fn of(syntax: AttributeSyntax) -> Self {
+    pub fn for_syntax(syntax: AttributeSyntax) -> Self {
         match syntax {
             AttributeSyntax::Flag => Self::Flag,
             AttributeSyntax::Time => Self::Time,

@@ -102,7 +102,7 @@ impl AccountFileFormat {
     /// Detects the format of an import file from its extension: `.csv`; `.jsonl`, `.ndjson` and `.json`; `.ldif`,
     /// `.ldf` and `.ldi`.
     #[must_use]
-    pub fn of(path: &std::path::Path) -> Option<Self> {
+    pub fn from_path(path: &std::path::Path) -> Option<Self> {
         let extension = path.extension()?.to_str()?.to_ascii_lowercase();
         match extension.as_str() {
             "csv" => Some(Self::Csv),

@@ -253,7 +253,7 @@ type BoxedImportLines<L> =
 
 impl<R> AccountImportFileReader<'_, R> {
     /// Creates an iterator over the accounts of an LDIF file whose entries were all read.
-    pub fn of(found: LdifContent) -> Self {
+    pub fn from_ldif(found: LdifContent) -> Self {
         Self {
             format: FormatReader::Entries(Box::new(found.accounts.into_lines())),
             ended: false,
@@ -286,13 +286,13 @@ impl<'s, R: BufRead> AccountImportFileReader<'s, R> {
     ) -> Result<Self, String> {
         match format {
             // These files have no extension of their own, and so count as CSV.
-            AccountFileFormat::Csv if let Some(kind) = foreign::Kind::of(&mut input)? => {
+            AccountFileFormat::Csv if let Some(kind) = foreign::Kind::detect(&mut input)? => {
                 let lines = kind.read(input, &columns)?.into_iter().map(Ok);
                 Ok(Self::with(FormatReader::Entries(Box::new(lines))))
             }
             AccountFileFormat::Csv => Self::open_csv(input, &columns),
             AccountFileFormat::Jsonl => Self::open_json(input, columns),
-            AccountFileFormat::Ldif => read_entries(input, columns, storage).map(Self::of),
+            AccountFileFormat::Ldif => read_entries(input, columns, storage).map(Self::from_ldif),
         }
     }
 }
@@ -326,12 +326,12 @@ impl<R: BufRead, C: ImportLineParser> ImportFileReader<R, C> {
         check_single_bytes(&mut input)?;
         let failed = |error: io::Error| error.to_string();
         let is_array_key = |key: &str| C::ARRAY_KEYS.contains(&key) && !columns.knows(key);
-        let ahead = input.ahead_until(|ahead| JsonFileShape::of(ahead, is_array_key).is_some());
+        let ahead = input.ahead_until(|ahead| JsonFileShape::detect(ahead, is_array_key).is_some());
         let ahead = ahead.map_err(failed)?;
         if let Some(JsonFileShape::Array {
             offset,
             is_in_object,
-        }) = JsonFileShape::of(ahead, is_array_key)
+        }) = JsonFileShape::detect(ahead, is_array_key)
         {
             input.consume(offset + 1);
             return Ok(Self::with(FormatReader::Array {
@@ -464,7 +464,7 @@ pub fn csv_columns(
     mut input: TextDecodingReader<impl BufRead>,
     columns: &ImportColumnRules<'_>,
 ) -> Result<Vec<(String, String)>, String> {
-    if foreign::Kind::of(&mut input)?.is_some() {
+    if foreign::Kind::detect(&mut input)?.is_some() {
         return Ok(Vec::new());
     }
     let (mut reader, names, following) = read_header(input, columns)?;

@@ -103,7 +103,7 @@ impl RequestEnvelope<'_> {
             Holder::Other if self.method.is_urgent() => Class::Login,
             Holder::Other => Class::Other,
         };
-        let from = SourceAddress::of(remote.address.ip());
+        let from = SourceAddress::from_ip(remote.address.ip());
         self.frontend.service.admission().start(class, from).await
     }
 }

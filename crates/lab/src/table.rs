@@ -29,7 +29,7 @@ impl TextTable {
     }
 
     /// Creates a table with one row for each item.
-    pub fn of<T>(items: &[T], columns: &[TextColumn<T>]) -> Self {
+    pub fn from_items<T>(items: &[T], columns: &[TextColumn<T>]) -> Self {
         let (headers, cells): (Vec<_>, Vec<_>) = columns.iter().copied().unzip();
         let mut table = Self::new(&headers);
         for item in items {

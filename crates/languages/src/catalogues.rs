@@ -77,7 +77,7 @@ pub(crate) struct Catalogue {
 
 impl Catalogue {
     /// Returns the catalogue for a position in [`SOURCES`].
-    pub(crate) fn of(index: usize) -> &'static Self {
+    pub(crate) fn get(index: usize) -> &'static Self {
         static PARSED: [OnceLock<Catalogue>; SOURCES.len()] =
             [const { OnceLock::new() }; SOURCES.len()];
         PARSED[index].get_or_init(|| Self::parse(&SOURCES[index]))

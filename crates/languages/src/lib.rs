@@ -114,7 +114,7 @@ impl Language {
     }
 
     fn catalogue(self) -> &'static Catalogue {
-        Catalogue::of(self.index)
+        Catalogue::get(self.index)
     }
 }
 

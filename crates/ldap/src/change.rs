@@ -217,8 +217,8 @@ impl LdapServerSession {
     ) -> Result<(ChangeRequest, Option<AttributeValue>), Failure> {
         let (reading, tree) = (self.reading().await?, &self.ldap.settings.tree);
         let object = find_object(&reading, tree, unit, named)?;
-        let mut asked =
-            LdapEntryDraft::of(&reading, tree, &object, is_permissive).apply_all(changes)?;
+        let mut asked = LdapEntryDraft::for_existing(&reading, tree, &object, is_permissive)
+            .apply_all(changes)?;
         let mut members: Option<GroupMemberEdits> = None;
         if !asked.members.is_empty() {
             let draft = LdapMembersDraft::new(&reading, object.id, is_permissive);

@@ -12,7 +12,7 @@ use super::{
 const SSH_KEYS: &str = "ldapPublicKey";
 
 /// Classes of an entry.
-pub(super) fn of(schema: &Schema, object: &DirectoryObject) -> Vec<&'static str> {
+pub(super) fn for_object(schema: &Schema, object: &DirectoryObject) -> Vec<&'static str> {
     let has_number = !object.values(POSIX_NUMBER).is_empty();
     let mut keys = schema.by_ldap_name("sshPublicKey");
     let has_keys = keys.any(|row| !object.values(row.number).is_empty());
@@ -60,7 +60,7 @@ pub(super) fn check_changes(
 ) -> Result<(), LdapError> {
     let has =
         |classes: &[&str], class: &str| classes.iter().any(|other| eq_normalized(other, class));
-    let (had, will_have) = (of(schema, before), of(schema, after));
+    let (had, will_have) = (for_object(schema, before), for_object(schema, after));
     let possible = with(before.kind, true, true);
     let violation = |why| Err(LdapError::new(LdapResultCode::ObjectClassViolation, why));
     let mut wanted = had.clone();

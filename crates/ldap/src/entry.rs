@@ -280,7 +280,9 @@ fn build_entry(
     };
     let dn = || tree.entry(object.kind, name);
     let mut filling = LdapEntryBuilder::new(dn(), wanted);
-    filling.user("objectClass", || Ok(classes::of(reading.schema(), object)))?;
+    filling.user("objectClass", || {
+        Ok(classes::for_object(reading.schema(), object))
+    })?;
     add_stored_attributes(reading, tree, object, &mut filling)?;
     match object.kind {
         ObjectKind::Group => members(reading, tree, object, streams_unsettled, &mut filling)?,
@@ -386,7 +388,7 @@ pub(super) fn default_value(object: &DirectoryObject, name: &str) -> Option<Stri
         }
         () => return None,
     };
-    let value = rule.of(object.text(attribute));
+    let value = rule.apply(object.text(attribute));
     (!value.is_empty()).then(|| value.into_owned())
 }
 

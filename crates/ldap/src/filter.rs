@@ -68,7 +68,7 @@ pub(super) struct LdapFilterConverter<'a> {
 
 impl LdapFilterConverter<'_> {
     /// Limits the filter conversion to a search that returns only objects of the given kinds.
-    pub(super) fn of(self, kinds: &'static [ObjectKind]) -> Self {
+    pub(super) fn for_kinds(self, kinds: &'static [ObjectKind]) -> Self {
         Self { kinds, ..self }
     }
 
@@ -89,7 +89,7 @@ impl LdapFilterConverter<'_> {
                     };
                     kinds_of(name, class)
                 });
-                let narrowed = self.of(kinds.unwrap_or(self.kinds));
+                let narrowed = self.for_kinds(kinds.unwrap_or(self.kinds));
                 let filters = filters.iter().map(|filter| narrowed.condition(filter));
                 SearchFilter::And(filters.collect::<Result<_, _>>()?)
             }

@@ -116,7 +116,7 @@ impl<'a> LdapEntryDraft<'a> {
     }
 
     /// Starts the draft of an existing entry.
-    pub(super) fn of(
+    pub(super) fn for_existing(
         reading: &'a Reader,
         tree: &'a LdapTreeLayout,
         before: &'a DirectoryObject,
@@ -354,7 +354,7 @@ impl<'a> LdapEntryDraft<'a> {
 
     /// Refuses modifications that remove the value which the entry's DN has (RFC 4511, 4.6).
     fn check_name(&self) -> Result<(), LdapError> {
-        let by = OrgUnit::of(self.kind).named_by();
+        let by = OrgUnit::for_kind(self.kind).named_by();
         let Some(DraftAttribute { row, values, .. }) = self
             .attributes
             .iter()

@@ -490,7 +490,7 @@ fn scope(
         kinds: ObjectKind::ALL,
     };
     let objects = |kinds: &'static [ObjectKind]| -> Result<_, LdapError> {
-        let condition = filters.of(kinds).condition(&asked.filter)?;
+        let condition = filters.for_kinds(kinds).condition(&asked.filter)?;
         Ok(Some(SearchFilter::And(vec![
             SearchFilter::Kinds(kinds),
             condition,

@@ -156,7 +156,7 @@ pub(super) async fn serve(
             // An LDAP client that sends many requests at once lets other clients use the thread between two requests.
             turn(
                 &REQUESTS,
-                Some(SourceAddress::of(session.remote.address.ip())),
+                Some(SourceAddress::from_ip(session.remote.address.ip())),
             )
             .await;
         }

@@ -92,7 +92,7 @@ fn own_attributes(schema: &Schema) -> impl Iterator<Item = String> {
     let rows = schema.rows().iter().filter(|row| row.ldap.is_empty());
     rows.map(|row| {
         let name = row.name.replace('_', "-");
-        let syntax = match LdapValueFormat::of(row.syntax) {
+        let syntax = match LdapValueFormat::for_syntax(row.syntax) {
             LdapValueFormat::Flag => "EQUALITY booleanMatch SYNTAX 1.3.6.1.4.1.1466.115.121.1.7",
             LdapValueFormat::Time => {
                 "EQUALITY generalizedTimeMatch ORDERING generalizedTimeOrderingMatch SYNTAX \

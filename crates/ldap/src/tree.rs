@@ -53,7 +53,7 @@ impl OrgUnit {
         self.into()
     }
 
-    pub(super) fn of(kind: ObjectKind) -> Self {
+    pub(super) fn for_kind(kind: ObjectKind) -> Self {
         match kind {
             ObjectKind::Person => Self::People,
             ObjectKind::Service => Self::Services,
@@ -112,7 +112,7 @@ impl LdapTreeLayout {
 
     /// DN of the LDAP entry of an account or group.
     pub fn entry(&self, kind: ObjectKind, name: &str) -> String {
-        let unit = OrgUnit::of(kind);
+        let unit = OrgUnit::for_kind(kind);
         let name = EscapedDnValue(name).text();
         [
             unit.named_by(),

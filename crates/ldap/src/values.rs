@@ -19,7 +19,7 @@ pub(super) fn format_value(
     let text = value
         .as_text()
         .map_or_else(|| value.to_string(), str::to_owned);
-    Ok(match LdapValueFormat::of(attribute.syntax) {
+    Ok(match LdapValueFormat::for_syntax(attribute.syntax) {
         LdapValueFormat::Flag => Some(text.to_uppercase()),
         LdapValueFormat::Time => text.parse().ok().map(time_of),
         LdapValueFormat::Account => match text.parse::<ObjectId>() {
@@ -39,7 +39,7 @@ pub(super) fn parse_value(
     attribute: &SchemaAttribute,
     text: &str,
 ) -> Result<AttributeValue, ValueError> {
-    let other = match LdapValueFormat::of(attribute.syntax) {
+    let other = match LdapValueFormat::for_syntax(attribute.syntax) {
         LdapValueFormat::Time => parse_time(text).map(|time| timestamp(time).to_string()),
         LdapValueFormat::Account => account_named(tree, text),
         LdapValueFormat::Flag | LdapValueFormat::Alike => None,

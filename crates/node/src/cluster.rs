@@ -66,7 +66,7 @@ impl ObservedCluster {
         self.leader.and_then(|id| self.member(id))
     }
 
-    pub(super) fn of(cluster_id: &str, metrics: &RaftServerMetrics<TypeConfig>) -> Self {
+    pub(super) fn from_metrics(cluster_id: &str, metrics: &RaftServerMetrics<TypeConfig>) -> Self {
         let membership = metrics.membership_config.membership();
         let voters: BTreeSet<u64> = membership.voter_ids().collect();
         let servers = membership
@@ -120,7 +120,7 @@ pub enum RaftRole {
 }
 
 impl RaftRole {
-    pub(super) fn of(state: ServerState) -> Self {
+    pub(super) fn from_state(state: ServerState) -> Self {
         match state {
             ServerState::Leader => Self::Leader,
             ServerState::Follower => Self::Follower,
@@ -158,8 +158,8 @@ pub(super) async fn watch_cluster(
     let mut elected: Option<(u64, Instant)> = None;
     loop {
         let now = metrics.pick(Clone::clone);
-        let mut new = ObservedCluster::of(&cluster_id, &now);
-        let new_role = RaftRole::of(now.state);
+        let mut new = ObservedCluster::from_metrics(&cluster_id, &now);
+        let new_role = RaftRole::from_state(now.state);
         let mut pause = lease.every;
         if new.leads() {
             let since = match elected {

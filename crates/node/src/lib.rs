@@ -322,7 +322,7 @@ impl RaftNode {
         if state.leads() {
             return Ok(());
         }
-        let elected = RaftRole::of(self.inner.raft.server_metrics().pick(|now| now.state))
+        let elected = RaftRole::from_state(self.inner.raft.server_metrics().pick(|now| now.state))
             == RaftRole::Leader;
         Err(match state.leader {
             None if elected => ServerUnavailable::NoQuorum,
@@ -502,7 +502,7 @@ impl RaftNode {
             .longest()
             .map(|duration| duration.as_millis() as u64);
         Ok(ServerStatus {
-            role: RaftRole::of(metrics.state),
+            role: RaftRole::from_state(metrics.state),
             term: metrics.current_term,
             leader: self.state().leader,
             last_log: metrics.last_log_index.unwrap_or(0),

@@ -446,7 +446,8 @@ impl RaftNode {
             fault,
             may_have_old_data,
         } = engine;
-        let state = ObservedCluster::of(cluster_id, &raft.server_metrics().pick(Clone::clone));
+        let state =
+            ObservedCluster::from_metrics(cluster_id, &raft.server_metrics().pick(Clone::clone));
         let (state, cluster) = watch::channel(Arc::new(state));
         let faults = fault.subscribe();
         let dialer = peers.standing().dialer().clone();

@@ -219,7 +219,7 @@ fn tell_of_own(known: Option<&NamedServer>, configured: &NamedServer) {
 pub(super) async fn scrub(store: Arc<DirectoryStore>, threads: Arc<dyn Executor>) {
     let mut timer = interval(SCRUB_PAUSE);
     timer.set_missed_tick_behavior(MissedTickBehavior::Delay);
-    let mut scrub = StateScrubProgress::of(&store);
+    let mut scrub = StateScrubProgress::new(&store);
     loop {
         timer.tick().await;
         let state = Arc::clone(&store);
@@ -228,7 +228,7 @@ pub(super) async fn scrub(store: Arc<DirectoryStore>, threads: Arc<dyn Executor>
             return;
         };
         scrub = if done {
-            StateScrubProgress::of(&store)
+            StateScrubProgress::new(&store)
         } else {
             rest
         };

@@ -201,7 +201,7 @@ pub(super) enum BcryptKeyDerivation {
 }
 
 impl BcryptKeyDerivation {
-    fn of(self, password: &[u8]) -> Vec<u8> {
+    fn derive(self, password: &[u8]) -> Vec<u8> {
         match self {
             Self::Password => password.to_vec(),
             Self::WordPress => {
@@ -429,7 +429,7 @@ impl<'t> ParsedPasswordHash<'t> {
                 salt,
                 hash,
             } => {
-                let mut key = Zeroizing::new(key.of(password));
+                let mut key = Zeroizing::new(key.derive(password));
                 key.push(0);
                 key.truncate(BCRYPT_KEY_BYTES);
                 let made = bcrypt::bcrypt(*cost, *salt, &key);

@@ -29,13 +29,13 @@ impl Names {
     }
 
     /// Like [`actual`](Self::actual), by the attribute's number.
-    pub fn of(&self, number: AttributeNumber) -> &str {
+    pub fn by_number(&self, number: AttributeNumber) -> &str {
         self.actual(usual_name(number))
     }
 
     /// Values of a built-in attribute in a response.
     pub fn values<'a>(&self, attributes: &'a [Attribute], number: AttributeNumber) -> &'a [String] {
-        values(attributes, self.of(number))
+        values(attributes, self.by_number(number))
     }
 
     /// Whether a built-in boolean attribute is set in a response.

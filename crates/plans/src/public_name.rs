@@ -50,7 +50,7 @@ impl Stranded {
         let now = SystemClock.now();
         let names = Names::read(client, Read::Linearizable).await?;
         let passkey = SecondFactorKind::Passkey.as_str();
-        let filter = format!("{}={passkey}", names.of(SECOND_FACTORS));
+        let filter = format!("{}={passkey}", names.by_number(SECOND_FACTORS));
         let with_factors = |account: Account| async move {
             let factors = client
                 .list_factors(&AccountName::meant_by(&account.id), Read::Linearizable)
@@ -74,7 +74,7 @@ impl Stranded {
                 .factors
                 .iter()
                 .filter(|factor| factor.kind == passkey);
-            if AccountBar::of(text, now).is_some() || passkeys.any(is_usable) {
+            if AccountBar::evaluate(text, now).is_some() || passkeys.any(is_usable) {
                 continue;
             }
             if listed.recovery_codes_left > 0

@@ -57,15 +57,15 @@ impl ReceiverSpec {
         let names = Names::read(client, Read::Stale).await?;
         let mut change = UpdateAccount::of(app.clone());
         change.edits.push(AttributeEdit::replace(
-            names.of(protocol.address()),
+            names.by_number(protocol.address()),
             [address],
         ));
         if protocol == Protocol::Scim {
             for (number, values) in options {
                 change.edits.push(if values.is_empty() {
-                    AttributeEdit::clear(names.of(number))
+                    AttributeEdit::clear(names.by_number(number))
                 } else {
-                    AttributeEdit::replace(names.of(number), values)
+                    AttributeEdit::replace(names.by_number(number), values)
                 });
             }
         }

@@ -180,7 +180,7 @@ impl Warnings {
             Err(error) => return Self(vec![format!("cannot list the affected users: {error}")]),
         };
         let is_set = |requirement: LoginRequirement| {
-            let name = names.of(requirement.attribute());
+            let name = names.by_number(requirement.attribute());
             let last = edits.iter().rfind(|edit| edit.attribute == name);
             last.is_some_and(|edit| {
                 edit.action() != Action::Remove && edit.values.iter().any(enables)

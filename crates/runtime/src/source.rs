@@ -23,12 +23,12 @@ impl SourceAddress {
         address
             .parse()
             .ok()
-            .map(|socket: SocketAddr| Self::of(socket.ip()))
+            .map(|socket: SocketAddr| Self::from_ip(socket.ip()))
     }
 
     /// Converts an IP address into the client address to which limits apply.
     #[must_use]
-    pub fn of(address: IpAddr) -> Self {
+    pub fn from_ip(address: IpAddr) -> Self {
         Self(match address.to_canonical() {
             address @ IpAddr::V4(_) => address,
             address @ IpAddr::V6(_) => customer(address),

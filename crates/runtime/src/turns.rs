@@ -34,16 +34,16 @@ const YIELD_TIME_MAX: Duration = Duration::from_millis(1);
 thread_local! {
     /// Allows only one step of a long-running task (handshake, search, burst of requests) at a time
     /// on this thread.
-    static STEPS: Arc<FairSemaphore> = Arc::new(FairSemaphore::of(1));
+    static STEPS: Arc<FairSemaphore> = Arc::new(FairSemaphore::new(1));
     /// Queue for TLS handshakes.
-    pub static HANDSHAKES: Arc<FairSemaphore> = Arc::new(FairSemaphore::of(1));
+    pub static HANDSHAKES: Arc<FairSemaphore> = Arc::new(FairSemaphore::new(1));
     /// Queue for connections that send many requests at once.
-    pub static REQUESTS: Arc<FairSemaphore> = Arc::new(FairSemaphore::of(1));
+    pub static REQUESTS: Arc<FairSemaphore> = Arc::new(FairSemaphore::new(1));
     /// Queue for searches that read many objects.
-    pub static SEARCHES: Arc<FairSemaphore> = Arc::new(FairSemaphore::of(1));
+    pub static SEARCHES: Arc<FairSemaphore> = Arc::new(FairSemaphore::new(1));
     /// Queue for creating long pages of accounts for clients that are not operators. Only one page
     /// is created at a time, because each needs about a megabyte until it is sent.
-    pub static PAGES: Arc<FairSemaphore> = Arc::new(FairSemaphore::of(1));
+    pub static PAGES: Arc<FairSemaphore> = Arc::new(FairSemaphore::new(1));
 }
 
 /// Queue with a limited number of slots that alternates between client addresses. So a client with
@@ -64,7 +64,7 @@ pub struct FairSemaphorePermit {
 
 impl FairSemaphore {
     /// Creates a queue in which this number of requests can run at the same time.
-    pub fn of(places: usize) -> Self {
+    pub fn new(places: usize) -> Self {
         Self {
             places: Arc::new(Semaphore::new(places)),
             sources: Mutex::default(),
@@ -168,7 +168,7 @@ mod tests {
     async fn a_single_request_does_not_wait_for_all_of_another_address() {
         let [many, alone] = ["192.0.2.1:1", "192.0.2.2:1"].map(SourceAddress::parse);
         let (queue, order) = (
-            Arc::new(FairSemaphore::of(1)),
+            Arc::new(FairSemaphore::new(1)),
             Arc::new(Mutex::new(Vec::new())),
         );
         let first = queue.turn(many).await;

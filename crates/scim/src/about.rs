@@ -125,7 +125,7 @@ fn capitalised(word: &str) -> String {
 fn attributes(schema: &Schema, of: ScimResourceType, id: &str) -> Vec<Json> {
     let mut attributes: Vec<Json> = Vec::new();
     for row in of.rows(schema) {
-        let place = ScimAttributePath::of(row, of);
+        let place = ScimAttributePath::for_attribute(row, of);
         // `externalId` is a common attribute of all SCIM resources and belongs to no schema.
         if place.schema != id || row.scim == "externalId" {
             continue;

@@ -133,7 +133,7 @@ pub(super) struct ScimAttributePath<'r> {
 }
 
 impl<'r> ScimAttributePath<'r> {
-    pub(super) fn of(row: &'r SchemaAttribute, of: ScimResourceType) -> Self {
+    pub(super) fn for_attribute(row: &'r SchemaAttribute, of: ScimResourceType) -> Self {
         let (schema, path) = match row.scim.strip_prefix(ENTERPRISE) {
             Some(path) => (ENTERPRISE, path.trim_start_matches(':')),
             None if row.scim.is_empty() => (of.own(), &*row.name),
@@ -258,7 +258,7 @@ pub(super) enum SelectedScimAttribute<'s> {
 
 impl<'s> SelectedScimAttribute<'s> {
     /// Resolves a SCIM attribute path. `None` if the attribute is unknown.
-    pub(super) fn of(
+    pub(super) fn resolve(
         schema: &'s Schema,
         of: ScimResourceType,
         path: &AttributePath,
@@ -278,7 +278,7 @@ impl<'s> SelectedScimAttribute<'s> {
         }
         let same = |a: &str, b: &str| a.eq_ignore_ascii_case(b);
         let is_in = |row: &&SchemaAttribute| {
-            let place = ScimAttributePath::of(row, of);
+            let place = ScimAttributePath::for_attribute(row, of);
             let is_part = match (place.sub, &path.sub) {
                 (Some(own), Some(asked)) => same(own, asked),
                 (Some(_) | None, _) => true,
@@ -289,7 +289,7 @@ impl<'s> SelectedScimAttribute<'s> {
         };
         let mut rows: Vec<_> = of.rows(schema).filter(is_in).collect();
         let in_parts = |row: &SchemaAttribute| {
-            ScimAttributePath::of(row, of).sub.is_some() && path.sub.is_none()
+            ScimAttributePath::for_attribute(row, of).sub.is_some() && path.sub.is_none()
         };
         match rows.as_slice() {
             [] => {}
@@ -334,18 +334,21 @@ mod tests {
         let mut places = BTreeSet::new();
         for of in ScimResourceType::ALL {
             for row in of.rows(schema) {
-                let path = ScimAttributePath::of(row, of).to_string();
+                let path = ScimAttributePath::for_attribute(row, of).to_string();
                 assert!(places.insert((of.name(), path.clone())), "{path} twice");
                 for text in [path.clone(), path.to_uppercase()] {
-                    let found =
-                        match SelectedScimAttribute::of(schema, of, &AttributePath::plain(&text)) {
-                            Some(
-                                SelectedScimAttribute::Row(row)
-                                | SelectedScimAttribute::Active(row)
-                                | SelectedScimAttribute::ExternalId(row),
-                            ) => row,
-                            other => panic!("{text}: {other:?}"),
-                        };
+                    let found = match SelectedScimAttribute::resolve(
+                        schema,
+                        of,
+                        &AttributePath::plain(&text),
+                    ) {
+                        Some(
+                            SelectedScimAttribute::Row(row)
+                            | SelectedScimAttribute::Active(row)
+                            | SelectedScimAttribute::ExternalId(row),
+                        ) => row,
+                        other => panic!("{text}: {other:?}"),
+                    };
                     assert_eq!(found, row, "{text}");
                 }
             }
@@ -365,7 +368,7 @@ mod tests {
             });
             let listed: BTreeSet<_> = listed.collect();
             let rows = of.rows(Schema::builtin()).map(|row| {
-                let place = ScimAttributePath::of(row, of).to_string();
+                let place = ScimAttributePath::for_attribute(row, of).to_string();
                 let short = place
                     .replace(of.own(), "quorid")
                     .replace(ENTERPRISE, "enterprise");

@@ -61,7 +61,7 @@ impl ScimFilterConverter<'_> {
         path: &AttributePath,
         compared: Option<(CompareOp, &Json)>,
     ) -> Result<SearchFilter, ScimError> {
-        let target = SelectedScimAttribute::of(self.schema, self.of, path);
+        let target = SelectedScimAttribute::resolve(self.schema, self.of, path);
         let target = target.ok_or_else(|| {
             let name = &path.attribute;
             ScimError::invalid_filter(format!("{}s have no {name:?}", self.of.name()))
@@ -105,7 +105,9 @@ impl ScimFilterConverter<'_> {
                     // A resource has an extension if it has one of its attributes.
                     let rows = self.of.rows(self.schema);
                     let rows = rows.filter(|row| {
-                        schema.eq_ignore_ascii_case(ScimAttributePath::of(row, self.of).schema)
+                        schema.eq_ignore_ascii_case(
+                            ScimAttributePath::for_attribute(row, self.of).schema,
+                        )
                     });
                     Ok(SearchFilter::Or(rows.map(present).collect()))
                 }
@@ -168,7 +170,7 @@ impl ScimFilterConverter<'_> {
         path: &AttributePath,
         compared: Option<(CompareOp, &Json)>,
     ) -> Result<SearchFilter, ScimError> {
-        let typed = ScimAttributePath::of(row, self.of).is_typed(row);
+        let typed = ScimAttributePath::for_attribute(row, self.of).is_typed(row);
         let own = match &path.which {
             None => None,
             Some(which) => Some(self.within(row, which)?),

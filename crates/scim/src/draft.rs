@@ -73,7 +73,7 @@ impl ScimDraftChanges {
             if let Some([value]) = edit.map(|edit| edit.action.values())
                 && reading.resolve_reference(value)?.is_none()
             {
-                let place = ScimAttributePath::of(row, of);
+                let place = ScimAttributePath::for_attribute(row, of);
                 self.left_out
                     .push(format!("{place}: no account has that username or id"));
                 self.edits.retain(|edit| edit.attribute != row.number);
@@ -127,7 +127,7 @@ impl<'a> ScimResourceDraft<'a> {
         };
         match self.of.rows(self.schema).find(lacks) {
             Some(row) => {
-                let place = ScimAttributePath::of(row, self.of);
+                let place = ScimAttributePath::for_attribute(row, self.of);
                 Err(ScimError::invalid_value(format!("{place} is missing")))
             }
             None => Ok(()),
@@ -144,7 +144,7 @@ impl<'a> ScimResourceDraft<'a> {
         named: bool,
     ) -> Result<(), ScimError> {
         let value = value.filter(|value| !value.is_null());
-        let Some(target) = SelectedScimAttribute::of(self.schema, self.of, path) else {
+        let Some(target) = SelectedScimAttribute::resolve(self.schema, self.of, path) else {
             return if named {
                 Err(ScimError::invalid_path(format!(
                     "{}s have no {:?}; see /Schemas for their attributes",
@@ -286,7 +286,7 @@ impl<'a> ScimResourceDraft<'a> {
     ) -> Result<Option<AttributeValue>, ScimError> {
         match self.parse(row, text) {
             Err(error) if row.is_descriptive() => {
-                let place = ScimAttributePath::of(row, self.of);
+                let place = ScimAttributePath::for_attribute(row, self.of);
                 self.left_out.push(format!("{place}: {error}"));
                 Ok(None)
             }
@@ -313,14 +313,14 @@ impl<'a> ScimResourceDraft<'a> {
 
     fn parse_value(&self, row: &SchemaAttribute, text: &str) -> Result<AttributeValue, ScimError> {
         self.parse(row, text).map_err(|error| {
-            let place = ScimAttributePath::of(row, self.of);
+            let place = ScimAttributePath::for_attribute(row, self.of);
             ScimError::invalid_value(format!("{place}: {error}"))
         })
     }
 
     fn clear(&mut self, action: PatchKind, row: &SchemaAttribute) -> Result<(), ScimError> {
         if is_needed(row) {
-            let place = ScimAttributePath::of(row, self.of);
+            let place = ScimAttributePath::for_attribute(row, self.of);
             let why = format!("{place} is required: it can be replaced, but not removed");
             return Err(match action {
                 PatchKind::Remove => ScimError::mutability(why),
@@ -395,7 +395,7 @@ impl<'a> ScimResourceDraft<'a> {
                 [] => None,
                 [value] => Some(value),
                 _ => {
-                    let place = ScimAttributePath::of(row, self.of);
+                    let place = ScimAttributePath::for_attribute(row, self.of);
                     return Err(ScimError::invalid_value(format!(
                         "{place} is single-valued"
                     )));
@@ -432,7 +432,10 @@ impl<'a> ScimResourceDraft<'a> {
             // The limit on the number of attribute values is checked first, because each value is then compared with
             // all others.
             if given.len() > row.values_max || own.len() > row.values_max {
-                let (place, max) = (ScimAttributePath::of(row, self.of), row.values_max);
+                let (place, max) = (
+                    ScimAttributePath::for_attribute(row, self.of),
+                    row.values_max,
+                );
                 let why = format!("{place} can have at most {max} values");
                 return Err(ScimError::invalid_value(why));
             }
@@ -478,7 +481,7 @@ impl<'a> ScimResourceDraft<'a> {
             Some(entry) => std::slice::from_ref(entry),
             None => &[],
         };
-        let typed = ScimAttributePath::of(row, self.of).is_typed(row);
+        let typed = ScimAttributePath::for_attribute(row, self.of).is_typed(row);
         let kept = entries.iter().filter(|entry| !typed || is_kept(entry));
         let given = kept.filter_map(|entry| {
             let text = text(entry);
@@ -534,7 +537,7 @@ impl<'a> ScimResourceDraft<'a> {
             if is_meant(new, own.is_empty()) {
                 own.push(new.clone());
             } else if !names_type(which) {
-                let place = ScimAttributePath::of(row, self.of);
+                let place = ScimAttributePath::for_attribute(row, self.of);
                 return Err(ScimError::no_target(format!(
                     "no entry of {place} matches the path"
                 )));

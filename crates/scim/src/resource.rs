@@ -81,7 +81,7 @@ impl ScimResourceBuilder<'_> {
     fn add_stored_attributes(&self, object: &DirectoryObject, attributes: &mut Map<String, Json>) {
         for row in self.of.rows(self.reading.schema()) {
             let values = object.values(row.number);
-            let place = ScimAttributePath::of(row, self.of);
+            let place = ScimAttributePath::for_attribute(row, self.of);
             let value = match row.scim {
                 "active" => self
                     .reading

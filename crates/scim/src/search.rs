@@ -162,7 +162,7 @@ fn sorted_by<'s>(
         return Ok(None);
     };
     let path = AttributePath::plain(by);
-    let sorted = match SelectedScimAttribute::of(shows.reading.schema(), shows.of, &path) {
+    let sorted = match SelectedScimAttribute::resolve(shows.reading.schema(), shows.of, &path) {
         Some(
             SelectedScimAttribute::Row(row)
             | SelectedScimAttribute::AlternativeOf(row)

@@ -34,9 +34,9 @@ use serde::Deserialize;
 
 use self::{
     checks::{
-        advertised, backup, check_initial_servers, check_timing, console_address, http, language,
-        ldap, mail, missing, of, parse_all, password, raise_level_after, server_threads, tls,
-        traces, within,
+        advertised, backup, check_initial_servers, check_timing, console_address, http,
+        invalid_setting, language, ldap, mail, missing, parse_all, password, raise_level_after,
+        server_threads, tls, traces, within,
     },
     proxy::ProxyVariables,
     settings::MergeableSettingsLayer as _,
@@ -219,7 +219,7 @@ impl ValidatedServerConfig {
         let mut warnings = Vec::new();
         let outgoing_proxy = proxy::resolve(&settings, variables, &mut warnings)?;
         let name = settings.name.ok_or_else(|| missing("name"))?;
-        check_name(&name).map_err(of("name"))?;
+        check_name(&name).map_err(invalid_setting("name"))?;
         let mut join = settings.join.unwrap_or(false);
         let mut initial_servers = settings.initial_servers.unwrap_or_default();
         if settings.join_if_unlisted.unwrap_or(false)
@@ -237,8 +237,8 @@ impl ValidatedServerConfig {
         let peer_listen = settings
             .peer_listen
             .unwrap_or_else(|| PEER_LISTEN.to_owned());
-        check_address(&client_listen).map_err(of("client_listen"))?;
-        check_address(&peer_listen).map_err(of("peer_listen"))?;
+        check_address(&client_listen).map_err(invalid_setting("client_listen"))?;
+        check_address(&peer_listen).map_err(invalid_setting("peer_listen"))?;
         for (key, address) in [
             ("acme.https_listen", &settings.acme.https_listen),
             ("acme.http_listen", &settings.acme.http_listen),
@@ -247,7 +247,7 @@ impl ValidatedServerConfig {
                 .as_deref()
                 .map(check_address)
                 .transpose()
-                .map_err(of(key))?;
+                .map_err(invalid_setting(key))?;
         }
         let client_address = advertised(
             "client_address",
@@ -261,7 +261,7 @@ impl ValidatedServerConfig {
         )?;
 
         let url = settings.url.as_deref().map(OidcIssuerUrl::normalize);
-        let url = url.transpose().map_err(of("url"))?;
+        let url = url.transpose().map_err(invalid_setting("url"))?;
         let mut fallback = settings.fallback;
         if fallback.defaults != Some(false)
             && let Some(data_dir) = &settings.data_dir
@@ -269,7 +269,9 @@ impl ValidatedServerConfig {
             fallback = fallback.or_in(data_dir);
         }
         let fallback_url = fallback.url.as_deref().map(OidcIssuerUrl::normalize);
-        let fallback_url = fallback_url.transpose().map_err(of("fallback.url"))?;
+        let fallback_url = fallback_url
+            .transpose()
+            .map_err(invalid_setting("fallback.url"))?;
         let has_fallback_url = url.is_none() && fallback_url.is_some();
         let url = url.or(fallback_url);
         let fallback_audit_log = if settings.audit_log.is_none() {

@@ -147,7 +147,7 @@ impl Provider {
             .into_iter()
             .find(|token| token.purpose == TokenPurpose::ProviderSecret);
         Ok(Self {
-            settings: settings::of(&account),
+            settings: settings::from_account(&account),
             account,
             secret,
         })

@@ -199,7 +199,7 @@ impl DirectoryStore {
         if last.0.as_ptr() != Arc::as_ptr(&view) {
             *last = (Arc::downgrade(&view), Arc::default());
         }
-        Ok(ReadView::of(
+        Ok(ReadView::new(
             view,
             schema,
             self.rule_cache.clone(),
@@ -321,7 +321,7 @@ impl DirectoryStore {
     /// Starts a check of a snapshot. The check reads all rows of the snapshot and stores nothing.
     #[must_use]
     pub fn check_snapshot() -> SnapshotVerifier {
-        SnapshotVerifier::of(TABLES)
+        SnapshotVerifier::new(TABLES)
     }
 
     /// Runs the function `work` in one write transaction on the directory's state. If `work` fails,

@@ -58,7 +58,7 @@ pub struct TableWriteBatch<'t> {
 
 impl<'t> TableWriteBatch<'t> {
     /// Begins a batch of changes to a state without deferred rows. `sum` is the checksum over all rows before the batch.
-    pub(super) fn of(
+    pub(super) fn new(
         transaction: &'t WriteTransaction,
         tables: StateTableDefinitions,
         sum: StateRowHashSum,
@@ -90,7 +90,7 @@ impl<'t> TableWriteBatch<'t> {
         pending: PendingRows,
         deferred_bytes_max: usize,
     ) -> Result<Self, Fault> {
-        let mut batch = Self::of(transaction, tables, StateRowHashSum::default());
+        let mut batch = Self::new(transaction, tables, StateRowHashSum::default());
         batch.tails = pending.tails;
         batch.deferred.rows = pending.deferred;
         batch.deferred_bytes_max = deferred_bytes_max;
@@ -411,7 +411,7 @@ fn remove<K: Key + Datum, V: Datum>(
     table: &StateTable,
     key: &[u8],
 ) -> Result<Option<Vec<u8>>, Fault> {
-    let place = K::of(key).or_fault(table.operation("removing from"))?;
+    let place = K::decode(key).or_fault(table.operation("removing from"))?;
     let removed = opened
         .remove(place)
         .or_fault(table.operation("removing from"))?;

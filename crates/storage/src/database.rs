@@ -301,7 +301,7 @@ mod tests {
             let mut image = synced[0].clone();
             let kept = ..FIRST_BLOCKS + BLOCK;
             image[kept].copy_from_slice(&synced[1][kept]);
-            let reopened = open(InMemoryTestStateFile::of(image)).expect("not damaged");
+            let reopened = open(InMemoryTestStateFile::from_bytes(image)).expect("not damaged");
             let reading = reopened.begin_read().expect("a view");
             let table = reading.open_table(TABLE).expect("a table");
             let row = redb::ReadableTable::get(&table, 999).expect("read");
@@ -349,7 +349,7 @@ mod tests {
             if !damage_last_pair(&mut image) {
                 continue;
             }
-            let opened = match open(InMemoryTestStateFile::of(image)) {
+            let opened = match open(InMemoryTestStateFile::from_bytes(image)) {
                 Ok(opened) => opened,
                 Err(fault) => {
                     assert!(fault.is_damage(), "{fault}");

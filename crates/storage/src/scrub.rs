@@ -13,7 +13,7 @@ pub struct StateScrubProgress {
 
 impl StateScrubProgress {
     /// Begins a read of the whole state with its first row.
-    pub fn of(store: &StateStore) -> Self {
+    pub fn new(store: &StateStore) -> Self {
         Self {
             rest: store.tables(),
             after: None,

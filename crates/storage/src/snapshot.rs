@@ -48,7 +48,7 @@ pub struct SnapshotChunk {
 
 impl SnapshotChunk {
     /// Creates a snapshot chunk and computes its checksum.
-    pub fn of(table: u32, keys: Vec<Bytes>, values: Vec<Bytes>) -> Self {
+    pub fn new(table: u32, keys: Vec<Bytes>, values: Vec<Bytes>) -> Self {
         let crc32 = Self::checksum(table, &keys, &values);
         Self {
             table,
@@ -120,7 +120,7 @@ impl fmt::Debug for SnapshotReader {
 }
 
 impl SnapshotReader {
-    pub(super) fn of(view: StateReadView) -> Result<Self, Fault> {
+    pub(super) fn new(view: StateReadView) -> Result<Self, Fault> {
         let position = view.position()?;
         Ok(Self {
             rest: view.tables(),
@@ -183,7 +183,7 @@ fn read_rows(
         bytes += key.len() + value.len();
         Ok(bytes < CHUNK_BYTES)
     })?;
-    Ok((!keys.is_empty()).then(|| SnapshotChunk::of(table.number, keys, values)))
+    Ok((!keys.is_empty()).then(|| SnapshotChunk::new(table.number, keys, values)))
 }
 
 /// Checks that the chunks of a snapshot arrive complete and in order.
@@ -264,7 +264,7 @@ pub struct VerifiedSnapshotSummary {
 impl SnapshotVerifier {
     /// Begins to check a snapshot that has these tables.
     #[must_use]
-    pub fn of(tables: StateTableDefinitions) -> Self {
+    pub fn new(tables: StateTableDefinitions) -> Self {
         Self {
             tables,
             sequence: ChunkChecker::default(),
@@ -377,7 +377,7 @@ impl IncomingSnapshotWriter {
         transaction
             .set_durability(Durability::None)
             .or_fault(STORING)?;
-        let mut batch = TableWriteBatch::of(&transaction, self.tables, self.sum);
+        let mut batch = TableWriteBatch::new(&transaction, self.tables, self.sum);
         for (key, value) in chunk.keys.iter().zip(&chunk.values) {
             (table.check_row)(&batch, key, value)?;
             batch.insert(table, key, value)?;
@@ -392,7 +392,7 @@ impl IncomingSnapshotWriter {
     pub fn finish(self, expected: SnapshotTotals) -> Result<SnapshotReadyToInstall, Fault> {
         self.sequence.check_totals(expected)?;
         const STORING: &str = "storing a received snapshot";
-        let view = StateReadView::of(&self.database, self.tables)?;
+        let view = StateReadView::open(&self.database, self.tables)?;
         let sum = row_sum::stored(&view)?;
         if sum != self.sum {
             let why = format!("its rows have the checksum {}, not {sum}", self.sum);
@@ -409,7 +409,7 @@ impl IncomingSnapshotWriter {
         } else {
             transaction.set_quick_repair(true);
         }
-        let mut batch = TableWriteBatch::of(&transaction, self.tables, sum);
+        let mut batch = TableWriteBatch::new(&transaction, self.tables, sum);
         position.received = position.applied;
         batch.record_received(&position)?;
         batch.finish_load()?;

@@ -155,7 +155,7 @@ impl StateStore {
         let damage = DamageReporter::default();
         let database = open_or_make(&disk, tables, &options, damage.clone())?;
         damage.set_in_use(true);
-        let view = StateReadView::of(&database, tables)?;
+        let view = StateReadView::open(&database, tables)?;
         let durable = view.position()?;
         let mut sums = RecentStateRowHashSums::default();
         let at = durable.applied.map(|at| at.index);
@@ -199,7 +199,7 @@ impl StateStore {
             return Ok(Arc::clone(view));
         }
         let mut view = if is_planted(PlantedStorageBug::ReadUnsettled) {
-            StateReadView::of(&self.database(), self.tables)?
+            StateReadView::open(&self.database(), self.tables)?
         } else {
             self.uncounted_view()?
         };
@@ -429,7 +429,7 @@ impl StateStore {
 
     /// Returns a reader of the current state, with which it can be sent to another server as a snapshot.
     pub fn snapshot(&self) -> Result<SnapshotReader, Fault> {
-        let reader = SnapshotReader::of(self.uncounted_view()?);
+        let reader = SnapshotReader::new(self.uncounted_view()?);
         self.database().with_disk_error(reader)
     }
 
@@ -439,7 +439,7 @@ impl StateStore {
         let mut open = self.open_batches.lock();
         let database = self.database();
         database.with_disk_error(commit(&mut open, &database, self.tables))?;
-        database.with_disk_error(StateReadView::of(&database, self.tables))
+        database.with_disk_error(StateReadView::open(&database, self.tables))
     }
 
     /// Number of rows that views and batches have read.
@@ -490,7 +490,7 @@ impl StateStore {
 
     /// Returns a read view of a loaded snapshot, before it is installed.
     pub fn view_of(&self, loaded: &SnapshotReadyToInstall) -> Result<StateReadView, Fault> {
-        StateReadView::of(&loaded.database, self.tables)
+        StateReadView::open(&loaded.database, self.tables)
     }
 
     /// Returns a loader for a snapshot from another server. The loader writes to a new file and leaves the current
@@ -506,7 +506,7 @@ impl StateStore {
     pub fn install(&self, loaded: SnapshotReadyToInstall) -> Result<StatePosition, Fault> {
         let writing = self.writing.lock();
         let (new, durable) = loaded.put_in_place(STATE)?;
-        let sum = row_sum::stored(&StateReadView::of(&new, self.tables)?)?;
+        let sum = row_sum::stored(&StateReadView::open(&new, self.tables)?)?;
         new.damage.set_in_use(true);
         let at = durable.applied.map(|at| at.index);
         self.sums.lock().restart(at, sum);

@@ -50,8 +50,8 @@ impl StateTable {
     ) -> Result<(K::SelfType<'a>, V::SelfType<'a>), Fault> {
         let storing = &self.operation("storing in");
         Ok((
-            K::of(key).or_fault(storing)?,
-            V::of(value).or_fault(storing)?,
+            K::decode(key).or_fault(storing)?,
+            V::decode(value).or_fault(storing)?,
         ))
     }
 
@@ -189,13 +189,13 @@ pub(crate) enum InvalidDatum {
 pub(crate) trait Datum: Value + 'static {
     /// Converts bytes to a key or a value, or returns the reason why they are invalid. `redb` panics when it reads back
     /// invalid keys or values, so they must be refused here.
-    fn of(bytes: &[u8]) -> Result<Self::SelfType<'_>, InvalidDatum>;
+    fn decode(bytes: &[u8]) -> Result<Self::SelfType<'_>, InvalidDatum>;
 
     fn bytes<'a, 'b: 'a>(cell: &'a Self::SelfType<'b>) -> &'a [u8];
 }
 
 impl Datum for RedbIdBytes {
-    fn of(bytes: &[u8]) -> Result<Self::SelfType<'_>, InvalidDatum> {
+    fn decode(bytes: &[u8]) -> Result<Self::SelfType<'_>, InvalidDatum> {
         bytes
             .try_into()
             .map_err(|_| InvalidDatum::IdLength(bytes.len()))
@@ -207,7 +207,7 @@ impl Datum for RedbIdBytes {
 }
 
 impl Datum for RedbByteSlice {
-    fn of(bytes: &[u8]) -> Result<Self::SelfType<'_>, InvalidDatum> {
+    fn decode(bytes: &[u8]) -> Result<Self::SelfType<'_>, InvalidDatum> {
         Ok(bytes)
     }
 
@@ -217,7 +217,7 @@ impl Datum for RedbByteSlice {
 }
 
 impl Datum for RedbTextKey {
-    fn of(bytes: &[u8]) -> Result<Self::SelfType<'_>, InvalidDatum> {
+    fn decode(bytes: &[u8]) -> Result<Self::SelfType<'_>, InvalidDatum> {
         str::from_utf8(bytes).map_err(InvalidDatum::Text)
     }
 
@@ -232,7 +232,7 @@ pub(crate) fn get<K: Key + Datum, V: Datum, T>(
     key: &[u8],
     read: impl FnOnce(&[u8]) -> Result<T, Fault>,
 ) -> Result<Option<T>, Fault> {
-    let key = K::of(key).or_fault(table.operation("reading"))?;
+    let key = K::decode(key).or_fault(table.operation("reading"))?;
     match opened.get(key).or_fault(table.operation("reading"))? {
         Some(row) => read(V::bytes(&row.value())).map(Some),
         None => Ok(None),
@@ -253,7 +253,7 @@ pub(crate) fn scan<K: Key + Datum, V: Datum>(
     // also search for the end of the range.
     let first;
     let from = match after {
-        Some(key) => K::of(key).or_fault(table.operation("reading"))?,
+        Some(key) => K::decode(key).or_fault(table.operation("reading"))?,
         None => {
             let Some((key, value)) = opened.first().or_fault(table.operation("reading"))? else {
                 return Ok(());

@@ -42,7 +42,7 @@ impl StateReadView {
     }
 
     /// Opens a view of a database without open batches. None may begin meanwhile.
-    pub(super) fn of(
+    pub(super) fn open(
         database: &StateDatabase,
         tables: StateTableDefinitions,
     ) -> Result<Self, Fault> {

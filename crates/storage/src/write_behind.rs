@@ -331,7 +331,7 @@ mod tests {
 
     #[test]
     fn readers_see_queued_operations_and_the_disk_gets_them_in_order() {
-        let disk = InMemoryTestStateFile::of(vec![9; 3 * BLOCK]);
+        let disk = InMemoryTestStateFile::from_bytes(vec![9; 3 * BLOCK]);
         let file = WriteBehindFile::new(Box::new(disk.clone()));
         file.defer(|| {
             put(&file, 1, 1);
@@ -359,7 +359,7 @@ mod tests {
 
     #[test]
     fn many_blocks_are_synced_in_slices() {
-        let disk = InMemoryTestStateFile::of(vec![0; 3 * SLICE_BLOCKS * BLOCK]);
+        let disk = InMemoryTestStateFile::from_bytes(vec![0; 3 * SLICE_BLOCKS * BLOCK]);
         let file = WriteBehindFile::new(Box::new(disk.clone()));
         file.defer(|| {
             (0..3 * SLICE_BLOCKS).for_each(|block| put(&file, block, 1));
@@ -374,7 +374,7 @@ mod tests {
 
     #[test]
     fn after_a_failed_operation_nothing_is_written() {
-        let disk = InMemoryTestStateFile::of(vec![0; BLOCK]);
+        let disk = InMemoryTestStateFile::from_bytes(vec![0; BLOCK]);
         let file = WriteBehindFile::new(Box::new(disk.clone()));
         file.defer(|| {
             // This file refuses writes beyond its end.

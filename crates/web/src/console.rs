@@ -176,7 +176,10 @@ pub(super) fn router(web: &Arc<Web>) -> Router {
         .route(
             "/",
             get(async |headers: HeaderMap| {
-                with_prefix(ProxyPathPrefix::of(&headers), redirect(Url::Console, []))
+                with_prefix(
+                    ProxyPathPrefix::from_headers(&headers),
+                    redirect(Url::Console, []),
+                )
             }),
         )
         .route(
@@ -237,7 +240,7 @@ async fn answer(State(web): State<Arc<Web>>, request: Request) -> Response {
             plain(StatusCode::GATEWAY_TIMEOUT, text)
         }
     };
-    let prefix = ProxyPathPrefix::of(request.headers());
+    let prefix = ProxyPathPrefix::from_headers(request.headers());
     let answer = async { with_prefix(prefix, respond(&web, request).await) };
     let code = |response: &Response| code(response.status());
     let (mut response, permit) = envelope.run(answer, unanswered, code).await;
@@ -487,7 +490,11 @@ fn response(answer: Reply, visit: &Visit) -> Response {
 
 /// Creates the response to a request without a session.
 fn anonymous_response(answer: Reply, headers: &HeaderMap) -> Response {
-    render(answer, None, ProxyPathPrefix::of(headers).as_ref())
+    render(
+        answer,
+        None,
+        ProxyPathPrefix::from_headers(headers).as_ref(),
+    )
 }
 
 fn render(answer: Reply, visit: Option<&Visit>, prefix: Option<&ProxyPathPrefix>) -> Response {

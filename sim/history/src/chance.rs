@@ -10,7 +10,7 @@ pub struct SeededRandomGenerator(u64);
 impl SeededRandomGenerator {
     /// Creates the generator for one part of the simulation, such as `network`. The same seed and part always give
     /// the same numbers.
-    pub fn of(seed: u64, part: &str) -> Self {
+    pub fn new(seed: u64, part: &str) -> Self {
         let mut state = seed ^ 0x51_6f_72_69_64_00_00_01;
         for byte in part.bytes() {
             state = (state ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3);

@@ -94,7 +94,7 @@ enum ModelAccountIdOrName {
 }
 
 impl ModelAccountIdOrName {
-    fn of(which: &TestRequestAccountSelector) -> Self {
+    fn from_selector(which: &TestRequestAccountSelector) -> Self {
         match which {
             TestRequestAccountSelector::Id(id) => Self::Id(id.clone()),
             TestRequestAccountSelector::Name(name) => {
@@ -243,14 +243,14 @@ fn step(
             TestClientRequest::LogIn { account, .. },
             TestClientResponse::Account { account: found, .. },
         ) => Some(LinearizabilityModelStep::LoggedIn(
-            ModelAccountIdOrName::of(account),
+            ModelAccountIdOrName::from_selector(account),
             found.clone(),
         )),
         (
             TestClientRequest::LookUp { account, .. },
             TestClientResponse::Account { account: found, .. },
         ) => Some(LinearizabilityModelStep::LookedUp(
-            ModelAccountIdOrName::of(account),
+            ModelAccountIdOrName::from_selector(account),
             found.clone(),
         )),
         (
@@ -263,11 +263,11 @@ fn step(
             | TestClientRequest::SetPassword { account, .. },
             TestClientResponse::Account { account: after, .. },
         ) => Some(LinearizabilityModelStep::Changed(
-            ModelAccountIdOrName::of(account),
+            ModelAccountIdOrName::from_selector(account),
             whole(after),
         )),
         (TestClientRequest::Delete { account, .. }, TestClientResponse::Deleted { .. }) => Some(
-            LinearizabilityModelStep::Deleted(ModelAccountIdOrName::of(account), None),
+            LinearizabilityModelStep::Deleted(ModelAccountIdOrName::from_selector(account), None),
         ),
         (asked, TestClientResponse::Rejected { reason, .. }) => rejected(asked, reason, keeps),
         (asked, TestClientResponse::Unavailable { unknown: true }) => {
@@ -281,7 +281,7 @@ fn step(
                     | TestClientRequest::SetPassword { account, .. }
                     | TestClientRequest::LogIn { account, .. }
                     | TestClientRequest::LookUp { account, .. } => {
-                        Some(ModelAccountIdOrName::of(account))
+                        Some(ModelAccountIdOrName::from_selector(account))
                     }
                     TestClientRequest::Create { .. }
                     | TestClientRequest::Restore { .. }
@@ -359,17 +359,17 @@ fn rejected(
             | TestClientRequest::LogIn { account, .. }
             | TestClientRequest::LookUp { account, .. },
         ) => Some(LinearizabilityModelStep::NotFound(
-            ModelAccountIdOrName::of(account),
+            ModelAccountIdOrName::from_selector(account),
         )),
         (Reason::WrongPassword, TestClientRequest::LogIn { account, .. }) => Some(
-            LinearizabilityModelStep::LoginRefused(ModelAccountIdOrName::of(account)),
+            LinearizabilityModelStep::LoginRefused(ModelAccountIdOrName::from_selector(account)),
         ),
         (Reason::LoginNameTaken, TestClientRequest::Create { login_name, .. }) => Some(
             LinearizabilityModelStep::NameTaken(None, login_name.login_name.as_str().to_owned()),
         ),
         (Reason::LoginNameTaken, TestClientRequest::Rename { account, to, .. }) => {
             Some(LinearizabilityModelStep::NameTaken(
-                Some(ModelAccountIdOrName::of(account)),
+                Some(ModelAccountIdOrName::from_selector(account)),
                 to.login_name.as_str().to_owned(),
             ))
         }

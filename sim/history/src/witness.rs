@@ -51,10 +51,10 @@ pub fn check(
     patience: Option<Duration>,
 ) -> CommittedLogCheckReport {
     let mut checked = CommittedLogCheckReport::default();
-    let Some(replay) = DirectoryModelFromCommittedLog::of(log, operations, &mut checked) else {
+    let Some(replay) = DirectoryModelFromCommittedLog::replay(log, operations, &mut checked) else {
         return checked;
     };
-    let floors = MinimumReadRevisionByTime::of(operations);
+    let floors = MinimumReadRevisionByTime::from_operations(operations);
     for operation in operations {
         if let Err(why) = replay.explains(operation, floors.before(operation.called_at)) {
             checked.violations.push(format!("{why}: {operation:?}"));
@@ -93,7 +93,7 @@ pub fn check(
 struct MinimumReadRevisionByTime(BTreeMap<u64, u64>);
 
 impl MinimumReadRevisionByTime {
-    fn of(operations: &[RecordedClientOperation]) -> Self {
+    fn from_operations(operations: &[RecordedClientOperation]) -> Self {
         let mut answered: Vec<(u64, u64)> = operations
             .iter()
             .filter_map(|operation| Some((operation.returned_at, operation.answer.revision()?)))

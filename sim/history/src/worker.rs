@@ -97,7 +97,7 @@ impl<W: TestClientEnvironment> TestClient<W> {
         world: W,
     ) -> Self {
         Self {
-            chance: SeededRandomGenerator::of(seed, &name),
+            chance: SeededRandomGenerator::new(seed, &name),
             name,
             client,
             cell: world.cell(),

@@ -58,7 +58,7 @@ struct BucketCopy {
 }
 
 impl Claim {
-    pub(super) fn of(place: &BackupPlace) -> Option<Self> {
+    pub(super) fn from_place(place: &BackupPlace) -> Option<Self> {
         let archive = place.archive.clone().unwrap_or_default();
         let revision = place.revision.max(archive.revision);
         let time_ms = place.time_ms.max(archive.recoverable_time_ms);
@@ -77,7 +77,7 @@ impl Checker {
         Ok(Self {
             keys,
             observer: observer.clone(),
-            chance: SeededRandomGenerator::of(seed, "restores"),
+            chance: SeededRandomGenerator::new(seed, "restores"),
             clocks_wrong_ms: 0,
             last_claim: Claim::default(),
         })
@@ -98,7 +98,7 @@ impl Checker {
     ) -> anyhow::Result<()> {
         note!("restores {claim:?}");
         self.last_claim = claim;
-        let copy = BucketCopy::of(bucket, now_ms)?;
+        let copy = BucketCopy::read(bucket, now_ms)?;
         // A backup that is newer than the report may have displaced the one that it rests on.
         let newest = copy.current()?.backups.last();
         let until = Until::Revision(claim.revision.max(newest.map_or(0, |made| made.revision)));
@@ -152,7 +152,7 @@ impl Checker {
             let why = format!("the archive has stopped at {:?}", self.last_claim);
             self.observer.saw_violation(why);
         }
-        let lineages = BucketCopy::of(bucket, now_ms)?.lineages;
+        let lineages = BucketCopy::read(bucket, now_ms)?.lineages;
         let backups: usize = lineages.iter().map(|lineage| lineage.backups.len()).sum();
         // One more exists until the oldest is removed.
         if backups > KEEP as usize + 1 {
@@ -199,7 +199,7 @@ impl Checker {
             })
             .collect();
         drop(seen);
-        let chance = SeededRandomGenerator::of(0, "reference");
+        let chance = SeededRandomGenerator::new(0, "reference");
         let disk = SimDisk::new("reference", chance, SimulationRunRecorder::default());
         let state = DirectoryStore::open(Arc::new(disk.power_on()), StateStoreOptions::default())?;
         apply_entries(&state, &entries)?;
@@ -208,7 +208,7 @@ impl Checker {
 }
 
 impl BucketCopy {
-    fn of(bucket: &Bucket, now_ms: u64) -> anyhow::Result<Self> {
+    fn read(bucket: &Bucket, now_ms: u64) -> anyhow::Result<Self> {
         let folder = TempDir::new()?;
         bucket.copy_to(folder.path())?;
         let archive = Archive::directory(folder.path());

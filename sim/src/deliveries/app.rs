@@ -82,7 +82,7 @@ impl App {
         settings: SimulationSettings,
         observer: SimulationRunRecorder,
     ) -> turmoil::Result {
-        let mut chance = SeededRandomGenerator::of(settings.seed, HOST);
+        let mut chance = SeededRandomGenerator::new(settings.seed, HOST);
         let listener = TcpListener::bind(("0.0.0.0", 80)).await?;
         let began_ms = true_time_ms();
         loop {

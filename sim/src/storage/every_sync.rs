@@ -55,7 +55,7 @@ pub(super) fn run(seed: u64, report: &mut TestRunReport) -> Result<()> {
     let root = scratch_directory()?;
     let data = root.path().join(DATA);
     let mut check = |name: &str, operation: &dyn Fn() -> Result<()>| {
-        let chance = SeededRandomGenerator::of(seed, name);
+        let chance = SeededRandomGenerator::new(seed, name);
         let syncs = cut_each_sync(root.path(), chance, operation).context(name.to_owned())?;
         report.add(&format!("syncs cut: {name}"), syncs as u64);
         anyhow::Ok(())
@@ -75,7 +75,7 @@ pub(super) fn run(seed: u64, report: &mut TestRunReport) -> Result<()> {
         open_state(0).map(drop)
     })?;
     let mut commands =
-        RandomRaftLogEntryGenerator::new(SeededRandomGenerator::of(seed, "commands"));
+        RandomRaftLogEntryGenerator::new(SeededRandomGenerator::new(seed, "commands"));
     for first in [0, ENTRIES] {
         let entries: Vec<_> = (first..first + ENTRIES)
             .map(|index| (RaftLogPosition { term: 1, index }, commands.payload(index)))

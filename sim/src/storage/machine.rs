@@ -93,11 +93,11 @@ pub(super) struct StorageSimulationHarness {
 
 impl StorageSimulationHarness {
     pub(super) fn new(seed: u64) -> io::Result<Self> {
-        let mut chance = SeededRandomGenerator::of(seed, "storage");
+        let mut chance = SeededRandomGenerator::new(seed, "storage");
         let disk = |part| {
             SimDisk::new(
                 part,
-                SeededRandomGenerator::of(seed, part),
+                SeededRandomGenerator::new(seed, part),
                 SimulationRunRecorder::default(),
             )
         };
@@ -118,10 +118,12 @@ impl StorageSimulationHarness {
         };
         Ok(Self {
             chance,
-            commands: RandomRaftLogEntryGenerator::new(SeededRandomGenerator::of(seed, "commands")),
+            commands: RandomRaftLogEntryGenerator::new(SeededRandomGenerator::new(
+                seed, "commands",
+            )),
             report: TestRunReport::default(),
             disk: disk("disk"),
-            folder: PowerCutSimulatingLogFolder::new(SeededRandomGenerator::of(
+            folder: PowerCutSimulatingLogFolder::new(SeededRandomGenerator::new(
                 seed,
                 "log folder",
             ))?,

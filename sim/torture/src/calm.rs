@@ -232,7 +232,7 @@ async fn term(cluster: &mut Testbed) -> anyhow::Result<u64> {
 
 /// Stops random server processes by SIGSTOP for a short time each, until the deadline. Returns the number of stops.
 async fn stop_any(cluster: &mut Testbed, until: Instant, seed: u64) -> anyhow::Result<u64> {
-    let mut chance = SeededRandomGenerator::of(seed, "stops");
+    let mut chance = SeededRandomGenerator::new(seed, "stops");
     let mut stops = 0;
     while Instant::now() < until {
         let (from, to) = BETWEEN_STOPS_MS;

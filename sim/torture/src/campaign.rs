@@ -131,7 +131,7 @@ impl ClusterTortureTest {
                 cluster
             }
         };
-        let elections = TortureTestElectionHistory::of(&cluster)?;
+        let elections = TortureTestElectionHistory::new(&cluster)?;
         cluster.start_all().await?;
         cluster.disable_retention(PATIENCE).await?;
         let record = TortureTestRecorder::default();

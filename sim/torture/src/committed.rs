@@ -141,7 +141,7 @@ mod tests {
     }
 
     fn create(number: u8) -> Command {
-        let mut chance = SeededRandomGenerator::of(u64::from(number), "requests");
+        let mut chance = SeededRandomGenerator::new(u64::from(number), "requests");
         Command {
             request: RequestId::new(Revision(0), chance.next()),
             time: Time(NOW_MS),

@@ -22,7 +22,7 @@ struct ElectionWinnerAndTime {
 
 impl TortureTestElectionHistory {
     /// Starts to read the elections of a cluster from the servers' log files, from now on.
-    pub(crate) fn of(cluster: &Testbed) -> Result<Self, TestbedError> {
+    pub(crate) fn new(cluster: &Testbed) -> Result<Self, TestbedError> {
         Ok(Self {
             tail: cluster.follow_logs()?,
             since: SystemTime::now(),

@@ -155,7 +155,7 @@ struct TortureFaultCountCliOptions {
 }
 
 impl TortureFaultCountCliOptions {
-    fn of(&self, kind: TortureFaultKind) -> u64 {
+    fn count(&self, kind: TortureFaultKind) -> u64 {
         match kind {
             TortureFaultKind::Kill => self.kills,
             TortureFaultKind::AllKilled => self.all_killed,
@@ -218,7 +218,7 @@ async fn torture(options: &TortureTestArgs, stage: Option<PathBuf>) -> anyhow::R
         None => TortureFaultSelection::Counts(
             possible
                 .iter()
-                .map(|kind| (*kind, options.counts.of(*kind)))
+                .map(|kind| (*kind, options.counts.count(*kind)))
                 .collect(),
         ),
     };
@@ -303,7 +303,7 @@ async fn possible(
     let directory = directory.context("making a directory")?;
     let mut possible = Vec::new();
     for kind in TortureFaultKind::ALL {
-        let count = options.counts.of(kind);
+        let count = options.counts.count(kind);
         if count == 0 && options.minutes.is_none() {
             continue;
         }

@@ -140,7 +140,7 @@ pub(crate) struct TortureFaultPlan {
 impl TortureFaultPlan {
     pub(crate) fn new(seed: u64, wanted: TortureFaultSelection) -> Self {
         let mut plan = Self {
-            chance: SeededRandomGenerator::of(seed, "plan"),
+            chance: SeededRandomGenerator::new(seed, "plan"),
             counted: Vec::new(),
             until: None,
         };

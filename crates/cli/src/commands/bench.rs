@@ -160,7 +160,7 @@ async fn load(
     let reading = LoadTestLookupOptions {
         read: args.read.read(context)?,
         names_max: args.names as usize,
-        name_error: |error| Cause::of(error).to_string(),
+        name_error: |error| Cause::from_error(error).to_string(),
     };
     let load = PreparedLoadTest::prepare(options, reading, &context.client, connections).await?;
     let progress = report::progress(context.out);

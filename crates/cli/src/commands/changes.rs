@@ -81,7 +81,7 @@ pub(crate) struct RevertChangeArgs {
 
 pub(crate) async fn revert(args: RevertChangeArgs, context: &Context) -> CommandResult {
     let made = context.client.revert_change(args.revision, None).await?;
-    let json = DirectoryChangeJson::of(&made);
+    let json = DirectoryChangeJson::new(&made);
     context.out.result(&json, block(&made))
 }
 
@@ -152,7 +152,7 @@ pub(crate) async fn history(args: ShowObjectHistoryArgs, context: &Context) -> C
             Ok(page) => page,
         };
         for change in &page.changes {
-            let json = DirectoryChangeJson::of(change);
+            let json = DirectoryChangeJson::new(change);
             context.out.record(first, &json, || block(change))?;
             first = false;
         }
@@ -214,7 +214,7 @@ struct GroupMemberChangeJson<'a> {
 }
 
 impl<'a> DirectoryChangeJson<'a> {
-    fn of(change: &'a Change) -> Self {
+    fn new(change: &'a Change) -> Self {
         Self {
             revision: change.revision,
             time: time(change.time),
@@ -283,7 +283,7 @@ fn done(change: &Change) -> &'static str {
 /// Prints a change of the directory on one line, as text or JSON.
 pub(crate) fn line(change: &Change, context: &Context) -> CommandResult {
     if context.out.is_json() {
-        return context.out.json(&DirectoryChangeJson::of(change));
+        return context.out.json(&DirectoryChangeJson::new(change));
     }
     let details = details(change).join("; ");
     let details = match details.as_str() {
@@ -533,7 +533,7 @@ mod tests {
 
     #[test]
     fn json_has_what_the_text_has() {
-        let json = serde_json::to_value(DirectoryChangeJson::of(&change())).expect("JSON");
+        let json = serde_json::to_value(DirectoryChangeJson::new(&change())).expect("JSON");
         assert_eq!(json["revision"], 17);
         assert_eq!(json["kind"], "account");
         assert_eq!(json["password"], "set");

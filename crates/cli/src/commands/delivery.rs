@@ -195,12 +195,17 @@ impl DeliveryCommand {
                 control(args, Control::Resume(()), context).await
             }),
             Self::Compare(c) => client(outer, c, async |args, context| {
-                control(args.of(Protocol::Scim), Control::Compare(()), context).await
+                control(
+                    args.into_selection(Protocol::Scim),
+                    Control::Compare(()),
+                    context,
+                )
+                .await
             }),
             Self::Approve(c) => client(outer, c, approve),
             Self::Rewind(c) => client(outer, c, async |args, context| {
                 control(
-                    args.app.of(Protocol::Webhook),
+                    args.app.into_selection(Protocol::Webhook),
                     Control::Rewind(args.revision),
                     context,
                 )
@@ -221,7 +226,7 @@ impl AppArgs {
         AccountName::meant_by(&self.app)
     }
 
-    fn of(self, protocol: Protocol) -> Selection {
+    fn into_selection(self, protocol: Protocol) -> Selection {
         Selection {
             app: self,
             protocol: Some(protocol.to_string()),
@@ -266,7 +271,7 @@ async fn control(selection: Selection, control: Control, context: &Context) -> C
 }
 
 async fn approve(args: ApproveArgs, context: &Context) -> CommandResult {
-    let selection = args.app.of(Protocol::Scim);
+    let selection = args.app.into_selection(Protocol::Scim);
     let receiver = selection.receivers(context).await?.remove(0);
     let held = receiver.held + receiver.held_creations;
     if held == 0 || held > args.count {
@@ -336,7 +341,7 @@ async fn remove(selection: Selection, context: &Context) -> CommandResult {
     {
         change
             .edits
-            .push(AttributeEdit::clear(names.of(protocol.address())));
+            .push(AttributeEdit::clear(names.by_number(protocol.address())));
     }
     let app = context.client.update_account(change).await?.login_name;
     context.report(

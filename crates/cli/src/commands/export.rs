@@ -130,7 +130,7 @@ impl ExportFileCliOptions {
                 )
                 .hint("quorid export --format toml"));
             }
-            None => out.and_then(AccountFileFormat::of).unwrap_or(usual),
+            None => out.and_then(AccountFileFormat::from_path).unwrap_or(usual),
         })
     }
 

@@ -423,7 +423,7 @@ pub(crate) fn shown(group: Group, context: &Context) -> CommandResult {
 fn show_with(group: Group, members: Option<&[Member]>, context: &Context) -> CommandResult {
     let record = &GroupCliOutput::from(group);
     let text = record.to_text(members);
-    let members = members.map(|members| members.iter().map(GroupMemberJson::of).collect());
+    let members = members.map(|members| members.iter().map(GroupMemberJson::new).collect());
     context.show(&GroupJson { record, members }, text)
 }
 
@@ -475,7 +475,7 @@ struct GroupMemberJson<'a> {
 }
 
 impl<'a> GroupMemberJson<'a> {
-    fn of(member: &'a Member) -> Self {
+    fn new(member: &'a Member) -> Self {
         Self {
             login_name: &member.login_name,
             group_name: &member.group_name,

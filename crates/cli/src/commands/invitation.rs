@@ -143,7 +143,7 @@ async fn cancel(args: CancelArgs, context: &Context) -> CommandResult {
     let (client, is_named) = (context.client(args.dry_run), args.selection.is_named());
     let accounts = args.selection.accounts(context).await?;
     let cancel = async |chunk| client.cancel_invitations(chunk, None).await;
-    let tally = Tally::of(&accounts, is_named, context, cancel).await?;
+    let tally = Tally::run_batches(&accounts, is_named, context, cancel).await?;
     let (count, skipped) = (tally.accounts.len(), &tally.skipped);
     let json = serde_json::json!({"cancelled": count, "skipped": skipped, "dry_run": args.dry_run});
     let text = if args.dry_run {

@@ -202,7 +202,7 @@ pub(crate) async fn ldap(args: LdapMigrationArgs, context: &Context) -> Result<(
         skips_inactive: false,
     };
     import::import_lines(
-        AccountImportFileReader::of(found),
+        AccountImportFileReader::from_ldif(found),
         origin,
         args.how,
         &columns,

@@ -96,7 +96,7 @@ async fn list(read: ConsistencyOptions, context: &Context) -> CommandResult {
         }
         return context.out.flush();
     }
-    let table = TextTable::of(&attributes, COLUMNS);
+    let table = TextTable::from_items(&attributes, COLUMNS);
     context.out.line(table.to_string())
 }
 

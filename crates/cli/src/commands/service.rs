@@ -148,7 +148,7 @@ impl ServiceAccountCliCommand {
             }),
             Self::Delete(c) => client(outer, c, async |args, context| {
                 check_kind(&args, Read::Linearizable, context).await?;
-                delete::run(DeleteAccountArgs::of(args.login_name), context).await
+                delete::run(DeleteAccountArgs::for_account(args.login_name), context).await
             }),
         }
     }

@@ -124,7 +124,7 @@ impl CliOutputWriter {
             return self.list(items, |_| String::new()).await;
         }
         let items: Vec<_> = items.try_collect().await?;
-        self.line(TextTable::of(&items, columns).to_string())
+        self.line(TextTable::from_items(&items, columns).to_string())
     }
 
     /// Prints one of several records: as one line of JSON, or else as its `text`, with an empty line between two

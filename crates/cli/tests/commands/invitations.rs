@@ -39,10 +39,10 @@ struct InviteCommandTestProcess {
 
 impl InviteCommandTestProcess {
     fn begin(directory: &CliTestCluster, arguments: &[&str]) -> Self {
-        Self::of(directory.operator(arguments))
+        Self::spawn(directory.operator(arguments))
     }
 
-    fn of(mut command: Command) -> Self {
+    fn spawn(mut command: Command) -> Self {
         command.stdout(Stdio::piped()).stderr(Stdio::piped());
         let mut command = command.spawn().expect("begun");
         let mut output = BufReader::new(command.stdout.take().expect("a pipe"));
@@ -166,7 +166,7 @@ struct InvitationTestClient {
 }
 
 impl InvitationTestClient {
-    fn of(token: &str) -> Self {
+    fn from_token(token: &str) -> Self {
         let invitation = Invitation::parse(token).expect("a token");
         let config = ClientConfig::new(&invitation.servers).with_tls(invitation.tls());
         Self {
@@ -199,7 +199,7 @@ async fn only_the_first_machine_with_a_token_gets_a_certificate_as_often_as_it_a
     let taken = directory.refuse(&["cluster", "invite", "s1"]);
     assert_eq!(taken, (Some(2), "USAGE".to_owned()));
     let inviting = InviteCommandTestProcess::begin(&directory, &["cluster", "invite", "s2"]);
-    let guest = InvitationTestClient::of(&inviting.token);
+    let guest = InvitationTestClient::from_token(&inviting.token);
     assert_eq!(
         guest.invitation.invited,
         Some(Invited::Server("s2".to_owned()))

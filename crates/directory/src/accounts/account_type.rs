@@ -22,7 +22,7 @@ pub enum AccountType {
 
 impl AccountType {
     /// Returns the type of an account, or `None` for a group.
-    pub fn of(object: &DirectoryObject) -> Option<Self> {
+    pub fn from_object(object: &DirectoryObject) -> Option<Self> {
         Some(match object.kind {
             ObjectKind::Group => return None,
             ObjectKind::Person => Self::User,

@@ -267,7 +267,7 @@ impl Case<'_> {
             admission.require_membership(self.applicant, groups)?;
         }
         let lacks_mail = Subject::chosen_by(self.service) == Subject::Mail
-            && Subject::Mail.of(account).is_none();
+            && Subject::Mail.value_for(account).is_none();
         require(!lacks_mail, Refusal::NoSubject)?;
         require(!self.lacks_confirmation, Refusal::UnconfirmedName)?;
         Ok(admission)

@@ -54,7 +54,7 @@ impl Subject {
 
     /// The value for an account; `None` if it lacks the attribute. A service has no name or address here, so that it cannot pass for
     /// a person (RFC 9700, section 4.15).
-    pub fn of(self, account: &DirectoryObject) -> Option<String> {
+    pub fn value_for(self, account: &DirectoryObject) -> Option<String> {
         match self {
             Self::Mail if account.kind == ObjectKind::Person => {
                 account.texts(MAIL).next().map(str::to_owned)
@@ -79,7 +79,7 @@ pub(crate) fn changeable_subject(
     account: &DirectoryObject,
 ) -> Option<String> {
     let chosen = Subject::chosen_by(app);
-    (chosen != Subject::Id).then(|| chosen.of(account))?
+    (chosen != Subject::Id).then(|| chosen.value_for(account))?
 }
 
 /// Refuses a new `former_subject` or `machine_subject` that is the `sub` of another account.

@@ -387,7 +387,7 @@ pub struct TokenEffect {
 }
 
 impl TokenEffect {
-    pub(crate) fn of(token: &AccountToken, created: bool) -> Self {
+    pub(crate) fn new(token: &AccountToken, created: bool) -> Self {
         Self {
             id: token.id,
             purpose: token.purpose,

@@ -356,7 +356,7 @@ pub enum ObjectSelector {
 
 impl ObjectSelector {
     /// Selects an object by its id.
-    pub fn of(kind: ObjectKind, id: ObjectId) -> Self {
+    pub fn from_id(kind: ObjectKind, id: ObjectId) -> Self {
         match kind {
             ObjectKind::Person | ObjectKind::Service => Self::AccountId(id),
             ObjectKind::Group => Self::GroupId(id),

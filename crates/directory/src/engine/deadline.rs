@@ -199,7 +199,7 @@ impl<V: StateView> OperationExecution<'_, V> {
             }
             DueTask::EndSession(id) => {
                 if let Some(session) = view.token(&id)? {
-                    let mut logins = Logins::of(view, now, &session.account)?;
+                    let mut logins = Logins::for_account(view, now, &session.account)?;
                     logins.expire(view.login_epoch()?);
                     events.extend(logins.into_events()?);
                 }

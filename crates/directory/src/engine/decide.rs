@@ -165,7 +165,7 @@ pub fn decide_with<V: StateView>(
                         events.extend(follow_departure(view, revision, record, &changed, &events)?);
                         events.extend(follow_rename(view, record, &events)?);
                     }
-                    let change = ObjectChangeSummary::of(done, &changed);
+                    let change = ObjectChangeSummary::new(done, &changed);
                     object = Some(changed);
                     Effect::Object(change)
                 }

@@ -62,7 +62,7 @@ pub struct ObjectChangeSummary {
 
 impl ObjectChangeSummary {
     /// Summary of a change. `object` is the changed object, or a deleted object as it was before the deletion.
-    pub(crate) fn of(change_kind: ObjectChangeKind, object: &DirectoryObject) -> Self {
+    pub(crate) fn new(change_kind: ObjectChangeKind, object: &DirectoryObject) -> Self {
         Self {
             change_kind,
             kind: object.kind,

@@ -188,8 +188,8 @@ pub(crate) fn change_members<V: StateView>(
         return Ok(changed);
     }
     check_is_group(group)?;
-    let current = CurrentGroupMembers::of(view, &group.id)?;
-    let mut check = NewGroupMemberValidator::of(view, group.id);
+    let current = CurrentGroupMembers::read(view, &group.id)?;
+    let mut check = NewGroupMemberValidator::new(view, group.id);
     let rule = MemberRule::of_group(view.schema(), group);
     for (membership, added) in requested_memberships(view, group.id, add, remove)? {
         let (member, is_member) = (membership.member, current.contains(&membership)?);
@@ -436,7 +436,7 @@ pub(crate) struct NewGroupMemberValidator<'v, V> {
 }
 
 impl<'v, V: StateView> NewGroupMemberValidator<'v, V> {
-    pub(crate) fn of(view: &'v V, group: ObjectId) -> Self {
+    pub(crate) fn new(view: &'v V, group: ObjectId) -> Self {
         Self {
             view,
             group,
@@ -456,7 +456,7 @@ impl<'v, V: StateView> NewGroupMemberValidator<'v, V> {
     ) -> Self {
         Self {
             joining: Some(joining),
-            ..Self::of(view, group)
+            ..Self::new(view, group)
         }
     }
 

@@ -182,7 +182,7 @@ fn follow_person<V: StateView>(
             return refuse(view, SchemaViolation::RulePromotes);
         }
         if record.done != ObjectChangeKind::Created {
-            let current = CurrentGroupMembers::of(view, &id)?;
+            let current = CurrentGroupMembers::read(view, &id)?;
             if matches == current.contains(&membership)? {
                 continue;
             }
@@ -286,8 +286,8 @@ impl<V: StateView> OperationExecution<'_, V> {
             ..ChangeRecord::between(Some(&before), &group)
         };
         let may_add = pass.kind == RulePassKind::Promoting || !is_privileged(view, &group.id)?;
-        let current = CurrentGroupMembers::of(view, &group.id)?;
-        let mut validator = NewGroupMemberValidator::of(view, group.id);
+        let current = CurrentGroupMembers::read(view, &group.id)?;
+        let mut validator = NewGroupMemberValidator::new(view, group.id);
         for person in objects
             .iter()
             .filter(|object| object.kind == ObjectKind::Person)

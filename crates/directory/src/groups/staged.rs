@@ -158,8 +158,8 @@ impl<V: StateView> OperationExecution<'_, V> {
                 steps: step.earlier_steps.saturating_add(1),
             },
         })];
-        let current = CurrentGroupMembers::of(view, &group)?;
-        let mut check = NewGroupMemberValidator::of(view, group);
+        let current = CurrentGroupMembers::read(view, &group)?;
+        let mut check = NewGroupMemberValidator::new(view, group);
         let rule = view
             .object(&group)?
             .and_then(|group| MemberRule::of_group(view.schema(), &group));
@@ -205,7 +205,7 @@ impl<V: StateView> OperationExecution<'_, V> {
         }
         .execute(&commit.operation())?;
         check_open(&view.staged_changes()?, &commit.step)?;
-        CurrentGroupMembers::of(view, &group)?.check_settled()?;
+        CurrentGroupMembers::read(view, &group)?.check_settled()?;
         let committed = StagedChange {
             id: change,
             group,
@@ -363,7 +363,7 @@ pub(crate) fn prepare_deletion<V: StateView>(
 ) -> Result<Vec<ObjectId>, ExecutionError<V::Error>> {
     let mut left = Vec::new();
     if !object.kind.is_account() {
-        CurrentGroupMembers::of(view, &object.id)?.check_settled()?;
+        CurrentGroupMembers::read(view, &object.id)?.check_settled()?;
         return Ok(left);
     }
     for change in view.staged_changes()? {
@@ -399,7 +399,7 @@ pub(crate) struct CurrentGroupMembers<'v, V> {
 }
 
 impl<'v, V: StateView> CurrentGroupMembers<'v, V> {
-    pub(crate) fn of(view: &'v V, group: &ObjectId) -> Result<Self, V::Error> {
+    pub(crate) fn read(view: &'v V, group: &ObjectId) -> Result<Self, V::Error> {
         let mut all = view.staged_changes()?.into_iter();
         let committed = all
             .find(|staged| staged.group == *group && staged.phase == StagedChangePhase::Committed);

@@ -263,7 +263,7 @@ impl<V: StateView> OperationExecution<'_, V> {
                 end: None,
             });
             if existing.is_some() && view.object(&member)?.is_some() {
-                members.remove.push(ObjectSelector::of(kind, member));
+                members.remove.push(ObjectSelector::from_id(kind, member));
             } else if of_group.contains(&membership) {
                 events.push(StateChangeEvent::FormerMembershipRemoved {
                     gone: group,

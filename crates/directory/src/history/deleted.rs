@@ -255,7 +255,7 @@ impl<V: StateView> OperationExecution<'_, V> {
         events.extend(begin_redaction(self.retention, view, id, deletion)?);
         let record = ChangeRecord::of_purge(self.stamp, &object, deletion);
         let erased =
-            placeholder_object(&ObjectChangeSummary::of(ObjectChangeKind::Purged, &object));
+            placeholder_object(&ObjectChangeSummary::new(ObjectChangeKind::Purged, &object));
         Ok(Execution::object(erased, record, events))
     }
 

@@ -295,7 +295,7 @@ fn check_members<V: StateView>(
     group: &DirectoryObject,
     members: &[GroupMemberChange],
 ) -> Result<(), ExecutionError<V::Error>> {
-    let current = CurrentGroupMembers::of(view, &group.id)?;
+    let current = CurrentGroupMembers::read(view, &group.id)?;
     for change in members {
         let membership = GroupMembership {
             group: group.id,
@@ -339,7 +339,7 @@ fn opposite(members: &[GroupMemberChange]) -> GroupMemberEdits {
     let named = |added: bool| {
         let members = members.iter().filter(move |change| change.added == added);
         members
-            .map(|change| ObjectSelector::of(change.kind, change.member))
+            .map(|change| ObjectSelector::from_id(change.kind, change.member))
             .collect()
     };
     GroupMemberEdits {

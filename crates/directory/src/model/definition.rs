@@ -103,7 +103,7 @@ impl Definition {
 
     /// The attribute properties from which this definition was made.
     pub fn properties(&self) -> AttributeProperties {
-        AttributeProperties::of(&self.row)
+        AttributeProperties::from_attribute(&self.row)
     }
 
     /// The complete attribute: this definition with a number.
@@ -114,7 +114,7 @@ impl Definition {
 
 impl AttributeProperties {
     /// The properties of an existing attribute.
-    pub fn of(row: &SchemaAttribute) -> Self {
+    pub fn from_attribute(row: &SchemaAttribute) -> Self {
         Self {
             name: row.name.to_string(),
             accounts: row.kinds.contains(&ObjectKind::Person),

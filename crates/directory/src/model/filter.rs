@@ -124,7 +124,7 @@ pub enum DerivedAttributeTextRule {
 
 impl DerivedAttributeTextRule {
     /// Derives the text that an interface shows from the text of the stored attribute.
-    pub fn of(self, text: &str) -> Cow<'_, str> {
+    pub fn apply(self, text: &str) -> Cow<'_, str> {
         match self {
             Self::Unchanged => text.into(),
             Self::LastWord => text.split_whitespace().last().unwrap_or_default().into(),
@@ -365,7 +365,7 @@ impl SearchFilter {
             };
             let row = schema.by_number(*attribute)?;
             let found = row.has_index_rows() && folded.is_ascii();
-            found.then(|| SearchKey::of(*attribute, value))
+            found.then(|| SearchKey::new(*attribute, value))
         })
     }
 

@@ -153,7 +153,7 @@ pub struct SearchKey {
 
 impl SearchKey {
     /// The index key of a value.
-    pub fn of(attribute: AttributeNumber, value: &AttributeValue) -> Self {
+    pub fn new(attribute: AttributeNumber, value: &AttributeValue) -> Self {
         let key = value.to_string().to_ascii_lowercase().into_bytes();
         Self { attribute, key }
     }
@@ -307,7 +307,7 @@ pub enum AccountBar {
 
 impl AccountBar {
     /// Decides for an account of which `text` gives the value of each attribute, or an empty text.
-    pub fn of<'a>(text: impl Fn(AttributeNumber) -> &'a str, now: Time) -> Option<Self> {
+    pub fn evaluate<'a>(text: impl Fn(AttributeNumber) -> &'a str, now: Time) -> Option<Self> {
         let time = |attribute, none| match text(attribute) {
             "" => Some(none),
             text => unix_ms(text),
@@ -374,7 +374,7 @@ impl DirectoryObject {
 
     /// The reason why the account [may not log in](Self::may_log_in) at this time, if there is one.
     pub fn bar(&self, now: Time) -> Option<AccountBar> {
-        AccountBar::of(|attribute| self.text(attribute), now)
+        AccountBar::evaluate(|attribute| self.text(attribute), now)
     }
 
     /// The time in `expires`, or [`Time::NEVER`].
@@ -438,7 +438,7 @@ impl DirectoryObject {
             row.is_some_and(SchemaAttribute::has_index_rows)
         });
         let keys = indexed.flat_map(|(number, values)| {
-            let key = |value| SearchKey::of(*number, value);
+            let key = |value| SearchKey::new(*number, value);
             values.iter().map(key)
         });
         let rule = self.attributes.get(&crate::MEMBER_RULE);

@@ -24,7 +24,7 @@ pub(crate) fn has_permanent_admin<V: StateView>(
     counts: impl Fn(&DirectoryObject) -> Result<bool, V::Error>,
 ) -> Result<bool, V::Error> {
     let role = AttributeValue::Text(Role::Operator.as_str().to_owned());
-    let mut groups = view.indexed(&SearchKey::of(ROLE, &role))?;
+    let mut groups = view.indexed(&SearchKey::new(ROLE, &role))?;
     let mut known = BTreeSet::new();
     while let Some(group) = groups.pop() {
         for id in view.members(&group, ObjectKind::Person, MEMBERS_MAX)? {

@@ -22,7 +22,7 @@ pub(super) fn can_reach_role<O: ObjectView>(objects: &O, id: &ObjectId) -> Resul
     let mut next = Vec::new();
     for role in Role::ALL {
         let value = AttributeValue::Text(role.as_str().to_owned());
-        next.extend(objects.indexed(&SearchKey::of(ROLE, &value))?);
+        next.extend(objects.indexed(&SearchKey::new(ROLE, &value))?);
     }
     let mut known = BTreeSet::new();
     while let Some(id) = next.pop() {

@@ -103,7 +103,7 @@ impl<V: StateView> OperationExecution<'_, V> {
             is_trusted: None,
             provider: None,
         };
-        let effects = vec![TokenEffect::of(&token, true)];
+        let effects = vec![TokenEffect::new(&token, true)];
         events.push(StateChangeEvent::TokenStored(Box::new(token)));
         Ok(self.recorded(provider, effects, events))
     }
@@ -296,7 +296,7 @@ impl<V: StateView> OperationExecution<'_, V> {
             if view.level()? < FeatureLevel::SAFE_DEFAULTS {
                 events.push(StateChangeEvent::TokenRemoved { id: token.id });
             }
-            record.tokens.push(TokenEffect::of(token, false));
+            record.tokens.push(TokenEffect::new(token, false));
         }
         Ok(Execution::object(after, record, events))
     }

@@ -89,7 +89,7 @@ pub enum Feature {
 pub struct Features(pub u32);
 
 impl Options {
-    /// The attributes that [`of`](Self::of) reads, except `subject`.
+    /// The attributes that [`for_app`](Self::for_app) reads, except `subject`.
     pub const ATTRIBUTES: [AttributeNumber; 8] = [
         SCIM_ADOPTS,
         SCIM_DELETES,
@@ -102,7 +102,7 @@ impl Options {
     ];
 
     /// Reads the options of an app.
-    pub fn of(app: &DirectoryObject) -> Self {
+    pub fn for_app(app: &DirectoryObject) -> Self {
         // An app that knows people by their mail address gets it as user name too.
         let usual_name = match Subject::chosen_by(app) {
             Subject::Mail => UserName::Mail,

@@ -216,7 +216,7 @@ impl<V: StateView> OperationExecution<'_, V> {
             else {
                 continue;
             };
-            let plan = Scope::of(self.view, &app, &receiver, now)?.plan(&question.account)?;
+            let plan = Scope::read(self.view, &app, &receiver, now)?.plan(&question.account)?;
             let Some(step) = plan
                 .own()
                 .filter(|step| matches!(step.wanted, Wanted::Inactive { .. }))

@@ -175,13 +175,13 @@ impl Step {
 
 impl<'v, V: StateView> Scope<'v, V> {
     /// Reads the scope of an app's SCIM receiver.
-    pub fn of(
+    pub fn read(
         view: &'v V,
         app: &'v DirectoryObject,
         receiver: &'v Receiver,
         now: Time,
     ) -> Result<Self, V::Error> {
-        let options = Options::of(app);
+        let options = Options::for_app(app);
         let lacks = options.lacks.union(receiver.progress.lacks);
         Ok(Self {
             view,
@@ -228,7 +228,7 @@ impl<'v, V: StateView> Scope<'v, V> {
                         if self.has_groups {
                             groups.extend(admission.paths.iter().filter_map(|path| path.last()));
                         }
-                        Some(Wanted::Person(Box::new(Person::of(
+                        Some(Wanted::Person(Box::new(Person::new(
                             person,
                             self.user_name(person),
                         ))))
@@ -333,7 +333,7 @@ impl<'v, V: StateView> Scope<'v, V> {
 }
 
 impl Person {
-    fn of(person: &DirectoryObject, user_name: String) -> Self {
+    fn new(person: &DirectoryObject, user_name: String) -> Self {
         let text = |attribute| person.text(attribute).to_owned();
         Self {
             user_name,

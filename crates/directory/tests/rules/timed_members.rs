@@ -36,10 +36,10 @@ struct Site {
 
 impl Site {
     fn new() -> Self {
-        Self::of(CommandExecutingTestDirectory::new())
+        Self::with_log(CommandExecutingTestDirectory::new())
     }
 
-    fn of(log: CommandExecutingTestDirectory) -> Self {
+    fn with_log(log: CommandExecutingTestDirectory) -> Self {
         let mut site = Self { log, now_ms: 0 };
         site.operate(create_with_password(MONA, "mona", "x"));
         site.operate(create_with_password(BEN, "ben", "x"));
@@ -247,7 +247,7 @@ proptest! {
     #[test]
     fn no_sequence_of_other_changes_keeps_a_member_beyond_the_end(steps in prop::collection::vec(0_u64..9, 0..14), limit in 0_usize..4) {
         let retention = Retention { ended_memberships_max: limit + 1, settled_members_max: 1, ..Retention::STANDARD };
-        let mut site = Site::of(CommandExecutingTestDirectory::with(retention));
+        let mut site = Site::with_log(CommandExecutingTestDirectory::with(retention));
         site.operate(members("admins", vec![by_login("ben"), by_login("mona")], vec![]));
         site.operate(add("admins", ana(), Some(HOUR_MS)));
         for (number, step) in (1..).zip(steps) {
@@ -386,7 +386,7 @@ fn the_expiry_of_an_account_is_a_change_even_if_it_was_set_at_an_older_level() {
     for level in [FeatureLevel(12), FeatureLevel(13)] {
         let mut log = CommandExecutingTestDirectory::new();
         log.directory = MemoryState::at_level(level);
-        let mut site = Site::of(log);
+        let mut site = Site::with_log(log);
         // 100 s after the start.
         site.operate(change(ana(), vec![set("expires", "2023-11-14T22:15:00Z")]));
         if level < FeatureLevel(13) {

@@ -133,7 +133,11 @@ fn the_digest_of_a_recovery_code_is_fixed_and_depends_on_the_account() {
 
 #[test]
 fn debug_output_has_no_secret() {
-    let values = (seed(), recovery_code(), QrCodeImage::of("secret").unwrap());
+    let values = (
+        seed(),
+        recovery_code(),
+        QrCodeImage::encode("secret").unwrap(),
+    );
     assert_eq!(
         format!("{values:?}"),
         "(TotpSeed(..), RecoveryCode(..), QrCodeImage { size: 29, .. })"
@@ -143,7 +147,7 @@ fn debug_output_has_no_secret() {
 #[test]
 fn the_path_of_a_qr_code_covers_exactly_its_dark_modules() {
     let uri = seed().uri("Example", "ana");
-    let image = QrCodeImage::of(&uri).unwrap();
+    let image = QrCodeImage::encode(&uri).unwrap();
     let mut covered = BTreeSet::new();
     for rectangle in image.path.split_terminator('z') {
         let numbers = rectangle[1..].split([' ', 'h', 'v']);
@@ -159,5 +163,5 @@ fn the_path_of_a_qr_code_covers_exactly_its_dark_modules() {
         .filter(|(x, y)| code.get_module(x - 4, y - 4))
         .collect();
     assert_eq!((image.size, covered), (code.size() + 8, dark));
-    assert!(QrCodeImage::of(&"x".repeat(3000)).is_none());
+    assert!(QrCodeImage::encode(&"x".repeat(3000)).is_none());
 }

@@ -244,7 +244,7 @@ impl<'s> AttributeMapping<'s> {
 /// Converts an LDAP attribute value to Quorid's format. Invalid values are returned unchanged, and the server refuses
 /// them.
 pub(super) fn value(row: &SchemaAttribute, text: &str) -> String {
-    let time = match LdapValueFormat::of(row.syntax) {
+    let time = match LdapValueFormat::for_syntax(row.syntax) {
         LdapValueFormat::Time => parse_time(text),
         LdapValueFormat::Alike | LdapValueFormat::Flag | LdapValueFormat::Account => None,
     };

@@ -59,7 +59,7 @@ impl Groups {
             .filter(|(_, client)| client.is_machine)
         {
             let joined = match survey.service_accounts.get(&client.record.source_name) {
-                Some(user) => groups.of(user, &mut Vec::new()),
+                Some(user) => groups.indexes_for(user, &mut Vec::new()),
                 None => groups
                     .by_role
                     .get(&roles.default())
@@ -230,7 +230,7 @@ impl Groups {
     }
 
     /// The indexes of a user's groups and roles, in ascending order.
-    pub(super) fn of(&self, user: &User, remarks: &mut Vec<String>) -> Vec<usize> {
+    pub(super) fn indexes_for(&self, user: &User, remarks: &mut Vec<String>) -> Vec<usize> {
         let mut groups = Vec::new();
         for path in &user.groups {
             match self.by_path.get(path.trim_start_matches('/')) {

@@ -169,7 +169,7 @@ impl Site {
 
     /// The indexes of a user's groups, and remarks on those that are left out.
     pub(super) fn memberships(&self, user: &User, remarks: &mut Vec<String>) -> Vec<usize> {
-        self.groups.of(user, remarks)
+        self.groups.indexes_for(user, remarks)
     }
 }
 

@@ -302,8 +302,8 @@ fn report(
         "{} servers and the load generator on this machine, TLS and fsync on",
         servers.len()
     ))?;
-    out.line(TextTable::of(runs, LOAD_COLUMNS).to_string())?;
-    out.line(TextTable::of(servers, SERVER_COLUMNS).to_string())?;
+    out.line(TextTable::from_items(runs, LOAD_COLUMNS).to_string())?;
+    out.line(TextTable::from_items(servers, SERVER_COLUMNS).to_string())?;
     out.line(format!(
         "serves again after a restart of all servers   {} ms\n\
          serves again after kill -9 of all servers     {} ms\n\
@@ -312,7 +312,7 @@ fn report(
         after_stop.as_millis(),
         after_kill.as_millis(),
     ))?;
-    out.line(TextTable::of(comparisons, COMPARISON_COLUMNS).to_string())
+    out.line(TextTable::from_items(comparisons, COMPARISON_COLUMNS).to_string())
 }
 
 const LOAD_COLUMNS: &[TextColumn<DemoBenchmarkResult>] = &[

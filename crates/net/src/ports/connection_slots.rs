@@ -119,7 +119,7 @@ impl ConnectionSlotPool {
 
     /// Assigns a connection slot to a new connection from this address.
     pub(super) fn take(&self, address: SocketAddr) -> Result<ConnectionSlot, SlotRefusal> {
-        let source = SourceAddress::of(address.ip());
+        let source = SourceAddress::from_ip(address.ip());
         let mut taken = self.held.0.lock();
         // A client address that has recently sent a flood of frames may do one TLS handshake at a
         // time, because many handshakes would be another flood.
@@ -152,7 +152,7 @@ impl ConnectionSlotPool {
         address: SocketAddr,
         lost: Arc<Notify>,
     ) -> Result<ConnectionSlot, SlotRefusal> {
-        let source = SourceAddress::of(address.ip());
+        let source = SourceAddress::from_ip(address.ip());
         let mut taken = self.held.0.lock();
         if taken.is_barred(source) {
             return Err(SlotRefusal::Barred);
@@ -177,7 +177,7 @@ impl ConnectionSlotPool {
             let guest = (source, Arc::clone(&lost));
             taken.unproven.insert(number, guest);
         }
-        let counts = taken.of(source);
+        let counts = taken.slots_mut(source);
         if kind == ConnectionSlotStatus::Revocable {
             counts.open += 1;
             counts.lent.insert(number, Arc::clone(&lost));
@@ -205,7 +205,7 @@ impl ConnectionSlotPool {
 }
 
 impl ConnectionSlotTable {
-    fn of(&mut self, source: SourceAddress) -> &mut SourceSlots {
+    fn slots_mut(&mut self, source: SourceAddress) -> &mut SourceSlots {
         let (loads, max) = (&self.loads, self.max);
         self.sources.entry(source).or_insert_with(|| SourceSlots {
             open: 0,
@@ -240,7 +240,7 @@ impl ConnectionSlotTable {
         };
         slowest.notify_one();
         self.kept -= 1;
-        self.of(source).unproven -= 1;
+        self.slots_mut(source).unproven -= 1;
         self.forget_unused(source);
         true
     }
@@ -280,7 +280,7 @@ impl ConnectionSlot {
     /// Decides after the TLS handshake whether a connection may keep its slot.
     pub(super) fn confirm(&mut self, has_certificate: bool) -> Result<(), SlotRefusal> {
         let mut held = self.held.0.lock();
-        let counts = held.of(self.source);
+        let counts = held.slots_mut(self.source);
         match self.kind {
             ConnectionSlotStatus::Revocable
                 if has_certificate && counts.lent.remove(&self.number).is_some() =>
@@ -291,7 +291,7 @@ impl ConnectionSlot {
                 if !has_certificate || held.unproven.remove(&self.number).is_none() {
                     return Err(full);
                 }
-                held.of(self.source).unproven -= 1;
+                held.slots_mut(self.source).unproven -= 1;
                 self.kind = ConnectionSlotStatus::Kept;
             }
             ConnectionSlotStatus::Revocable
@@ -321,7 +321,7 @@ impl ConnectionSlot {
 impl Drop for ConnectionSlot {
     fn drop(&mut self) {
         let mut taken = self.held.0.lock();
-        let counts = taken.of(self.source);
+        let counts = taken.slots_mut(self.source);
         let (mut open, mut kept) = (0, 0);
         match self.kind {
             // A connection slot that is missing from `lent` was already given to another
@@ -330,13 +330,13 @@ impl Drop for ConnectionSlot {
             ConnectionSlotStatus::Revocable | ConnectionSlotStatus::Open => open = 1,
             ConnectionSlotStatus::Handshaking(_) => {
                 if taken.unproven.remove(&self.number).is_some() {
-                    taken.of(self.source).unproven -= 1;
+                    taken.slots_mut(self.source).unproven -= 1;
                     kept = 1;
                 }
             }
             ConnectionSlotStatus::Kept => kept = 1,
         }
-        taken.of(self.source).open -= open;
+        taken.slots_mut(self.source).open -= open;
         taken.forget_unused(self.source);
         taken.open -= open;
         taken.kept -= kept;

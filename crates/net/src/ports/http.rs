@@ -270,7 +270,7 @@ async fn opening<I: AsyncRead + Unpin>(
     let flooded = Arc::clone(&remote.flooded);
     Ok(ThrottledStream::new(
         ConnectionWithPeekedBytes { read, io },
-        SourceAddress::of(remote.address.ip()),
+        SourceAddress::from_ip(remote.address.ip()),
         frames_after,
         at_once,
         Arc::clone(sent),

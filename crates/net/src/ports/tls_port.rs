@@ -196,7 +196,7 @@ pub(super) async fn next_connection(
 }
 
 fn is_in(networks: &[IpNetwork], address: SocketAddr) -> bool {
-    let source = SourceAddress::of(address.ip());
+    let source = SourceAddress::from_ip(address.ip());
     networks.iter().any(|network| network.has(source))
 }
 
@@ -400,7 +400,7 @@ impl ListeningPortSharedState {
             return Ok(Either::Right(begun));
         }
         let config = Arc::clone(&self.tls.borrow());
-        let source = Some(SourceAddress::of(address.ip()));
+        let source = Some(SourceAddress::from_ip(address.ip()));
         let failed = |error| UnservedConnectionReason::Refused(handshake_failure(&error));
         let accepted = match &self.challenges {
             None => {

@@ -72,7 +72,7 @@ impl RaftNode {
     pub async fn wait_for_leader(&self, policy: IfNotLeader) -> Result<(), ServerUnavailable> {
         match self.check_leader() {
             Err(_) if policy == IfNotLeader::Forward => {
-                let mut search = LeaderDiscoveryRetryLoop::of(self);
+                let mut search = LeaderDiscoveryRetryLoop::new(self);
                 let found = search.next().boxed().await;
                 found.map(drop)
             }
@@ -88,7 +88,7 @@ impl RaftNode {
     ) -> BoxFuture<'_, Result<CommandReply, ServerUnavailable>> {
         Box::pin(async move {
             let command = self.encode(&command);
-            let mut search = LeaderDiscoveryRetryLoop::of(self);
+            let mut search = LeaderDiscoveryRetryLoop::new(self);
             loop {
                 let proposed = match search.next().await? {
                     None => {
@@ -178,7 +178,7 @@ impl RaftNode {
             if is_planted(PlantedBug::LeaderNotAsked) {
                 return Ok(());
             }
-            let mut search = LeaderDiscoveryRetryLoop::of(self);
+            let mut search = LeaderDiscoveryRetryLoop::new(self);
             if !matches!(why, ServerUnavailable::NotLeader { .. }) {
                 search.failed(why.into())?;
             }
@@ -215,7 +215,7 @@ struct LeaderDiscoveryRetryLoop<'n> {
 }
 
 impl<'n> LeaderDiscoveryRetryLoop<'n> {
-    fn of(node: &'n RaftNode) -> Self {
+    fn new(node: &'n RaftNode) -> Self {
         Self {
             node,
             cluster: node.cluster(),

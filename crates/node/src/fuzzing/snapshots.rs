@@ -137,7 +137,7 @@ fn mend(parts: &mut [Part]) {
                     }
                 }
                 let mended =
-                    SnapshotChunk::of(chunk.table, chunk.keys.clone(), chunk.values.clone());
+                    SnapshotChunk::new(chunk.table, chunk.keys.clone(), chunk.values.clone());
                 totals.add(&mended);
                 chunk.crc32 = mended.crc32;
             }

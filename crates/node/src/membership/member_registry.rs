@@ -172,8 +172,8 @@ impl ClusterMemberRegistry {
     pub(crate) fn note_members(&self, effective: &StoredMembership, committed: &StoredMembership) {
         let mut facts = self.facts.lock();
         let (effective_now, committed) = (
-            ClusterMemberList::of(effective),
-            ClusterMemberList::of(committed),
+            ClusterMemberList::from_stored(effective),
+            ClusterMemberList::from_stored(committed),
         );
         let known =
             |id: &u64, change: &AddressChange| Some(&change.to) == committed.servers.get(id);

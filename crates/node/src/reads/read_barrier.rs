@@ -231,7 +231,7 @@ impl OwnState {
     /// The vote that elected this leader, and the members of the cluster. Returns an error if this
     /// server does not lead, or has given another vote since.
     fn leadership(&self) -> Result<Leadership, ReadBarrierError> {
-        let leadership = self.raft.server_metrics().pick(Leadership::of)?;
+        let leadership = self.raft.server_metrics().pick(Leadership::from_metrics)?;
         if self.given.is_for(&leadership.vote) {
             Ok(leadership)
         } else {
@@ -267,7 +267,7 @@ struct Leadership {
 }
 
 impl Leadership {
-    fn of(metrics: &RaftServerMetrics<TypeConfig>) -> Result<Self, ReadBarrierError> {
+    fn from_metrics(metrics: &RaftServerMetrics<TypeConfig>) -> Result<Self, ReadBarrierError> {
         match metrics.state {
             ServerState::Leader => Ok(Self {
                 this: metrics.id,

@@ -88,13 +88,13 @@ impl ClusterTestScriptRunner {
                 let all: Vec<usize> = (0..self.cluster.servers.len()).collect();
                 self.cluster.start(&all).await;
             }
-            ["start", name] => self.cluster.start(&[self.of(name)]).await,
-            ["kill", name] => self.cluster.kill(self.of(name)),
+            ["start", name] => self.cluster.start(&[self.server_number(name)]).await,
+            ["kill", name] => self.cluster.kill(self.server_number(name)),
             ["shut", "down", name] => {
                 let node = self.node(name);
                 node.resign().await;
                 node.shutdown().await.expect("shut down");
-                self.cluster.kill(self.of(name));
+                self.cluster.kill(self.server_number(name));
             }
             // This step gives a name to the leader that all running servers follow, or to a
             // follower.
@@ -108,7 +108,9 @@ impl ClusterTestScriptRunner {
                 let follower = *followers.expect("somebody follows");
                 self.roles.insert(name.to_owned(), follower);
             }
-            [one, "is", "not", other] => assert_ne!(self.of(one), self.of(other)),
+            [one, "is", "not", other] => {
+                assert_ne!(self.server_number(one), self.server_number(other))
+            }
             _ => return false,
         }
         true
@@ -165,7 +167,7 @@ impl ClusterTestScriptRunner {
                 drop(heard.expect("in time").expect("it runs"));
             }
             [name, "sends", "writers", "to", leader] => {
-                let leader = &self.cluster.servers[self.of(leader)].name;
+                let leader = &self.cluster.servers[self.server_number(leader)].name;
                 match self.node(name).propose(create(1)).await {
                     Err(ServerUnavailable::NotLeader {
                         leader: Some(told), ..
@@ -186,11 +188,11 @@ impl ClusterTestScriptRunner {
         true
     }
 
-    fn of(&self, name: &str) -> usize {
+    fn server_number(&self, name: &str) -> usize {
         *self.roles.get(name).expect("the story named this server")
     }
 
     fn node(&self, name: &str) -> RaftNode {
-        self.cluster.running[&self.of(name)].node.clone()
+        self.cluster.running[&self.server_number(name)].node.clone()
     }
 }

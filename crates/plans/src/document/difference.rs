@@ -70,7 +70,7 @@ impl Difference {
     }
 
     /// Creates the difference for something that exists only on one side.
-    pub(super) fn of(action: Action, kind: &'static str, name: &str) -> Self {
+    pub(super) fn one_sided(action: Action, kind: &'static str, name: &str) -> Self {
         Self {
             kind,
             name: name.to_owned(),

@@ -279,7 +279,7 @@ impl Directory {
     ) -> &'a [String] {
         object
             .attributes
-            .get(self.names.of(attribute))
+            .get(self.names.by_number(attribute))
             .map_or(&[], Vec::as_slice)
     }
 

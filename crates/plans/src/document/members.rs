@@ -54,7 +54,7 @@ pub(super) type Ends = BTreeMap<String, Option<SystemTime>>;
 
 impl Members {
     /// Reads the lists of an entry. `whole_at` is the present time, if the file is whole.
-    pub(super) fn of(entry: &GroupEntry, whole_at: Option<SystemTime>) -> Result<Self> {
+    pub(super) fn from_entry(entry: &GroupEntry, whole_at: Option<SystemTime>) -> Result<Self> {
         let set = |names: &Option<Vec<String>>, normal: fn(&str) -> String| {
             names
                 .as_ref()

@@ -190,7 +190,7 @@ impl<'a> Migration<'a> {
             {
                 Ok(_) => {
                     progress.done(
-                        &Difference::of(Action::Restore, kind.label(), &found.name),
+                        &Difference::one_sided(Action::Restore, kind.label(), &found.name),
                         None,
                     )?;
                     if !client.is_dry_run() {
@@ -394,7 +394,7 @@ impl<'a> Migration<'a> {
             };
             match removed.await {
                 Ok(()) => progress.done(
-                    &Difference::of(Action::Delete, kind.label(), &stored.name),
+                    &Difference::one_sided(Action::Delete, kind.label(), &stored.name),
                     None,
                 )?,
                 Err(error) => progress.failed(&stored.name, of_one_record(error)?)?,
@@ -439,7 +439,7 @@ impl<'a> Migration<'a> {
         shown.retain(|change| {
             [SOURCE_ID, MIGRATED_VALUES]
                 .iter()
-                .all(|state| change.name != self.directory.names.of(*state))
+                .all(|state| change.name != self.directory.names.by_number(*state))
         });
         if !(skips_dry_run && client.is_dry_run()) {
             object.send(client, stored, changes).await?;

@@ -104,7 +104,7 @@ impl Step {
         let fields = Object::describe(&changes, app.stored(directory))
             .into_iter()
             .map(|change| {
-                if change.name == directory.names.of(WEBHOOK_ADDRESS) {
+                if change.name == directory.names.by_number(WEBHOOK_ADDRESS) {
                     Change::without_values(&change.name)
                 } else {
                     change
@@ -146,7 +146,7 @@ impl Step {
             )?,
             difference: Difference {
                 sources,
-                ..Difference::of(Action::Delete, "receiver", &name)
+                ..Difference::one_sided(Action::Delete, "receiver", &name)
             },
             protocol,
             secret: None,

@@ -326,7 +326,7 @@ impl AccountImporter {
                 Some(mut account) => {
                     let difference = match &self.writer {
                         Some(writer) => writer.diff(&account, line),
-                        None => AccountDiff::of(&self.schema, &account, line)
+                        None => AccountDiff::new(&self.schema, &account, line)
                             .keeping_holds(&self.schema, &account),
                     };
                     let mut fields = difference.fields();

@@ -29,12 +29,12 @@ impl AccountDiff {
     /// Compares an account with the line of the import file that updates it. Fields without a value in the line stay as
     /// they are. So does an existing password, because it cannot be compared and its owner may have chosen it since.
     /// A person who has chosen a passkey instead gets none. With `replaces_password`, the line sets it.
-    pub(super) fn of(schema: &Schema, account: &Account, line: &ParsedAccount) -> Self {
+    pub(super) fn new(schema: &Schema, account: &Account, line: &ParsedAccount) -> Self {
         let is_same = |asked: &Attribute| has(schema, account, asked);
         Self::compare(schema, account, line, &line.cleared, is_same)
     }
 
-    /// Like [`of`](Self::of), but also follows the case and the order of values, and removes these
+    /// Like [`new`](Self::new), but also follows the case and the order of values, and removes these
     /// attributes instead of those that the line names.
     pub(super) fn exact(
         schema: &Schema,
@@ -312,7 +312,7 @@ mod tests {
                 replaces_password,
                 ..ParsedAccount::default()
             };
-            let fields = AccountDiff::of(Schema::builtin(), &account, &line).fields();
+            let fields = AccountDiff::new(Schema::builtin(), &account, &line).fields();
             assert_eq!(fields.contains(&"password".to_owned()), changes);
         }
     }
@@ -331,7 +331,7 @@ mod tests {
             password: Some("from the old file".to_owned()),
             ..ParsedAccount::default()
         };
-        let fields = AccountDiff::of(Schema::builtin(), &account, &line).fields();
+        let fields = AccountDiff::new(Schema::builtin(), &account, &line).fields();
         assert_eq!(fields, [""; 0]);
     }
 }

@@ -138,7 +138,7 @@ impl Run<'_> {
                 HashSet::new()
             },
         });
-        let mut lines = AccountImportFileReader::<Empty>::of(entries.content);
+        let mut lines = AccountImportFileReader::<Empty>::from_ldif(entries.content);
         planner.read_groups(lines.others.take().unwrap_or_default());
         let mut has_users = false;
         let mut first_problem = None;

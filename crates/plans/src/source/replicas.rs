@@ -55,7 +55,8 @@ impl Run<'_> {
     /// Reads the entries with these IDs.
     async fn contents(&self, server: LdapConnection, ids: &HashSet<String>) -> Result<Contents> {
         let schema = &self.import.schema;
-        let mut lines = AccountImportFileReader::<Empty>::of(self.read(server).await?.content);
+        let mut lines =
+            AccountImportFileReader::<Empty>::from_ldif(self.read(server).await?.content);
         let others = lines.others.take().unwrap_or_default();
         let mut contents = Contents::new();
         let mut by_handle = HashMap::new();

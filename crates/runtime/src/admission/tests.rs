@@ -14,7 +14,7 @@ use super::{
 type Entering = Pin<Box<dyn Future<Output = Result<Permit, Overloaded>>>>;
 
 fn address(last: u8) -> SourceAddress {
-    SourceAddress::of([192, 0, 2, last].into())
+    SourceAddress::from_ip([192, 0, 2, last].into())
 }
 
 fn poll(entering: &mut Entering) -> Poll<Result<Permit, Overloaded>> {

@@ -84,7 +84,7 @@ impl BackupFileError {
 
     /// Converts an error from reading the decrypted or decompressed content of a backup. The
     /// libraries report damage as `InvalidData` or `Other`.
-    pub(super) fn of(error: io::Error) -> Self {
+    pub(super) fn from_io(error: io::Error) -> Self {
         use io::ErrorKind::{InvalidData, Other, UnexpectedEof};
         let kind = error.kind();
         if kind == UnexpectedEof {
@@ -106,7 +106,7 @@ impl From<Fault> for BackupFileError {
 impl From<DecryptError> for BackupFileError {
     fn from(error: DecryptError) -> Self {
         if let DecryptError::Io(error) = error {
-            return Self::of(error);
+            return Self::from_io(error);
         }
         if matches!(error, DecryptError::NoMatchingKeys) {
             return Self::OtherKeys;
@@ -213,7 +213,7 @@ pub(super) fn open_content<'r>(
     let mut compressed = BufReader::new(compressed);
     // A single `fill_buf` returns at least the four bytes of the zstd signature, unless the
     // decrypted content is shorter.
-    let first = compressed.fill_buf().map_err(BackupFileError::of)?;
+    let first = compressed.fill_buf().map_err(BackupFileError::from_io)?;
     if !first.starts_with(&ZSTD) {
         return Err(BackupFileError::Foreign);
     }
@@ -223,7 +223,8 @@ pub(super) fn open_content<'r>(
         .map_err(BackupFileError::Io)?;
     let mut from = BufReader::new(decoder.single_frame());
     let mut found = [0; MAGIC.len()];
-    from.read_exact(&mut found).map_err(BackupFileError::of)?;
+    from.read_exact(&mut found)
+        .map_err(BackupFileError::from_io)?;
     if found != *magic {
         return Err(BackupFileError::Foreign);
     }
@@ -238,7 +239,7 @@ pub(super) fn expect_end(content: &mut Content<'_>) -> Result<(), BackupFileErro
         Ok(_) => Err(BackupFileError::Damaged(
             "it has unexpected data at the end".to_owned(),
         )),
-        Err(error) => Err(BackupFileError::of(error)),
+        Err(error) => Err(BackupFileError::from_io(error)),
     };
     behind(content)?;
     behind(content.get_mut().get_mut())
@@ -251,7 +252,8 @@ fn out_of_place() -> BackupFileError {
 /// Reads one part of a backup: its length as 4 bytes, big-endian, then the protobuf message.
 fn next_part(from: &mut impl Read) -> Result<Part, BackupFileError> {
     let mut length = [0; 4];
-    from.read_exact(&mut length).map_err(BackupFileError::of)?;
+    from.read_exact(&mut length)
+        .map_err(BackupFileError::from_io)?;
     let length = u32::from_be_bytes(length);
     if length > PART_BYTES_MAX {
         return Err(BackupFileError::Damaged(format!(
@@ -261,7 +263,7 @@ fn next_part(from: &mut impl Read) -> Result<Part, BackupFileError> {
     let mut bytes = Vec::new();
     from.take(length.into())
         .read_to_end(&mut bytes)
-        .map_err(BackupFileError::of)?;
+        .map_err(BackupFileError::from_io)?;
     if bytes.len() < length as usize {
         return Err(BackupFileError::Truncated);
     }

@@ -155,7 +155,7 @@ impl Segment {
             .by_ref()
             .take(CONTENT_BYTES_MAX)
             .read_to_end(&mut bytes);
-        read.map_err(BackupFileError::of)?;
+        read.map_err(BackupFileError::from_io)?;
         expect_end(&mut content)?;
         Self::decode(Bytes::from(bytes))
             .map_err(|error| BackupFileError::Damaged(error.to_string()))

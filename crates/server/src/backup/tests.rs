@@ -272,7 +272,7 @@ fn parts_that_are_swapped_missing_or_of_another_backup_are_refused() {
                 let bytes = rows.values[0].iter().map(|byte| byte ^ 1);
                 rows.values[0] = bytes.collect::<Vec<u8>>().into();
             }
-            let chunk = SnapshotChunk::of(rows.table, rows.keys.clone(), rows.values.clone());
+            let chunk = SnapshotChunk::new(rows.table, rows.keys.clone(), rows.values.clone());
             totals.add(&chunk);
             *rows = rows_of(chunk);
         }

@@ -54,7 +54,7 @@ fn invalid(key: &'static str, reason: impl Into<String>) -> ServerConfigError {
 }
 
 /// Converts an error about a value into an error that names the setting.
-pub(super) fn of<E: Display>(key: &'static str) -> impl Fn(E) -> ServerConfigError {
+pub(super) fn invalid_setting<E: Display>(key: &'static str) -> impl Fn(E) -> ServerConfigError {
     move |error| invalid(key, error.to_string())
 }
 
@@ -76,7 +76,7 @@ pub(super) fn advertised(
         (None, Some(listed)) => listed.clone(),
         (None, None) => return Err(missing(key)),
     };
-    check_reachable(&address).map_err(of(key))?;
+    check_reachable(&address).map_err(invalid_setting(key))?;
     Ok(address)
 }
 
@@ -92,11 +92,11 @@ pub(super) fn console_address(
     }
     let (host, path) = address.split_at(address.find('/').unwrap_or(address.len()));
     if check_reachable(&format!("{host}:443")).is_err() {
-        check_reachable(host).map_err(of("console_address"))?;
+        check_reachable(host).map_err(invalid_setting("console_address"))?;
     }
     if !path.is_empty() && !quorid_web::is_plain_path(path) {
         let why = format!("`{path}` is not a path such as /id: use letters, digits and `-._~`");
-        return Err(of("console_address")(why));
+        return Err(invalid_setting("console_address")(why));
     }
     Ok(address)
 }
@@ -132,7 +132,7 @@ pub(super) fn check_initial_servers(
     }
     let mut seen = BTreeSet::new();
     for server in servers {
-        server.check().map_err(of(KEY))?;
+        server.check().map_err(invalid_setting(KEY))?;
         for value in [&server.name, &server.peer_address, &server.client_address] {
             if !seen.insert(value) {
                 return Err(invalid(
@@ -247,7 +247,9 @@ pub(super) fn parse_all<T: FromStr<Err: Display>>(
     given: &Option<Vec<String>>,
 ) -> Result<Vec<T>, ServerConfigError> {
     let given = given.iter().flatten();
-    given.map(|text| text.parse().map_err(of(key))).collect()
+    given
+        .map(|text| text.parse().map_err(invalid_setting(key)))
+        .collect()
 }
 
 pub(super) fn tls(flags: TlsConfigSection) -> Result<ServerTlsFilePaths, ServerConfigError> {
@@ -277,7 +279,7 @@ pub(super) fn http(
             None => Ok(None),
         };
     };
-    check_address(&listen).map_err(of("http_listen"))?;
+    check_address(&listen).map_err(invalid_setting("http_listen"))?;
     let proxies = proxies.unwrap_or_else(|| LOOPBACK.map(str::to_owned).into());
     if proxies.is_empty() {
         let reason = "the list is empty, so nothing could connect; omit the setting to allow proxies on \
@@ -298,7 +300,7 @@ pub(super) fn ldap(
         return Ok(None);
     };
     for address in &listen {
-        check_address(address).map_err(of("ldap.listen"))?;
+        check_address(address).map_err(invalid_setting("ldap.listen"))?;
     }
     let base = flags.base.ok_or_else(|| missing("ldap.base"))?;
     let tree = LdapTreeLayout::below(&base).map_err(|error| {
@@ -435,7 +437,9 @@ pub(super) fn traces(
         };
     };
     Ok(Some(TraceExportSettings {
-        collector: collector.parse().map_err(of("trace_collector"))?,
+        collector: collector
+            .parse()
+            .map_err(invalid_setting("trace_collector"))?,
         one_in: within("trace_one_in", one_in.unwrap_or(1), 1..=1_000_000_000)?,
     }))
 }

@@ -5,7 +5,7 @@
 
 use quorid_runtime::http_client::{Proxy, ProxyAddress, ProxyException};
 
-use super::{ServerConfigError, ServerSettings, checks::of};
+use super::{ServerConfigError, ServerSettings, checks::invalid_setting};
 
 /// Value of `outgoing_proxy` for direct connections.
 pub(super) const NONE: &str = "none";
@@ -75,7 +75,7 @@ pub(super) fn resolve(
 ) -> Result<Option<Proxy>, ServerConfigError> {
     let address = match settings.outgoing_proxy.as_deref() {
         Some(NONE | "") => None,
-        Some(text) => Some(text.parse().map_err(of("outgoing_proxy"))?),
+        Some(text) => Some(text.parse().map_err(invalid_setting("outgoing_proxy"))?),
         None => variables.address(warnings),
     };
     let Some(address) = address else {
@@ -85,7 +85,11 @@ pub(super) fn resolve(
         Some(entries) => entries
             .iter()
             .filter(|entry| !entry.is_empty())
-            .map(|entry| entry.parse().map_err(of("outgoing_proxy_exceptions")))
+            .map(|entry| {
+                entry
+                    .parse()
+                    .map_err(invalid_setting("outgoing_proxy_exceptions"))
+            })
             .collect::<Result<_, _>>()?,
         None => variables.exceptions(warnings),
     };

@@ -101,7 +101,7 @@ fn revisions(changes: &[Change]) -> Vec<u64> {
     changes.iter().map(|change| change.revision).collect()
 }
 
-fn of(name: &str) -> ListHistoryRequest {
+fn history_request(name: &str) -> ListHistoryRequest {
     ListHistoryRequest {
         name: name.to_owned(),
         ..ListHistoryRequest::default()
@@ -109,7 +109,7 @@ fn of(name: &str) -> ListHistoryRequest {
 }
 
 async fn history(channel: &Channel, name: &str) -> Vec<Change> {
-    let listed = changes(channel).list_history(of(name)).await;
+    let listed = changes(channel).list_history(history_request(name)).await;
     listed.expect("listed").into_inner().changes
 }
 
@@ -189,7 +189,7 @@ async fn a_history_is_read_in_pages() {
         let request = ListHistoryRequest {
             page_size: 1,
             page_token: token,
-            ..of(&ana.name)
+            ..history_request(&ana.name)
         };
         let page = changes(&operator).list_history(request).await;
         let page = page.expect("listed").into_inner();
@@ -204,7 +204,7 @@ async fn a_history_is_read_in_pages() {
     assert_eq!(seen, [made[4], made[3], made[0]]);
     let bad = ListHistoryRequest {
         page_token: "x".to_owned(),
-        ..of(&ana.name)
+        ..history_request(&ana.name)
     };
     let (_, reason) = refusal(changes(&operator).list_history(bad).await);
     assert_eq!(reason, "INVALID_PAGE_TOKEN");
@@ -221,7 +221,10 @@ async fn an_account_reads_its_own_history_and_no_others() {
         let (ana, ben, made) = story(&operator).await;
         create(&operator, "cleo").await;
         let mut asked = changes(&stranger);
-        let own = asked.list_history(with_login("ana:secret", of("accounts/login:ana")));
+        let own = asked.list_history(with_login(
+            "ana:secret",
+            history_request("accounts/login:ana"),
+        ));
         let own = own.await.expect("her own").into_inner().changes;
         assert_eq!(revisions(&own), [made[4], made[3], made[0]]);
         assert!(!own[0].address.is_empty(), "of a change of her own");
@@ -243,12 +246,12 @@ async fn an_account_reads_its_own_history_and_no_others() {
             assert_eq!(refused.0, Code::PermissionDenied, "{refused:?}");
         }
         for name in [&ben.name, &"accounts/login:cleo".to_owned()] {
-            let others = asked.list_history(with_login("ana:secret", of(name)));
+            let others = asked.list_history(with_login("ana:secret", history_request(name)));
             assert_eq!(refusal(others.await).0, Code::PermissionDenied, "{name}");
         }
         let all = asked.list_changes(with_login("ana:secret", ListChangesRequest::default()));
         assert_eq!(refusal(all.await).0, Code::PermissionDenied);
-        let nobody = asked.list_history(of(&ana.name)).await;
+        let nobody = asked.list_history(history_request(&ana.name)).await;
         assert_eq!(refusal(nobody).0, Code::PermissionDenied, "{access}");
     }
 }
@@ -474,12 +477,14 @@ async fn the_history_of_a_large_group_has_several_pages_with_every_change_and_me
     let operator = server.connect_as_operator().await;
     let mut made = large_changes(&operator, 60).await;
 
-    let first = changes(&operator).list_history(of("groups/name:all")).await;
+    let first = changes(&operator)
+        .list_history(history_request("groups/name:all"))
+        .await;
     let first = first.expect("listed").into_inner();
     assert!(!first.next_page_token.is_empty());
     let request = ListHistoryRequest {
         page_token: first.next_page_token,
-        ..of("groups/name:all")
+        ..history_request("groups/name:all")
     };
     let second = changes(&operator).list_history(request).await;
     let mut all = [first.changes, second.expect("listed").into_inner().changes].concat();

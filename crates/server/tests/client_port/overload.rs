@@ -34,7 +34,7 @@ enum Resource {
 /// Adds requests that never go on to a queue, until it refuses one. Dropping the result ends the overload.
 async fn jam(server: &TestServer, resource: Resource, class: Class) -> (Vec<Request>, Vec<Permit>) {
     let service = Arc::clone(server.server.service());
-    let from = SourceAddress::of([127, 0, 0, 1].into());
+    let from = SourceAddress::from_ip([127, 0, 0, 1].into());
     let jammed = server.threads.connection_runtime().spawn(async move {
         let (mut waiting, mut permits) = (Vec::new(), Vec::new());
         loop {

@@ -189,18 +189,18 @@ impl AccountInvitations<'_> {
         }
         let shown = found
             .into_iter()
-            .map(|invitation| ShownInvitation::of(&view, now, invitation));
+            .map(|invitation| ShownInvitation::read(&view, now, invitation));
         let items = shown.collect::<Result<_, _>>()?;
         let list = InvitationList {
             page: ListPage { items, next },
-            counts: InvitationCounts::of(&view)?,
+            counts: InvitationCounts::read(&view)?,
         };
         AtRevision::read_from(&view, list)
     }
 
     /// Returns the numbers of invitations in this server's state.
     pub fn counts(self) -> Result<InvitationCounts, ServiceError> {
-        Ok(InvitationCounts::of(&self.service.node.read()?)?)
+        Ok(InvitationCounts::read(&self.service.node.read()?)?)
     }
 
     /// Checks that the client may invite people, in the newest state of the directory.
@@ -246,7 +246,7 @@ fn selector_text(named: &ObjectSelector) -> String {
 }
 
 impl InvitationCounts {
-    fn of(view: &ReadView) -> Result<Self, Fault> {
+    fn read(view: &ReadView) -> Result<Self, Fault> {
         Ok(Self {
             waiting: view.count_invitations(InvitationStage::Waiting)?,
             deferred: view.count_invitations(InvitationStage::Deferred)?,
@@ -258,7 +258,7 @@ impl InvitationCounts {
 }
 
 impl ShownInvitation {
-    fn of(view: &ReadView, now: Time, invitation: AccountInvitation) -> Result<Self, Fault> {
+    fn read(view: &ReadView, now: Time, invitation: AccountInvitation) -> Result<Self, Fault> {
         let mut is_expired = invitation.state.stage() == InvitationStage::Sent;
         for id in &invitation.links {
             is_expired = is_expired && view.token(id)?.is_none_or(|token| token.is_expired(now));

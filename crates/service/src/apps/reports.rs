@@ -162,8 +162,8 @@ pub(crate) struct State {
 impl Default for State {
     fn default() -> Self {
         Self {
-            short: FairSemaphore::of(1),
-            long: FairSemaphore::of(1),
+            short: FairSemaphore::new(1),
+            long: FairSemaphore::new(1),
         }
     }
 }

@@ -47,7 +47,7 @@ pub(crate) struct WrongPasswordLimits {
 }
 
 impl WrongPasswordLimits {
-    pub(crate) fn of(
+    pub(crate) fn from_settings(
         setting: impl Fn(DirectorySetting) -> Result<u64, Fault>,
     ) -> Result<Self, Fault> {
         Ok(Self {
@@ -70,7 +70,7 @@ impl LoginTarget {
 
     /// Returns the key under which wrong passwords are counted: that of the account `found`, or, if
     /// there is no such account, one derived from the requested name or id.
-    pub(crate) fn of(selector: &ObjectSelector, found: Option<&DirectoryObject>) -> Self {
+    pub(crate) fn new(selector: &ObjectSelector, found: Option<&DirectoryObject>) -> Self {
         if let Some(account) = found {
             return Self::of_account(account);
         }
@@ -106,7 +106,7 @@ impl LoginTarget {
 pub(crate) struct WrongPasswordDigest(pub(crate) u64);
 
 impl WrongPasswordDigest {
-    pub(crate) fn of(target: LoginTarget, password: &ClearTextPassword) -> Self {
+    pub(crate) fn new(target: LoginTarget, password: &ClearTextPassword) -> Self {
         let digest = Sha256::new_with_prefix(b"quorid wrong password")
             .chain_update(target.0)
             .chain_update(password.as_typed())
@@ -391,7 +391,7 @@ mod tests {
     }
 
     fn mark(origin: AttemptOrigin, typed: &str) -> WrongPasswordDigest {
-        WrongPasswordDigest::of(
+        WrongPasswordDigest::new(
             origin.target,
             &ClearTextPassword::parse(typed).expect("valid"),
         )

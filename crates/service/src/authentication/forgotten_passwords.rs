@@ -137,7 +137,8 @@ mod tests {
     fn requests_for_links_are_limited_by_address_in_bounded_memory() {
         let asked = PasswordResetRateLimiter::default();
         let now = Instant::now();
-        let source = |number: u32| SourceAddress::of(std::net::Ipv4Addr::from_bits(number).into());
+        let source =
+            |number: u32| SourceAddress::from_ip(std::net::Ipv4Addr::from_bits(number).into());
         let first = (0..2 * FROM_SOURCE_MAX).filter(|_| asked.try_admit(source(1), now));
         assert_eq!(first.count(), FROM_SOURCE_MAX);
         assert!(asked.try_admit(source(2), now));

@@ -68,7 +68,7 @@ pub(crate) enum PasswordCheckResult {
 
 impl LoginAttempt<'_> {
     pub(crate) fn target(&self) -> LoginTarget {
-        LoginTarget::of(self.named, self.account)
+        LoginTarget::new(self.named, self.account)
     }
 
     /// Login name that the client claims, for the server's log.
@@ -202,7 +202,7 @@ impl PasswordGuessThrottle {
         let Some(password) = attempt.passwords.first() else {
             return Ok(PasswordCheckResult::Wrong { last: false });
         };
-        let mark = bind_mark.unwrap_or_else(|| WrongPasswordDigest::of(origin.target, password));
+        let mark = bind_mark.unwrap_or_else(|| WrongPasswordDigest::new(origin.target, password));
         let (caller, login_name) = (attempt.caller, attempt.login_name());
         let missed = self.count_failed_login(caller, &login_name, (origin, mark), limits, leader);
         let last = missed.await;

@@ -212,7 +212,9 @@ impl<'a> Passwords<'a> {
     /// Returns the limits for wrong passwords from the replicated settings of the directory.
     pub(crate) fn limits(self) -> Result<WrongPasswordLimits, ServiceError> {
         let view = self.service.node.read()?;
-        Ok(WrongPasswordLimits::of(|setting| view.setting(setting))?)
+        Ok(WrongPasswordLimits::from_settings(|setting| {
+            view.setting(setting)
+        })?)
     }
 
     /// Returns the task that locks an account. If the response to the login waited for the lock, the

@@ -79,7 +79,7 @@ pub struct TokenWithLoginName {
 }
 
 impl TokenWithLoginName {
-    fn of(view: &ReadView, token: AccountToken) -> Result<Self, Fault> {
+    fn read(view: &ReadView, token: AccountToken) -> Result<Self, Fault> {
         let name = view.text_of(&token.account, LOGIN_NAME)?;
         let login_name = name.unwrap_or_default();
         Ok(Self { token, login_name })
@@ -158,7 +158,7 @@ impl Tokens<'_> {
         Ok(created.answer(NewTokenWithSecret {
             only_confirms: source.transpose()?.flatten().is_some(),
             text: secret.text(id),
-            shown: TokenWithLoginName::of(&view, token)?,
+            shown: TokenWithLoginName::read(&view, token)?,
         }))
     }
 
@@ -208,7 +208,7 @@ impl Tokens<'_> {
         };
         let shown = tokens
             .into_iter()
-            .map(|token| TokenWithLoginName::of(&view, token));
+            .map(|token| TokenWithLoginName::read(&view, token));
         let items = shown.collect::<Result<_, _>>()?;
         AtRevision::read_from(&view, ListPage { items, next })
     }

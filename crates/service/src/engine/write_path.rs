@@ -128,7 +128,7 @@ impl DirectoryService {
             allowed?;
             self.read_barrier(caller).await?;
             let view = self.node.read()?;
-            return AcceptedCommand::of(view.dry_run(&command)?.reply(), view.revision()?);
+            return AcceptedCommand::from_reply(view.dry_run(&command)?.reply(), view.revision()?);
         }
         let line = self.audit().command_line(&command);
         // The future that proposes the command is boxed, because the state of `Audit::execute`
@@ -186,7 +186,7 @@ impl DirectoryService {
             IfNotLeader::Refuse => self.node.propose(command).await?,
         };
         let revision = reply.outcome.revision;
-        AcceptedCommand::of(reply, revision)
+        AcceptedCommand::from_reply(reply, revision)
     }
 
     /// Proposes a command on behalf of this server, not of a client. Fails unless this server is
@@ -260,7 +260,10 @@ pub(crate) struct AcceptedCommand {
 impl AcceptedCommand {
     /// Converts the state machine's reply to a command into a result or an error for the client.
     /// `revision` is the revision of the state that produced the reply.
-    pub(crate) fn of(reply: CommandReply, revision: Revision) -> Result<Self, ServiceError> {
+    pub(crate) fn from_reply(
+        reply: CommandReply,
+        revision: Revision,
+    ) -> Result<Self, ServiceError> {
         let effect = reply.outcome.result;
         Ok(Self {
             effect: effect.map_err(|rejection| ServiceError::rejected(rejection, revision))?,

@@ -265,7 +265,7 @@ impl Delegation<'_> {
         let mut ids = delegation::requestable_groups(&view)?;
         ids.retain(|id| own.binary_search(id).is_err());
         if let Some(app) = app {
-            let opening = view.indexed(&SearchKey::of(
+            let opening = view.indexed(&SearchKey::new(
                 OPENS_APP,
                 &AttributeValue::Text(app.to_string()),
             ))?;
@@ -285,7 +285,7 @@ impl Delegation<'_> {
         apps.sort_by_cached_key(|app| app.registration.name.to_lowercase());
         Ok(Some(Offer {
             apps,
-            duration_ms: Review::of(&group).map(|review| review.period_ms),
+            duration_ms: Review::for_group(&group).map(|review| review.period_ms),
         }))
     }
 
@@ -308,7 +308,7 @@ impl Delegation<'_> {
         let group = find_existing(&view, &visibility, &ObjectSelector::GroupId(group))?;
         let authority = delegation::authority(&view, now, &principal, &group)?
             .map_err(|rejection| ServiceError::rejected(rejection, revision))?;
-        let review = Review::of(&group);
+        let review = Review::for_group(&group);
         let after = after.map(|(kind, member)| GroupMembership {
             group: group.id,
             kind,
@@ -361,7 +361,7 @@ fn due_members(
     now: Time,
     group: &DirectoryObject,
 ) -> Result<Vec<(Time, ObjectId)>, Fault> {
-    let Some(review) = Review::of(group) else {
+    let Some(review) = Review::for_group(group) else {
         return Ok(Vec::new());
     };
     let mut due = Vec::new();

@@ -62,7 +62,7 @@ impl Groups<'_> {
         );
         let (mut ids, mut found) = (BTreeSet::new(), Vec::new());
         for group in view.all_groups_of(person)? {
-            ids.extend(view.indexed(&SearchKey::of(
+            ids.extend(view.indexed(&SearchKey::new(
                 MAY_JOIN,
                 &AttributeValue::Text(group.to_string()),
             ))?);

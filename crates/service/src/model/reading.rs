@@ -279,7 +279,7 @@ impl Reader {
     /// Returns an account or group by its id or name, if it exists.
     pub fn find(&self, named: &ObjectSelector) -> Result<Option<DirectoryObject>, ServiceError> {
         let found = self.visibility.find(&self.view, named)?.ok();
-        Ok(found.map(|object| self.visibility.of(&object).into_owned()))
+        Ok(found.map(|object| self.visibility.redact(&object).into_owned()))
     }
 
     /// Returns a reference as it is stored: the id of the account that it names by login name or id. `None` if there is
@@ -297,7 +297,7 @@ impl Reader {
             .view
             .object(id)?
             .filter(|object| self.visibility.shows_object(object.kind, id));
-        Ok(found.map(|object| self.visibility.of(&object).into_owned()))
+        Ok(found.map(|object| self.visibility.redact(&object).into_owned()))
     }
 
     /// Starts a search that returns the objects after the id `after`. If the filter has a condition
@@ -369,7 +369,7 @@ impl Reader {
             _ => search.pace,
         };
         for object in &mut found {
-            if let Cow::Owned(seen) = self.visibility.of(object) {
+            if let Cow::Owned(seen) = self.visibility.redact(object) {
                 *object = seen;
             }
         }
@@ -403,7 +403,7 @@ impl Reader {
     /// Whether an object is visible, and its visible attributes match a resolved filter.
     fn matches(&self, filter: &SearchFilter, object: &DirectoryObject) -> Result<bool, Fault> {
         Ok(self.visibility.shows_object(object.kind, &object.id)
-            && filter.matches(&self.view, &self.visibility.of(object))?)
+            && filter.matches(&self.view, &self.visibility.redact(object))?)
     }
 
     /// Lets other tasks run if processing search results has taken long. `since` is the time at

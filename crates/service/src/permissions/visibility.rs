@@ -128,7 +128,7 @@ impl Visibility {
 
     /// Returns the object without the attributes that the client may not see. Searches also compare
     /// only this reduced object, so that a filter cannot reveal hidden values.
-    pub(crate) fn of<'a>(&self, object: &'a DirectoryObject) -> Cow<'a, DirectoryObject> {
+    pub(crate) fn redact<'a>(&self, object: &'a DirectoryObject) -> Cow<'a, DirectoryObject> {
         let is_shown = |number: &AttributeNumber| self.shows_attribute(object, *number);
         let hides_path = !self.secret_paths && object.has_secret_path();
         if !hides_path && object.attributes.keys().all(is_shown) {
@@ -144,7 +144,7 @@ impl Visibility {
 
     pub(crate) fn show(&self, object: DirectoryObject) -> VisibleObject {
         let addresses = self.addresses || self.own == Some(object.id);
-        let object = match self.of(&object) {
+        let object = match self.redact(&object) {
             Cow::Borrowed(_) => object,
             Cow::Owned(seen) => seen,
         };

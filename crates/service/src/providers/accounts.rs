@@ -227,7 +227,7 @@ fn membership_changes(
     for (claim, value) in identity.pairs() {
         let followed = AttributeValue::Text(format!("{}:{claim}={value}", provider.login_name()));
         if AttributeSyntax::Oauth(OauthSyntax::ProviderClaim).accepts(&followed) {
-            candidates.extend(view.indexed(&SearchKey::of(FOLLOWS_CLAIM, &followed))?);
+            candidates.extend(view.indexed(&SearchKey::new(FOLLOWS_CLAIM, &followed))?);
         }
     }
     let mut changes = BTreeMap::new();

@@ -276,7 +276,7 @@ fn check_secret(settings: &Settings, secret: &str, is_stored: bool) -> Result<()
 }
 
 /// Reads the settings in the attributes of a provider.
-pub(super) fn of(account: &DirectoryObject) -> Settings {
+pub(super) fn from_account(account: &DirectoryObject) -> Settings {
     let text = |attribute| account.text(attribute).to_owned();
     let list = |attribute| account.texts(attribute).map(str::to_owned).collect();
     let mut settings = Settings {

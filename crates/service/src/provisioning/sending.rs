@@ -200,7 +200,7 @@ impl Deliveries<'_> {
         };
         let target = Target {
             id: *id,
-            options: Options::of(&view.app),
+            options: Options::for_app(&view.app),
             header,
             address: view.app.text(id.protocol.address()).to_owned(),
             secrets: secrets.collect(),
@@ -244,7 +244,7 @@ impl Deliveries<'_> {
 
 impl ReceiverView {
     pub(super) fn scope(&self) -> Result<Scope<'_, ReadView>, Fault> {
-        Scope::of(&self.view, &self.app, &self.receiver, self.now)
+        Scope::read(&self.view, &self.app, &self.receiver, self.now)
     }
 
     /// Revision of this state.

@@ -229,7 +229,7 @@ impl ReceiverView {
             address: self.app.text(receiver.id.protocol.address()).to_owned(),
             secret_fingerprint: String::new(),
             header_fingerprint: String::new(),
-            lacks: Options::of(&self.app).lacks.union(progress.lacks),
+            lacks: Options::for_app(&self.app).lacks.union(progress.lacks),
             namesakes: receiver.namesakes,
             state: self.stopped().or(first).unwrap_or(State::Current),
             lag_ms,

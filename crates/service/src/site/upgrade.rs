@@ -63,7 +63,7 @@ fn users_with_roles(view: &ReadView) -> Result<Vec<DirectoryObject>, Fault> {
     let mut groups = Vec::new();
     for role in Role::ALL {
         let value = AttributeValue::Text(role.as_str().to_owned());
-        groups.extend(view.indexed(&SearchKey::of(ROLE, &value))?);
+        groups.extend(view.indexed(&SearchKey::new(ROLE, &value))?);
     }
     let mut seen = BTreeSet::new();
     let mut users = Vec::new();

@@ -76,7 +76,7 @@ pub struct ObjectHistoryPage {
 }
 
 impl ReadView {
-    pub(crate) fn of(
+    pub(crate) fn new(
         rows: Arc<StateReadView>,
         schema: Schema,
         rule_cache: RuleCache,

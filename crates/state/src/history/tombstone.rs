@@ -44,7 +44,7 @@ fn check_row(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<()
     if object.password_version.is_some() != tombstone.verifier.is_some() {
         return wrong("is deleted, and has a password or a verifier but not both");
     }
-    let schema = schema::of(batch, object)?;
+    let schema = schema::for_object(batch, object)?;
     if let Some((attribute, violation)) = object.violation(&schema) {
         return wrong(&format!(
             "is deleted: {}: {violation}",

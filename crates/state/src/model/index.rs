@@ -31,7 +31,7 @@ fn check_row(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<()
     };
     let (_, id) = key.split_last_chunk::<16>().ok_or_else(wrong)?;
     let object = object::find(batch, &ObjectId::from_bytes(*id))?.ok_or_else(wrong)?;
-    let schema = schema::of(batch, &object)?;
+    let schema = schema::for_object(batch, &object)?;
     let keys = object.index_keys(&schema);
     let fits = keys
         .iter()

@@ -37,7 +37,7 @@ fn check_row(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<()
     if object.id.as_bytes().as_slice() != key {
         return invalid_row("an object is stored under another object's id");
     }
-    let schema = schema::of(batch, &object)?;
+    let schema = schema::for_object(batch, &object)?;
     match object.violation(&schema) {
         Some((attribute, violation)) => {
             let attribute = schema.name(attribute);

@@ -62,7 +62,10 @@ pub(crate) fn as_of(rows: &impl StateTableReader, known: Schema) -> Result<Schem
 
 /// Reads the part of the schema that is needed to check this object: of the attributes that operators have added, only
 /// those that the object has.
-pub(crate) fn of(rows: &impl StateTableReader, object: &DirectoryObject) -> Result<Schema, Fault> {
+pub(crate) fn for_object(
+    rows: &impl StateTableReader,
+    object: &DirectoryObject,
+) -> Result<Schema, Fault> {
     // A rule names attributes that its group does not have.
     if object
         .attributes
@@ -86,7 +89,7 @@ pub(crate) fn of(rows: &impl StateTableReader, object: &DirectoryObject) -> Resu
 }
 
 pub(crate) fn put(batch: &mut TableWriteBatch<'_>, row: &SchemaAttribute) -> Result<(), Fault> {
-    let value = encode_as::<proto::AttributeRow>(&AttributeProperties::of(row));
+    let value = encode_as::<proto::AttributeRow>(&AttributeProperties::from_attribute(row));
     batch.insert(&TABLE, &row.number.0.to_be_bytes(), &value)
 }
 

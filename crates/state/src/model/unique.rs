@@ -37,7 +37,7 @@ fn check_row(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<()
     let kept = unique_key(key).is_some_and(is_kept);
     let has_it = match object::find(batch, &id)? {
         Some(holder) => {
-            let schema = schema::of(batch, &holder)?;
+            let schema = schema::for_object(batch, &holder)?;
             let mut keys = holder.unique_keys(&schema);
             keys.any(|(unique, _)| row_key(&unique) == key)
         }

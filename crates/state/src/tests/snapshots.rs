@@ -437,7 +437,7 @@ fn a_snapshot_with_invalid_rows_is_refused() {
                     values[0].clone_from(value);
                 }
             }
-            SnapshotChunk::of(chunk.table, keys, values)
+            SnapshotChunk::new(chunk.table, keys, values)
         });
         assert!(load_all(&receiver, bad).is_err(), "{what}");
     }

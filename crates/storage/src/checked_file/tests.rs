@@ -13,7 +13,7 @@ pub(crate) struct InMemoryTestStateFile {
 }
 
 impl InMemoryTestStateFile {
-    pub(crate) fn of(bytes: Vec<u8>) -> Self {
+    pub(crate) fn from_bytes(bytes: Vec<u8>) -> Self {
         let memory = Self::default();
         *memory.bytes.lock() = bytes;
         memory

@@ -95,7 +95,7 @@ impl RowMap {
         assert!(bytes <= ROW_BYTES_MAX);
         let mut index = self.leaf_for(key);
         let Some(Entry { leaf, .. }) = self.leaves.get(index) else {
-            return self.replace(0..0, [Leaf::of([(key, value)])]);
+            return self.replace(0..0, [Leaf::from_sorted([(key, value)])]);
         };
         if leaf.has_no_room_for(bytes) {
             self.replace(index..index + 1, leaf.split());
@@ -125,7 +125,7 @@ impl RowMap {
         let mut leaves = self.leaves.iter().enumerate().skip(self.leaf_for(key));
         let next = leaves.find_map(|(index, Entry { leaf, .. })| {
             let kept = leaf.slots.partition_point(|slot| leaf.row(*slot).0 <= key);
-            (kept < leaf.slots.len()).then(|| (index, kept, Leaf::of(leaf.rows(kept))))
+            (kept < leaf.slots.len()).then(|| (index, kept, Leaf::from_sorted(leaf.rows(kept))))
         });
         if let Some((index, kept, rest)) = next {
             taken.replace(0..0, [rest]);
@@ -180,7 +180,7 @@ impl Leaf {
         }
     }
 
-    fn of<'a>(sorted: impl IntoIterator<Item = Row<'a>>) -> Self {
+    fn from_sorted<'a>(sorted: impl IntoIterator<Item = Row<'a>>) -> Self {
         let mut leaf = Self::empty();
         for row in sorted {
             let slot = leaf.append(row);
@@ -225,7 +225,10 @@ impl Leaf {
             LEAF_ROWS if self.content.len() + ROW_BYTES_MAX <= CONTENT_BYTES => LEAF_ROWS / 2,
             _ => in_first.count(),
         };
-        [Self::of(self.rows(0).take(at)), Self::of(self.rows(at))]
+        [
+            Self::from_sorted(self.rows(0).take(at)),
+            Self::from_sorted(self.rows(at)),
+        ]
     }
 
     fn append(&mut self, ((table, key), value): Row<'_>) -> Slot {

@@ -200,7 +200,7 @@ pub(super) async fn one(visit: &Visit, name: &str) -> Result<Reply, Error> {
         return Ok(Reply::Page(not_found_page(visit)));
     };
     let action = visit.form.get(ACTION).parse();
-    let mut draft = Draft::of(&status);
+    let mut draft = Draft::from_status(&status);
     let page = page(
         visit,
         &status,

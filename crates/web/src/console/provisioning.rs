@@ -79,8 +79,8 @@ pub(super) async fn list(visit: &Visit) -> Result<Page, ServiceError> {
     );
     let page = Page::new("Provisioning")
         .lead("SCIM creates, updates and deactivates users in an app. A webhook receives every change in the directory.")
-        .button("Add a SCIM target", of(Url::NewReceiver, Protocol::Scim))
-        .link("Add a webhook", of(Url::NewReceiver, Protocol::Webhook))
+        .button("Add a SCIM target", protocol_url(Url::NewReceiver, Protocol::Scim))
+        .link("Add a webhook", protocol_url(Url::NewReceiver, Protocol::Webhook))
         .section(PageSection::default().table(table));
     Ok(Page {
         is_live: true,
@@ -88,7 +88,7 @@ pub(super) async fn list(visit: &Visit) -> Result<Page, ServiceError> {
     })
 }
 
-fn of(url: Url<'_>, protocol: Protocol) -> String {
+fn protocol_url(url: Url<'_>, protocol: Protocol) -> String {
     url.with_query(format!("protocol={protocol}"))
 }
 
@@ -352,7 +352,7 @@ fn action_table(status: &Status) -> HtmlTable {
                 .hidden("number", held),
         ))
     };
-    let link = |name, url| HtmlTableCell::link(name, of(url, protocol));
+    let link = |name, url| HtmlTableCell::link(name, protocol_url(url, protocol));
     let rows = [
         (
             held > 0,
@@ -388,7 +388,10 @@ fn action_table(status: &Status) -> HtmlTable {
             status.namesakes > 0,
             HtmlTableCell::link(
                 "Existing users",
-                format!("{}&existing", of(Url::ReceiverPlan(app), protocol)),
+                format!(
+                    "{}&existing",
+                    protocol_url(Url::ReceiverPlan(app), protocol)
+                ),
             ),
             "Lists the users whose account in the app is not managed by Quorid.",
         ),

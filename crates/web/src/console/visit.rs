@@ -78,7 +78,7 @@ impl Visit {
             route: route.map(|(route, name)| (route, name.to_owned())),
             query: FormValues::default(),
             form: FormValues::default(),
-            prefix: ProxyPathPrefix::of(headers),
+            prefix: ProxyPathPrefix::from_headers(headers),
             waiting_requests: OnceLock::new(),
             seal: forms::form_token(session),
             receipt: session::receipt(headers).to_owned(),

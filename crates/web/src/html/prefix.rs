@@ -14,7 +14,7 @@ pub(crate) struct ProxyPathPrefix(String);
 
 impl ProxyPathPrefix {
     /// Reads the prefix of a request. `None` if it has none, or one that is no plain path.
-    pub(crate) fn of(headers: &HeaderMap) -> Option<Self> {
+    pub(crate) fn from_headers(headers: &HeaderMap) -> Option<Self> {
         let path = headers
             .get("x-forwarded-prefix")?
             .to_str()
@@ -77,7 +77,7 @@ mod tests {
                 HeaderValue::from_static(header),
             )]);
             assert_eq!(
-                ProxyPathPrefix::of(&headers)
+                ProxyPathPrefix::from_headers(&headers)
                     .map(|prefix| prefix.0)
                     .as_deref(),
                 expected,

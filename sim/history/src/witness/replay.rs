@@ -79,7 +79,7 @@ pub(super) struct ModelObjectChange {
 }
 
 impl ModelCommandOutcome {
-    fn of(reply: CommandReply) -> Self {
+    fn from_reply(reply: CommandReply) -> Self {
         let CommandReply { outcome, object } = reply;
         Self {
             revision: outcome.revision,
@@ -108,7 +108,7 @@ pub(super) fn as_of<T>(timeline: Option<&ValuesByRevision<T>>, revision: u64) ->
 }
 
 impl DirectoryModelFromCommittedLog {
-    pub(super) fn of(
+    pub(super) fn replay(
         log: &CommittedRaftLog,
         operations: &[RecordedClientOperation],
         checked: &mut CommittedLogCheckReport,
@@ -198,7 +198,7 @@ impl DirectoryModelFromCommittedLog {
             let outcomes = replay.outcomes.entry(request).or_default();
             let is_told = |told: &ModelCommandOutcome| told.revision == decision.outcome.revision;
             if !outcomes.iter().any(is_told) {
-                outcomes.push(ModelCommandOutcome::of(decision.reply()));
+                outcomes.push(ModelCommandOutcome::from_reply(decision.reply()));
             }
         }
         for (request, times) in &replay.change_counts {

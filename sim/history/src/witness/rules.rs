@@ -26,7 +26,7 @@ enum EventForInvariantCheck<'e> {
 }
 
 impl<'e> EventForInvariantCheck<'e> {
-    fn of(event: &'e StateChangeEvent) -> Option<Self> {
+    fn from_event(event: &'e StateChangeEvent) -> Option<Self> {
         Some(match event {
             StateChangeEvent::ObjectStored(object) => Self::Object(object.id, Some(object)),
             StateChangeEvent::ObjectRemoved { id } => Self::Object(*id, None),
@@ -102,7 +102,7 @@ impl DirectoryModelFromCommittedLog {
     /// Checks an event of a directory command against the rules for ids, unique values, group memberships and outcomes.
     /// Returns a description of the violation.
     pub(super) fn find_broken_rule(&self, event: &StateChangeEvent) -> Option<String> {
-        match EventForInvariantCheck::of(event)? {
+        match EventForInvariantCheck::from_event(event)? {
             EventForInvariantCheck::Object(id, Some(object)) => {
                 if let Some(why) = self.find_reused_number(object) {
                     return Some(why);
@@ -216,7 +216,7 @@ impl DirectoryModelFromCommittedLog {
         let holder = |key: &UniqueValueKey| as_of(self.unique.get(key), u64::MAX);
         events
             .iter()
-            .find_map(|event| match EventForInvariantCheck::of(event)? {
+            .find_map(|event| match EventForInvariantCheck::from_event(event)? {
                 EventForInvariantCheck::Object(id, Some(object)) => {
                     let mut keys = object.unique_keys(self.model.schema());
                     let other = keys.find(|(key, _)| holder(key) != Some(&id));

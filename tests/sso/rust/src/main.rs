@@ -96,7 +96,7 @@ impl WebApplication {
         let (url, state, nonce) = self
             .client
             .authorize_url(flow, CsrfToken::new_random, Nonce::new_random)
-            .add_scopes(["profile", "email"].map(|it| Scope::new(it.to_owned())))
+            .add_scopes(["profile", "email"].map(|name| Scope::new(name.to_owned())))
             .set_pkce_challenge(challenge)
             .url();
         self.pending_login = Some((state, nonce, verifier));

@@ -31,7 +31,7 @@ pub(crate) struct DeleteAccountArgs {
 
 impl DeleteAccountArgs {
     /// Arguments of `quorid delete` that delete the account with this login name, whatever its etag.
-    pub(crate) fn of(login_name: String) -> Self {
+    pub(crate) fn for_account(login_name: String) -> Self {
         Self {
             login_name,
             password: PasswordInputCliOptions::default(),

@@ -84,7 +84,7 @@ pub(super) async fn run(args: ShowAppArgs, context: &Context) -> CommandResult {
             .sso()
             .await
             .ok()
-            .and_then(|sso| saml::Settings::of(&app, &sso));
+            .and_then(|sso| saml::Settings::for_app(&app, &sso));
     }
     let level = feature_level(&context.client).await;
     let record = SsoAppCliOutput::new(app, &access, &apis, level);

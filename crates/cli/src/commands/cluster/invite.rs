@@ -91,7 +91,7 @@ enum JoinMode {
 }
 
 impl JoinMode {
-    fn of(args: &InviteServerArgs, view: &ClusterView) -> CommandResult<Self> {
+    fn choose(args: &InviteServerArgs, view: &ClusterView) -> CommandResult<Self> {
         let is_there = |name: &str| view.servers.iter().any(|server| server.name == name);
         let name = &args.name;
         match &args.replace {
@@ -129,7 +129,7 @@ fn taken(name: &str) -> CommandFailure {
 
 pub(crate) async fn server(args: InviteServerArgs, context: &Context) -> CommandResult {
     let view = context.client.cluster().await?;
-    let place = JoinMode::of(&args, &view)?;
+    let place = JoinMode::choose(&args, &view)?;
     // An unsuitable server name is refused before the invitation is printed.
     let hosts = ["localhost".to_owned()];
     certs::check_applicant(&NewCertificateSubject::Server {

@@ -59,7 +59,7 @@ impl RevokedHolderRoleOption {
         }
     }
 
-    fn of(self, name: String) -> Holder {
+    fn holder(self, name: String) -> Holder {
         match self {
             Self::Server => Holder::Server(name),
             Self::Operator => Holder::Operator(name),
@@ -83,7 +83,7 @@ pub(super) async fn run(args: RevokeCertificatesArgs, context: &Context) -> Comm
                 None => now_ms(),
             };
             let revocation = Revocation {
-                holder: Some(role.of(name)),
+                holder: Some(role.holder(name)),
                 issued_until_ms,
             };
             let revoked = context.client.revoke_certificates(revocation, None).await?;

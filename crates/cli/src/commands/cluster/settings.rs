@@ -59,7 +59,7 @@ pub(super) async fn run(args: SettingsArgs, context: &Context) -> CommandResult 
         });
         return context.out.json(&values.collect::<Vec<_>>());
     }
-    let table = TextTable::of(&settings, COLUMNS);
+    let table = TextTable::from_items(&settings, COLUMNS);
     context.out.line(table.to_string())
 }
 

@@ -267,7 +267,7 @@ pub(crate) fn to_text(
         };
         table.row(&row[..shown]);
     }
-    let levels = FeatureLevels::of(members);
+    let levels = FeatureLevels::from_members(members);
     let level = levels.map(|levels| format!(", feature level {}", levels.level));
     let version = version.map(|version| format!(", version {version}"));
     let mut lines = vec![format!(
@@ -429,7 +429,7 @@ struct FeatureLevels {
 
 impl FeatureLevels {
     /// Collects the feature levels that the members reported. None if no server answered.
-    fn of(members: &[ClusterMemberStatus]) -> Option<Self> {
+    fn from_members(members: &[ClusterMemberStatus]) -> Option<Self> {
         let answered = || answers(members).map(|(_, status)| status);
         let supported = || answered().map(|status| status.supported_level);
         Some(Self {
@@ -536,8 +536,8 @@ pub(crate) fn to_json(
         "cluster_id": view.cluster_id,
         "term": view.term,
         "leader_id": view.leader_id,
-        "level": FeatureLevels::of(members).map(|levels| levels.level),
-        "supported_level": FeatureLevels::of(members).map(|levels| levels.all),
+        "level": FeatureLevels::from_members(members).map(|levels| levels.level),
+        "supported_level": FeatureLevels::from_members(members).map(|levels| levels.all),
         "servers": servers,
     });
     if let Some(digests) = digests {

@@ -152,7 +152,7 @@ pub(super) async fn replace_secret(args: SecretArgs, context: &Context) -> Comma
 pub(super) async fn replace_header(args: HeaderArgs, context: &Context) -> CommandResult {
     let header = read_header(args.header_file.as_deref())?;
     super::control(
-        args.app.of(Protocol::Webhook),
+        args.app.into_selection(Protocol::Webhook),
         Control::Header(header),
         context,
     )

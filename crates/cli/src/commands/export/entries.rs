@@ -276,7 +276,7 @@ impl<'a> LdifExporter<'a> {
         row: &SchemaAttribute,
         value: &str,
     ) -> Result<Option<String>, CommandFailure> {
-        Ok(match LdapValueFormat::of(row.syntax) {
+        Ok(match LdapValueFormat::for_syntax(row.syntax) {
             LdapValueFormat::Flag => Some(value.to_uppercase()),
             LdapValueFormat::Time => Some(value.replace(['-', ':', 'T'], "")),
             LdapValueFormat::Account => self.referenced(value).await?,

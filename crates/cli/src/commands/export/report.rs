@@ -88,13 +88,16 @@ impl Memberships {
 
     /// Describes the memberships of an account that expire.
     pub(super) fn expiring(&self, account: &str) -> Vec<String> {
-        let expiring = self.of(account).iter().filter(|(_, end)| !end.is_empty());
+        let expiring = self
+            .direct_groups(account)
+            .iter()
+            .filter(|(_, end)| !end.is_empty());
         expiring
             .map(|membership| self.describe(membership))
             .collect()
     }
 
-    fn of(&self, member: &str) -> &[(usize, String)] {
+    fn direct_groups(&self, member: &str) -> &[(usize, String)] {
         self.direct.get(member).map_or(&[], Vec::as_slice)
     }
 
@@ -109,7 +112,7 @@ impl Memberships {
 
     /// The cells with an account's direct groups, inherited groups and roles.
     fn cells(&self, account: &str) -> [String; 3] {
-        let direct = self.of(account);
+        let direct = self.direct_groups(account);
         let mut open: Vec<_> = direct.iter().map(|(group, _)| *group).collect();
         let mut reached: BTreeSet<_> = open.iter().copied().collect();
         let (mut inherited, mut roles) = (BTreeSet::new(), BTreeSet::new());
@@ -117,7 +120,7 @@ impl Memberships {
             let (id, _, own_roles) = &self.groups[group];
             roles.extend(own_roles.iter().cloned());
             for (outer, _) in self
-                .of(id)
+                .direct_groups(id)
                 .iter()
                 .filter(|(outer, _)| reached.insert(*outer))
             {
@@ -177,7 +180,7 @@ pub(super) async fn write(out: Option<&Path>, read: Read, context: &Context) -> 
 fn status(user: &Account, schema: &Schema) -> String {
     let all = |number| values(&user.attributes, &schema.name(number).name);
     let text = |number| all(number).first().map_or("", String::as_str);
-    match AccountBar::of(text, SystemClock.now()) {
+    match AccountBar::evaluate(text, SystemClock.now()) {
         None if text(EXPIRES).is_empty() => "active".to_owned(),
         None => format!("active (until {})", text(EXPIRES)),
         Some(AccountBar::Expired) => "expired".to_owned(),

@@ -196,7 +196,7 @@ impl StoredLoginRequirement {
 
     /// Sets or ends the requirement in the directory.
     async fn change(&self, is_required: bool, client: &Client) -> Result<(), Error> {
-        let attribute = self.names.of(self.requirement.attribute());
+        let attribute = self.names.by_number(self.requirement.attribute());
         let edits = vec![if is_required {
             AttributeEdit::replace(attribute, ["true".to_owned()])
         } else {

@@ -57,7 +57,7 @@ pub(super) fn open(
     };
     let mut input = TextDecodingReader::open_as(input, args.encoding)
         .or_failure(CommandFailure::input, &name)?;
-    let format = match args.format.or_else(|| AccountFileFormat::of(path)) {
+    let format = match args.format.or_else(|| AccountFileFormat::from_path(path)) {
         Some(format) => format,
         None => format_of(&mut input)
             .or_failure(CommandFailure::input, format_args!("cannot read {name}"))?

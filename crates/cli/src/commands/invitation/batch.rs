@@ -53,7 +53,7 @@ pub(crate) async fn invite(
 ) -> CommandResult<Report> {
     let client = context.client(options.dry_run);
     let send = async |chunk| client.send_invitations(chunk, options.again, None).await;
-    let tally = Tally::of(accounts, options.is_named, context, send).await?;
+    let tally = Tally::run_batches(accounts, options.is_named, context, send).await?;
     let invited = tally.accounts.len();
     let progress = if options.waits && !options.dry_run {
         progress::follow(tally.accounts, context).await?
@@ -113,7 +113,7 @@ pub(super) struct Tally {
 
 impl Tally {
     /// Makes a call for each chunk of accounts. With `is_named`, warns of each account that is skipped.
-    pub(super) async fn of<'a>(
+    pub(super) async fn run_batches<'a>(
         accounts: &'a [AccountName],
         is_named: bool,
         context: &Context,

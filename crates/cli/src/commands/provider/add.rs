@@ -126,7 +126,10 @@ impl AddArgs {
         .into_iter()
         .filter(|(_, is_given)| *is_given)
         .map(|(permission, _)| {
-            AttributeEdit::replace(names.of(permission.attribute()), vec!["true".to_owned()])
+            AttributeEdit::replace(
+                names.by_number(permission.attribute()),
+                vec!["true".to_owned()],
+            )
         })
         .collect()
     }
@@ -253,7 +256,7 @@ pub(super) async fn add(
     let mut edits = args.permission_edits(&names);
     if !args.quirks.is_empty() {
         edits.push(AttributeEdit::add(
-            names.of(PROVIDER_QUIRK),
+            names.by_number(PROVIDER_QUIRK),
             args.quirks.clone(),
         ));
     }

@@ -35,7 +35,7 @@ pub(super) struct NetEffect {
 
 /// Combines the changes of accounts and groups, in the order of their first changes. Leaves out objects that the
 /// changes create and delete.
-pub(super) fn of(schema: &Schema, changes: &[Change]) -> Vec<NetEffect> {
+pub(super) fn combine(schema: &Schema, changes: &[Change]) -> Vec<NetEffect> {
     let mut effects = Vec::<NetEffect>::new();
     let mut positions = HashMap::new();
     for change in changes.iter().filter(|change| !change.id.is_empty()) {

@@ -31,7 +31,7 @@ pub(super) async fn redo(
     copy: &DirectoryCopy,
     difference: &HistoryDifference,
 ) -> CommandResult<Vec<String>> {
-    let effects = net_effect::of(copy.schema(), &difference.lost);
+    let effects = net_effect::combine(copy.schema(), &difference.lost);
     let created = effects.iter().filter(|effect| effect.is_created);
     let of_directory = difference.lost.iter().filter(|change| change.id.is_empty());
     let mut redo = LostChangeWriter {
@@ -473,11 +473,11 @@ impl PresentObject {
             (LOGIN_NAME, account.login_name),
             (REAL_NAME, account.real_name),
         ];
-        Self::of(&account.id, account.etag, names, account.attributes)
+        Self::new(&account.id, account.etag, names, account.attributes)
     }
 
     fn of_group(group: Group) -> Self {
-        Self::of(
+        Self::new(
             &group.id,
             group.etag,
             [(GROUP_NAME, group.group_name)],
@@ -485,7 +485,7 @@ impl PresentObject {
         )
     }
 
-    fn of(
+    fn new(
         id: &str,
         etag: String,
         names: impl IntoIterator<Item = (&'static str, String)>,

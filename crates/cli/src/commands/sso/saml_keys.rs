@@ -77,12 +77,12 @@ async fn remove(RemoveArgs { id }: RemoveArgs, context: &Context) -> CommandResu
     let names = Names::read(client, read).await?;
     let apps = client.accounts_of(
         AccountKinds::Services,
-        &format!("{}=*", names.of(SAML_ENTITY)),
+        &format!("{}=*", names.by_number(SAML_ENTITY)),
         read,
     );
     let apps: Vec<_> = apps.try_collect().await?;
     let uses_it = |app: &&Account| {
-        let chosen = values(&app.attributes, names.of(SAML_KEY))
+        let chosen = values(&app.attributes, names.by_number(SAML_KEY))
             .iter()
             .find(|value| ids.contains(value));
         *chosen.unwrap_or(&ids[0]) == id

@@ -22,7 +22,7 @@ pub(crate) struct Settings {
 }
 
 impl Settings {
-    pub(crate) fn of(app: &Account, sso: &SsoConfiguration) -> Option<Self> {
+    pub(crate) fn for_app(app: &Account, sso: &SsoConfiguration) -> Option<Self> {
         let chosen = sso
             .saml_keys
             .iter()

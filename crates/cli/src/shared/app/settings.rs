@@ -211,7 +211,9 @@ impl SsoAppSettingsOutput {
             has_key: App::parse(&to_service(account)).has_key,
             has_workload: !values(account, WORKLOAD).is_empty(),
             snippet,
-            saml: app.saml.and_then(|sso| saml::Settings::of(account, &sso)),
+            saml: app
+                .saml
+                .and_then(|sso| saml::Settings::for_app(account, &sso)),
             client_secret: secret,
         }
     }

@@ -112,7 +112,7 @@ causes! {
 
 impl Cause {
     /// Failure reason for an error of the client library.
-    pub(crate) fn of(error: &Error) -> Self {
+    pub(crate) fn from_error(error: &Error) -> Self {
         match error {
             Error::Rejected(rejected) => Self::of_refusal(rejected),
             Error::Unavailable(unavailable) => Self::of_unavailable(unavailable),

@@ -38,7 +38,7 @@ impl LocalServerInstallation {
         beginning: &str,
         shared: &SharedSettings,
     ) -> String {
-        let listen = ListenAddresses::of(server);
+        let listen = ListenAddresses::for_server(server);
         let (client_port, peer_port) = (self.place.client_port(), self.place.peer_port);
         let SharedSettings {
             access,

@@ -14,7 +14,7 @@ pub(super) struct ListenAddresses {
 }
 
 impl ListenAddresses {
-    pub(super) fn of(server: &NamedServer) -> Self {
+    pub(super) fn for_server(server: &NamedServer) -> Self {
         let is_v6 = server.peer_address.starts_with('[');
         // A host name does not count: on its own machine it often leads to a loopback address.
         let is_local =
@@ -82,7 +82,7 @@ mod tests {
     use super::*;
 
     fn at(host: &str) -> ListenAddresses {
-        ListenAddresses::of(&NamedServer {
+        ListenAddresses::for_server(&NamedServer {
             peer_address: format!("{host}:7401"),
             ..NamedServer::default()
         })

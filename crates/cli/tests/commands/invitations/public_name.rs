@@ -95,7 +95,7 @@ fn joining_servers_get_the_public_name_and_the_mail_settings() {
     let join = |name, options: String| {
         let mut invite = quorid(&first.dir);
         invite.args(["cluster", "invite", name, "--output", "text"]);
-        let inviting = InviteCommandTestProcess::of(invite);
+        let inviting = InviteCommandTestProcess::spawn(invite);
         let started = Started::by(
             &machine(name),
             &format!("join {} {options}", inviting.token),

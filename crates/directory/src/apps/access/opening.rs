@@ -73,7 +73,7 @@ pub(crate) fn opening_groups<O: ObjectView>(
     view: &O,
     service: &ObjectId,
 ) -> Result<Vec<ObjectId>, O::Error> {
-    view.indexed(&SearchKey::of(
+    view.indexed(&SearchKey::new(
         OPENS_APP,
         &AttributeValue::Text(service.to_string()),
     ))

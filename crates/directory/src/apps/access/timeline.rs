@@ -107,7 +107,7 @@ impl Index {
                 for (attribute, change) in &record.attributes {
                     for value in &change.before {
                         self.former_values
-                            .entry(SearchKey::of(*attribute, value))
+                            .entry(SearchKey::new(*attribute, value))
                             .or_default()
                             .insert(record.id);
                     }

@@ -80,7 +80,11 @@ pub(crate) struct Logins<'a, V> {
 }
 
 impl<'a, V: StateView> Logins<'a, V> {
-    pub(crate) fn of(view: &'a V, now: Time, account: &ObjectId) -> Result<Self, V::Error> {
+    pub(crate) fn for_account(
+        view: &'a V,
+        now: Time,
+        account: &ObjectId,
+    ) -> Result<Self, V::Error> {
         Ok(Self::new(view, now, *account, view.tokens_of(account)?))
     }
 
@@ -97,7 +101,7 @@ impl<'a, V: StateView> Logins<'a, V> {
             |session: &AccountToken| session.id == new.id || session.is_finished(new.epoch, now);
         if view.level()? < FeatureLevel::BOUNDED_WORK || evicts || sessions.iter().any(is_affected)
         {
-            return Self::of(view, now, &new.account);
+            return Self::for_account(view, now, &new.account);
         }
         if let Some(app) = new.app() {
             sessions.extend(view.tokens_at(&new.account, Some(app))?);

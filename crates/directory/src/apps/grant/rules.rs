@@ -88,7 +88,7 @@ impl<V: StateView> OperationExecution<'_, V> {
         let Some(token) = self.view.token(id)? else {
             return reject(Rejection::TokenNotFound { token: *id });
         };
-        let mut logins = Logins::of(self.view, self.stamp.time, &token.account)?;
+        let mut logins = Logins::for_account(self.view, self.stamp.time, &token.account)?;
         logins.end_grant(id, GrantState::Revoked);
         let events = logins.into_events()?;
         Ok(self.directory_result(None, events))

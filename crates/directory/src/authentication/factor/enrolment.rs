@@ -295,6 +295,6 @@ pub(super) fn history(factors: &[AccountToken], created: bool) -> Vec<TokenEffec
     let recovery_code = factors.iter().find(|token| !lasts(token));
     let listed = factors.iter().filter(lasts).chain(recovery_code);
     listed
-        .map(|factor| TokenEffect::of(factor, created))
+        .map(|factor| TokenEffect::new(factor, created))
         .collect()
 }

@@ -95,7 +95,7 @@ impl<V: StateView> OperationExecution<'_, V> {
         let method = LoginMethod::Passkey;
         let mut added = self.new_token_events(&account, &first.session, method)?;
         let passkey = factor_token(&first.passkey, account.id, &self.stamp);
-        let effect = TokenEffect::of(&passkey, true);
+        let effect = TokenEffect::new(&passkey, true);
         added.push(StateChangeEvent::TokenStored(Box::new(passkey)));
 
         let kind = AttributeValue::Text(SecondFactorKind::Passkey.as_str().to_owned());

@@ -38,7 +38,7 @@ impl LoginRequirement {
         account: &ObjectId,
     ) -> Result<bool, O::Error> {
         let set = AttributeValue::Text("true".to_owned());
-        let groups = objects.indexed(&SearchKey::of(self.attribute(), &set))?;
+        let groups = objects.indexed(&SearchKey::new(self.attribute(), &set))?;
         let is_for_everybody = match self.setting_for_everybody() {
             Some(setting) => objects.setting(setting)? != 0,
             None => false,

@@ -427,7 +427,7 @@ pub(crate) fn revocation_events<V: StateView>(
         events.extend(tokens.iter().map(|token| removed(token.id)));
         return Ok(events);
     }
-    let mut logins = Logins::of(view, now, account)?;
+    let mut logins = Logins::for_account(view, now, account)?;
     let mut events = Vec::new();
     for token in tokens {
         if token.purpose.is_login() {
@@ -459,7 +459,7 @@ fn change(token: &AccountToken, created: bool) -> Option<TokenEffect> {
         | TokenPurpose::DeviceLogin
         | TokenPurpose::RememberedDevice => false,
     };
-    is_change.then(|| TokenEffect::of(token, created))
+    is_change.then(|| TokenEffect::new(token, created))
 }
 
 fn check_kind<E>(object: &DirectoryObject) -> Result<(), ExecutionError<E>> {

@@ -90,7 +90,7 @@ pub fn owned_groups<O: ObjectView>(
     account: &ObjectId,
 ) -> Result<BTreeSet<ObjectId>, O::Error> {
     let naming = |attribute, id: &ObjectId| {
-        view.indexed(&SearchKey::of(
+        view.indexed(&SearchKey::new(
             attribute,
             &AttributeValue::Text(id.to_string()),
         ))
@@ -192,7 +192,7 @@ impl<V: StateView> OperationExecution<'_, V> {
             return refuse(Refusal::Privileged);
         }
         let now = self.stamp.time;
-        let latest = Review::of(&group).map(|review| now.after(review.period_ms));
+        let latest = Review::for_group(&group).map(|review| now.after(review.period_ms));
         let end = match term {
             Term::Usual => latest,
             Term::For(ms) => Some(now.after(ms)),
@@ -241,7 +241,7 @@ impl<V: StateView> OperationExecution<'_, V> {
             kind: member.kind,
             member: member.id,
         };
-        let is_present = CurrentGroupMembers::of(self.view, &group.id)?.contains(&membership)?;
+        let is_present = CurrentGroupMembers::read(self.view, &group.id)?.contains(&membership)?;
         if is_group && !is_present {
             return refuse(Refusal::OtherGroup);
         }

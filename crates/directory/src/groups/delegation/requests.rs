@@ -147,7 +147,7 @@ impl RequestKey {
 
 /// The groups that take requests.
 pub fn requestable_groups<O: ObjectView>(view: &O) -> Result<Vec<ObjectId>, O::Error> {
-    view.indexed(&SearchKey::of(
+    view.indexed(&SearchKey::new(
         TAKES_REQUESTS,
         &AttributeValue::Text("true".to_owned()),
     ))
@@ -271,7 +271,7 @@ impl<V: StateView> OperationExecution<'_, V> {
         match authority {
             Authority::Owner => self.change_as_owner(group, &members, Term::Usual, &request.reason),
             Authority::Role => {
-                let end = Review::of(&group).map(|review| now.after(review.period_ms));
+                let end = Review::for_group(&group).map(|review| now.after(review.period_ms));
                 self.change_timed(
                     group,
                     &members,

@@ -21,7 +21,7 @@ pub struct Review {
 
 impl Review {
     /// `None` if the group has no `review_period`.
-    pub fn of(group: &DirectoryObject) -> Option<Self> {
+    pub fn for_group(group: &DirectoryObject) -> Option<Self> {
         duration_ms(group.text(REVIEW_PERIOD)).map(|period_ms| Self { period_ms })
     }
 
@@ -48,7 +48,7 @@ impl Review {
 /// Begins the reminders of a group that gets a review period, or is restored with one.
 pub(super) fn follow(record: &ChangeRecord, group: &DirectoryObject) -> Option<StateChangeEvent> {
     record.attributes.get(&REVIEW_PERIOD)?;
-    Some(Review::of(group)?.next_reminder(group.id, record.stamp.time))
+    Some(Review::for_group(group)?.next_reminder(group.id, record.stamp.time))
 }
 
 /// Queues a reminder and schedules the next, as long as the group has reviews.
@@ -58,11 +58,13 @@ pub(crate) fn remind<O: ObjectView>(
     group: ObjectId,
 ) -> Result<Vec<StateChangeEvent>, O::Error> {
     let notice = Notice::Review(group);
-    Ok(match view.object(&group)?.as_ref().and_then(Review::of) {
-        Some(review) => vec![
-            StateChangeEvent::GroupNoticeStored(notice),
-            review.next_reminder(group, now),
-        ],
-        None => vec![StateChangeEvent::GroupNoticeRemoved(notice)],
-    })
+    Ok(
+        match view.object(&group)?.as_ref().and_then(Review::for_group) {
+            Some(review) => vec![
+                StateChangeEvent::GroupNoticeStored(notice),
+                review.next_reminder(group, now),
+            ],
+            None => vec![StateChangeEvent::GroupNoticeRemoved(notice)],
+        },
+    )
 }

@@ -119,7 +119,7 @@ impl WildcardTextPattern {
 
     /// Whether the text that an interface shows for this attribute value matches this pattern.
     pub fn matches(&self, text: &str) -> bool {
-        let text = self.derivation.of(text);
+        let text = self.derivation.apply(text);
         let lower_case = || lower(&text).collect::<String>();
         match self.comparison {
             Comparison::Case => self.matches_form(&lower_case()),

@@ -75,7 +75,7 @@ struct Http2FrameHeader {
 }
 
 impl Http2FrameHeader {
-    fn of([high, middle, low, kind, ..]: [u8; HEADER_BYTES]) -> Self {
+    fn from_bytes([high, middle, low, kind, ..]: [u8; HEADER_BYTES]) -> Self {
         let payload = u32::from_be_bytes([0, high, middle, low]) as usize;
         Self { kind, payload }
     }
@@ -133,7 +133,7 @@ impl<I> ThrottledStream<I> {
             ..
         } = self;
         written.over(bytes, |header| {
-            let frame = Http2FrameHeader::of(header);
+            let frame = Http2FrameHeader::from_bytes(header);
             if frame.carries() {
                 *idle = 0;
             }
@@ -172,7 +172,7 @@ impl<I: AsyncRead + Unpin> AsyncRead for ThrottledStream<I> {
             this.given = 0;
         }
         let rest = this.read.over(&buffer.filled()[before..], |header| {
-            let frame = Http2FrameHeader::of(header);
+            let frame = Http2FrameHeader::from_bytes(header);
             this.idle = if frame.carries() {
                 this.idle.saturating_sub(1)
             } else {
@@ -285,7 +285,7 @@ mod tests {
     }
 
     fn here() -> SourceAddress {
-        SourceAddress::of(std::net::Ipv4Addr::LOCALHOST.into())
+        SourceAddress::from_ip(std::net::Ipv4Addr::LOCALHOST.into())
     }
 
     /// Creates a connection that returns these bytes and discards everything that is written.

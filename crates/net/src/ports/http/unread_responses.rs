@@ -64,7 +64,7 @@ pub struct LargeResponseLimit(Arc<FairSemaphore>);
 
 impl Default for LargeResponseLimit {
     fn default() -> Self {
-        Self(Arc::new(FairSemaphore::of(LONG_MAX)))
+        Self(Arc::new(FairSemaphore::new(LONG_MAX)))
     }
 }
 
@@ -156,7 +156,11 @@ impl Remote {
         };
         if self.holder == Holder::Other {
             room._of_address = Arc::clone(&self.load.long).acquire_owned().await.ok();
-            room._shared = Some(all.0.turn(Some(SourceAddress::of(self.address.ip()))).await);
+            room._shared = Some(
+                all.0
+                    .turn(Some(SourceAddress::from_ip(self.address.ip())))
+                    .await,
+            );
         }
         room
     }

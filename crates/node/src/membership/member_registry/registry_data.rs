@@ -18,7 +18,7 @@ pub(super) struct ClusterMemberList {
 }
 
 impl ClusterMemberList {
-    pub(super) fn of(stored: &StoredMembership) -> Self {
+    pub(super) fn from_stored(stored: &StoredMembership) -> Self {
         let nodes = stored.membership().nodes();
         Self {
             index: stored.log_id().map(|at| at.index),
@@ -29,7 +29,7 @@ impl ClusterMemberList {
     /// Replaces the addresses of members that have moved.
     pub(super) fn found(mut self, moves: &BTreeMap<u64, AddressChange>) -> Self {
         for (id, server) in &mut self.servers {
-            if let Some(to) = moves.get(id).and_then(|change| change.of(server)) {
+            if let Some(to) = moves.get(id).and_then(|change| change.destination(server)) {
                 *server = to.clone();
             }
         }
@@ -48,7 +48,7 @@ pub(super) struct AddressChange {
 impl AddressChange {
     /// The moved member's new addresses. `None` unless `known` still has the member's old peer
     /// address.
-    fn of(&self, known: &NamedServer) -> Option<&NamedServer> {
+    fn destination(&self, known: &NamedServer) -> Option<&NamedServer> {
         (known.peer_address == self.from).then_some(&self.to)
     }
 }

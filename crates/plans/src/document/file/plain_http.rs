@@ -38,7 +38,7 @@ impl Document {
         }
         for Entry { value: service, .. } in &mut self.service {
             if needs_flag(&service.name, &[], &self.receiver, &names, client).await? {
-                let name = names.of(ALLOWS_PLAIN_HTTP).to_owned();
+                let name = names.by_number(ALLOWS_PLAIN_HTTP).to_owned();
                 service.attributes.entry(name).or_insert(Values::Flag(true));
             }
         }

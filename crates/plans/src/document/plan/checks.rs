@@ -82,7 +82,7 @@ pub(super) async fn references(
             .try_for_each(|name| require(Kind::Group, name, place))?;
         let followed = object
             .attributes
-            .get(directory.names.of(FOLLOWS_CLAIM))
+            .get(directory.names.by_number(FOLLOWS_CLAIM))
             .into_iter()
             .flatten();
         for (provider, _) in followed.filter_map(|value| value.split_once(':')) {

@@ -138,7 +138,7 @@ impl Plan<'_> {
         let changed = changes
             .iter()
             .flatten()
-            .find(|change| change.name == self.directory.names.of(attribute));
+            .find(|change| change.name == self.directory.names.by_number(attribute));
         let values = match (changed, stored) {
             (Some(change), _) => &change.values,
             (None, Some(stored)) => self.directory.values(stored, attribute),

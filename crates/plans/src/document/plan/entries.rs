@@ -110,8 +110,9 @@ pub(super) async fn read(
             &entry.place,
             &entry.value.attributes,
         )?;
-        wanted.object.members = Members::of(&entry.value, document.whole.map(|_| options.now))
-            .map_err(|error| error.after(&entry.place))?;
+        wanted.object.members =
+            Members::from_entry(&entry.value, document.whole.map(|_| options.now))
+                .map_err(|error| error.after(&entry.place))?;
         all.push(wanted);
     }
     for entry in &document.service {

@@ -105,7 +105,7 @@ pub(super) async fn renamed(
                 &[new.to_owned()],
             )],
             sources: vec![Kind::Group.history(&stored.id)],
-            ..Difference::of(Action::Change, Kind::Group.label(), new)
+            ..Difference::one_sided(Action::Change, Kind::Group.label(), new)
         };
         identities.push(Identity {
             difference,
@@ -144,7 +144,7 @@ pub(super) async fn restored(
         })?;
         let difference = Difference {
             sources: vec![kind.history(&stored.id)],
-            ..Difference::of(Action::Restore, wanted.label, &wanted.object.name)
+            ..Difference::one_sided(Action::Restore, wanted.label, &wanted.object.name)
         };
         let attributes = stored.attributes.clone().into_iter();
         Some(Identity {

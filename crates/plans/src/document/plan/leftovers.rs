@@ -144,8 +144,9 @@ impl Leftovers {
             .collect();
         let rows = directory.schema.site_attributes().iter();
         let surplus = rows.filter(|row| !listed.contains(&*row.name));
-        self.differences
-            .extend(surplus.map(|row| Difference::of(Action::Delete, "attribute", &row.name)));
+        self.differences.extend(
+            surplus.map(|row| Difference::one_sided(Action::Delete, "attribute", &row.name)),
+        );
         Ok(())
     }
 }
@@ -180,7 +181,7 @@ pub(super) async fn deletion(
 fn surplus(kind: Kind, stored: &Stored) -> Difference {
     Difference {
         sources: vec![kind.history(&stored.id)],
-        ..Difference::of(Action::Delete, kind.label(), &stored.name)
+        ..Difference::one_sided(Action::Delete, kind.label(), &stored.name)
     }
 }
 

@@ -48,7 +48,7 @@ impl Sources {
         for SourceSettings { name, .. } in configured(stored) {
             let mut listed = document.source.iter();
             if !listed.any(|entry| entry.value.name.eq_ignore_ascii_case(&name)) {
-                let difference = Difference::of(Action::Delete, "source", &name);
+                let difference = Difference::one_sided(Action::Delete, "source", &name);
                 sources.surplus.push(difference);
             }
         }

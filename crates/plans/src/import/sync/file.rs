@@ -30,7 +30,7 @@ pub(super) enum CutField {
 }
 
 impl CutField {
-    fn of(field: AccountField<'_>) -> Option<Self> {
+    fn from_field(field: AccountField<'_>) -> Option<Self> {
         let is_key = ["login_name", EMPLOYEE_NUMBER].contains(&field.name());
         if is_key || ImportColumnRules::limits_logins(field) {
             return Some(Self::Access);
@@ -66,7 +66,7 @@ impl Planner {
             if let Ok(record) = &mut line.content {
                 clear_empty(&self.writer.schema, record, &columns);
             }
-            let cut = reader.unterminated.and_then(CutField::of);
+            let cut = reader.unterminated.and_then(CutField::from_field);
             self.unterminated = cut.map(|field| (self.rows.len(), field));
             self.add(line);
         }
@@ -90,7 +90,7 @@ impl Planner {
         };
         let (account, after) = self.before_and_after(index, record);
         if row.name != account.login_name
-            || End::of(&after) > End::of(&account.attributes)
+            || End::from_attributes(&after) > End::from_attributes(&account.attributes)
             || self.gains.get(&last).is_some_and(|gain| gain.is_enabled)
         {
             self.rows[last].restrict(UNTERMINATED.to_owned());

@@ -130,7 +130,7 @@ impl Writer {
     pub(super) fn diff_values(&self, account: &Account, record: &ParsedAccount) -> AccountDiff {
         // The record of a realm has no profile unless that has changed.
         if self.source.mode == Mode::Realm && record.real_name.is_none() {
-            return AccountDiff::of(&self.schema, account, record);
+            return AccountDiff::new(&self.schema, account, record);
         }
         let provided = self.provided_by(record);
         let owned = self.owned(&account.attributes);

@@ -163,7 +163,7 @@ impl Planner {
         let lost = lost_values(&self.writer.schema, first, second);
         let holds = self.writer.schema.name(HOLDS).name;
         let is_held = |object| values(object, &holds).contains(&self.writer.mark);
-        End::of(first) > End::of(second)
+        End::from_attributes(first) > End::from_attributes(second)
             || !is_held(first) && is_held(second)
             || lost
                 .iter()

@@ -65,7 +65,7 @@ impl Status {
     }
 
     /// Reads a record. `implied` applies if it has no status. Invalid values say nothing.
-    pub(super) fn of(record: &ParsedAccount, implied: Option<Presence>) -> Self {
+    pub(super) fn from_record(record: &ParsedAccount, implied: Option<Presence>) -> Self {
         let value = |name| values(&record.attributes, name).first();
         let time = |name| normal(AttributeSyntax::Time, value(name)?);
         let presence = match value("disabled") {
@@ -183,7 +183,7 @@ impl Status {
     /// The earlier of the source's end and an admin's applies.
     fn end_edit(&self, account: &[Attribute], memory: &mut Memory) -> Option<AttributeEdit> {
         let wanted = self.end.as_ref()?;
-        let stored = End::of(account);
+        let stored = End::from_attributes(account);
         // Without a memory, as after an upgrade, an end that equals the source's is the source's.
         let admins = if *memory.end.as_ref().unwrap_or(wanted) == stored {
             memory.replaced.clone()
@@ -223,7 +223,7 @@ impl Status {
                 "the user stays disabled ({holds}) until you run `quorid enable`"
             ));
         }
-        let stored = End::of(account);
+        let stored = End::from_attributes(account);
         let End::At(time) = &stored else {
             return None;
         };
@@ -247,7 +247,7 @@ impl Presence {
 }
 
 impl End {
-    pub(super) fn of(account: &[Attribute]) -> Self {
+    pub(super) fn from_attributes(account: &[Attribute]) -> Self {
         let time = values(account, EXPIRES).first();
         time.cloned().map_or(Self::Never, Self::At)
     }
@@ -318,7 +318,7 @@ pub(in crate::import) fn shortfall(
     line: &ParsedAccount,
     account: &[Attribute],
 ) -> Option<String> {
-    Status::of(line, None).shortfall(schema, account)
+    Status::from_record(line, None).shortfall(schema, account)
 }
 
 /// Whether [`Status::edits`] decides on these values of a record. Invalid values are sent as they
@@ -334,7 +334,7 @@ pub(super) fn decides(name: &str, values: &[String]) -> bool {
 
 /// What keeps an account with these attributes from logging in now.
 pub(super) fn bar(schema: &Schema, account: &[Attribute]) -> Option<AccountBar> {
-    AccountBar::of(|number| text(schema, account, number), SystemClock.now())
+    AccountBar::evaluate(|number| text(schema, account, number), SystemClock.now())
 }
 
 /// Predicts the attributes of an account after edits, with `disabled` following the holds.

@@ -116,10 +116,10 @@ impl Writer {
 
     pub(super) fn status(&self, record: &ParsedAccount) -> Status {
         match self.source.mode {
-            Mode::Sync => Status::of(record, Some(Presence::Listed)),
-            Mode::Migration | Mode::Live => Status::of(record, Some(Presence::Active)),
+            Mode::Sync => Status::from_record(record, Some(Presence::Listed)),
+            Mode::Migration | Mode::Live => Status::from_record(record, Some(Presence::Active)),
             // A realm has no room to remember dates, so they are ordinary attributes.
-            Mode::Realm => Status::of(record, None).without_dates(),
+            Mode::Realm => Status::from_record(record, None).without_dates(),
         }
     }
 

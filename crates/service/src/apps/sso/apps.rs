@@ -62,7 +62,7 @@ impl SsoApp {
     /// The claim `sub` that the app gets for an account.
     #[must_use]
     pub fn subject(&self, account: &DirectoryObject) -> Option<String> {
-        Subject::chosen_by(&self.account).of(account)
+        Subject::chosen_by(&self.account).value_for(account)
     }
 }
 

@@ -219,7 +219,7 @@ impl Sso<'_> {
         request: &RegistrationRequest,
     ) -> Result<Value, GrantError> {
         let view = self.service.node.read()?;
-        let allows = SearchKey::of(
+        let allows = SearchKey::new(
             ALLOWS_REGISTRATION,
             &AttributeValue::Text("true".to_owned()),
         );

@@ -53,7 +53,7 @@ impl Sso<'_> {
             NoticeSubject::Unrecorded if chosen == Subject::Id => Some(notice.account.to_string()),
             NoticeSubject::Unrecorded => view
                 .object(&notice.account)?
-                .and_then(|account| chosen.of(&account)),
+                .and_then(|account| chosen.value_for(&account)),
         };
         drop(view);
         let claims = logout_token_claims(

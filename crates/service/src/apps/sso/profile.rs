@@ -54,7 +54,7 @@ impl Profile {
 
     /// The claim `sub` for an app or an API. The rules admit no account that lacks it.
     pub(super) fn subject(&self, service: &DirectoryObject) -> String {
-        let chosen = Subject::chosen_by(service).of(self.account());
+        let chosen = Subject::chosen_by(service).value_for(self.account());
         chosen.unwrap_or_else(|| self.account().id.to_string())
     }
 

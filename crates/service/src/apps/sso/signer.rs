@@ -19,7 +19,7 @@ pub(crate) struct Signer {
 impl Signer {
     pub(crate) fn new(threads: Arc<dyn Executor>) -> Self {
         Self {
-            turns: FairSemaphore::of(SIGNATURES_PER_CORE * threads.cores()),
+            turns: FairSemaphore::new(SIGNATURES_PER_CORE * threads.cores()),
             threads,
         }
     }

@@ -70,7 +70,8 @@ async fn guard() -> (PasswordGuessThrottle, StoredHash) {
 }
 
 fn limits() -> WrongPasswordLimits {
-    WrongPasswordLimits::of(|setting| Ok(setting.default_value())).expect("there are defaults")
+    WrongPasswordLimits::from_settings(|setting| Ok(setting.default_value()))
+        .expect("there are defaults")
 }
 
 fn password(typed: &str) -> ClearTextPassword {

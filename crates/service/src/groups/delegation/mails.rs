@@ -116,7 +116,7 @@ fn topic(
             Some(request) if request.is_open(now) => {
                 show(view, request, true)?.map(|shown| Topic::Asked {
                     shown,
-                    duration_ms: Review::of(group).map(|review| review.period_ms),
+                    duration_ms: Review::for_group(group).map(|review| review.period_ms),
                 })
             }
             Some(_) | None => None,

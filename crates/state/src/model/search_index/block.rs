@@ -69,7 +69,7 @@ impl Row {
                 time: object.changed.time.max(object.created.time),
                 version: object.version,
             },
-            signature: Signature::of(values.iter().map(|(_, text)| text.as_bytes())),
+            signature: Signature::from_texts(values.iter().map(|(_, text)| text.as_bytes())),
             variants: key_variants(schema, object),
             packed: packed.unwrap_or_default(),
         }

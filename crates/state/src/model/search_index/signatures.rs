@@ -19,7 +19,7 @@ pub(super) fn bits(text: &[u8]) -> impl Iterator<Item = u8> {
 pub(super) struct Signature([bool; BITS]);
 
 impl Signature {
-    pub(super) fn of<'a>(texts: impl Iterator<Item = &'a [u8]>) -> Self {
+    pub(super) fn from_texts<'a>(texts: impl Iterator<Item = &'a [u8]>) -> Self {
         let mut set = [false; BITS];
         for bit in texts.flat_map(bits) {
             set[usize::from(bit)] = true;

@@ -59,7 +59,7 @@ pub(crate) async fn page(visit: &Visit, subject: &Subject) -> Result<Page, Servi
         .language(language)
         .lead(about.join(" \u{b7} "));
     page.avatar = Some(subject::avatar(account));
-    let state = AccountState::of(reading, account);
+    let state = AccountState::for_account(reading, account);
     page.badges
         .extend(state.map(|state| state.badge(visit.language)));
     page = with_links(page, visit, account, allowed);

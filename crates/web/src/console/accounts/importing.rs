@@ -127,7 +127,7 @@ impl Imports {
         all
     }
 
-    fn of(&self, visitor: &ObjectId) -> Option<Arc<WebConsoleImportJob>> {
+    fn get(&self, visitor: &ObjectId) -> Option<Arc<WebConsoleImportJob>> {
         self.lock().get(visitor).cloned()
     }
 
@@ -284,7 +284,7 @@ pub(crate) async fn route(visit: &Visit) -> Result<Reply, ServiceError> {
     if !visit.is_form() || !visit.has(Role::UserManager) {
         return Ok(Reply::Page(page(visit)));
     }
-    let (Ok(action), Some(import)) = (visit.form.get(ACTION).parse(), imports.of(visitor)) else {
+    let (Ok(action), Some(import)) = (visit.form.get(ACTION).parse(), imports.get(visitor)) else {
         return Ok(Reply::To(Url::Import.into()));
     };
     match action {
@@ -338,12 +338,12 @@ mod tests {
             state: Mutex::new(WebConsoleImportProgress::new()),
         };
         assert!(imports.keep(visitor, import));
-        let import = imports.of(&visitor).expect("kept");
+        let import = imports.get(&visitor).expect("kept");
         import.state.lock().enter(WebConsoleImportPhase::Running);
         advance(KEPT_FOR * 2).await;
         import.state.lock().enter(WebConsoleImportPhase::Done);
-        assert!(imports.of(&visitor).is_some());
+        assert!(imports.get(&visitor).is_some());
         advance(KEPT_FOR).await;
-        assert!(imports.of(&visitor).is_none());
+        assert!(imports.get(&visitor).is_none());
     }
 }

@@ -129,7 +129,7 @@ const MACHINE: Form = Form {
 };
 
 impl Form {
-    fn of(visit: &Visit, kind: Kind) -> &'static Self {
+    fn for_kind(visit: &Visit, kind: Kind) -> &'static Self {
         match kind {
             Kind::App if saml::is_chosen(visit) || presets::chosen_saml(visit).is_some() => {
                 &SAML_APP
@@ -184,7 +184,7 @@ async fn form_page(
     wrong: &FormFieldErrors,
 ) -> Result<Page, ServiceError> {
     let reading = visit.reading().await?;
-    let form = Form::of(visit, kind);
+    let form = Form::for_kind(visit, kind);
     let preset = preset_for(visit, kind);
     let saml_preset = saml_preset_for(visit, kind);
     // A web server protects another app, so it suggests no names.
@@ -407,7 +407,7 @@ fn spec(
     kind: Kind,
     pasted: &mut Pasted,
 ) -> Result<AppSpec, Refusal> {
-    let form = Form::of(visit, kind);
+    let form = Form::for_kind(visit, kind);
     let edits = fields::edits(reading, None, ObjectKind::Service, &visit.form)?;
     let edits = edits.map_err(Refusal::Fields)?;
     let list = |attribute| {
@@ -469,7 +469,7 @@ fn spec(
 
 /// The lines of the field that names groups.
 fn group_lines(visit: &Visit, kind: Kind) -> Vec<&str> {
-    let [name, ..] = Form::of(visit, kind).groups;
+    let [name, ..] = Form::for_kind(visit, kind).groups;
     let lines = visit.form.get(name).lines().map(str::trim);
     lines.filter(|line| !line.is_empty()).collect()
 }

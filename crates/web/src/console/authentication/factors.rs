@@ -302,7 +302,7 @@ async fn add_totp(visit: &Visit) -> Result<Reply, SecondFactorError> {
         // A phone cannot scan its own screen.
         .action(PageAction::quiet(language.text("factors-open-app"), enrolment.uri.to_string()));
     scan.class = Some("app-key");
-    scan.qr_code = QrCodeImage::of(&enrolment.uri);
+    scan.qr_code = QrCodeImage::encode(&enrolment.uri);
     let confirm = PageSection::new(language.text("factors-enter-code")).form(
         PageForm::new(Url::AddTotp, language.text("factors-submit-app"))
             .hidden("seed", enrolment.sealed)

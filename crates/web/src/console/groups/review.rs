@@ -124,7 +124,7 @@ async fn named_members(visit: &Visit) -> Result<Vec<ObjectSelector>, ServiceErro
     }
     let ticked = visit.form.all("id").filter_map(parse_member);
     Ok(ticked
-        .map(|(kind, id)| ObjectSelector::of(kind, id))
+        .map(|(kind, id)| ObjectSelector::from_id(kind, id))
         .collect())
 }
 

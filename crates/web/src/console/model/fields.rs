@@ -216,7 +216,7 @@ pub(crate) fn in_sections(
 
 /// Whether the *Edit* form offers an attribute for which the object has no value.
 fn applies_to(object: &DirectoryObject, row: &SchemaAttribute, section: Section) -> bool {
-    let is = |account_type| AccountType::of(object) == Some(account_type);
+    let is = |account_type| AccountType::from_object(object) == Some(account_type);
     // Groups and apps have login requirements.
     let is_requirement = LoginRequirement::ALL
         .map(LoginRequirement::attribute)

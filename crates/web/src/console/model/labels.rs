@@ -62,7 +62,7 @@ const LEGENDS: [(&str, &str); 5] = [
 
 /// Returns the type of an object, such as "service account", for lists that mix types.
 pub(crate) fn object_type(language: Language, object: &DirectoryObject) -> &'static str {
-    language.text(match AccountType::of(object) {
+    language.text(match AccountType::from_object(object) {
         None => "desk-kind-group",
         Some(AccountType::User) => "desk-kind-user",
         Some(AccountType::ServiceAccount) => "desk-kind-service",

@@ -113,7 +113,7 @@ async fn group_page(visit: &Visit, subject: &Subject) -> Result<Page, ServiceErr
     if allowed.attributes.contains(&MEMBER_RULE) {
         page = page.link(visit.language.text("desk-rule"), Url::GroupRule(group.id));
     }
-    if allowed.members && Review::of(group).is_some() {
+    if allowed.members && Review::for_group(group).is_some() {
         page = page.link(visit.language.text("owners-title"), Url::Review(group.id));
     }
     page.links.extend(reports::link(visit, &page, group));
@@ -370,7 +370,7 @@ pub(crate) async fn delete(visit: &Visit, named: &ObjectSelector) -> Result<Repl
         .objects()
         .delete(&visit.caller, removal)
         .await?;
-    let list = match object.as_ref().and_then(ListKind::of) {
+    let list = match object.as_ref().and_then(ListKind::for_object) {
         _ if is_app_page(visit) => Url::AllApps,
         kind => kind.unwrap_or_default().url(),
     };

@@ -50,7 +50,7 @@ impl Draft {
         }
     }
 
-    pub(super) fn of(status: &Status) -> Self {
+    pub(super) fn from_status(status: &Status) -> Self {
         Self {
             settings: status.settings.clone(),
             permissions: status.permissions.clone(),

@@ -13,7 +13,7 @@ use quorid_service::{
 };
 use zeroize::Zeroizing;
 
-use super::{Action, app_page, header_field, new_page, of, protocol, token_field};
+use super::{Action, app_page, header_field, new_page, protocol, protocol_url, token_field};
 use crate::{
     console::{Reply, authentication::confirmation, not_found_page, visit::Visit},
     html::{
@@ -268,7 +268,7 @@ pub(crate) async fn plan(visit: &Visit, app: ObjectId) -> Result<Reply, ServiceE
             "Next page",
             format!(
                 "{}{}&after={}",
-                of(Url::ReceiverPlan(app), protocol),
+                protocol_url(Url::ReceiverPlan(app), protocol),
                 if lists_namesakes { "&existing" } else { "" },
                 preview.next
             ),

@@ -215,7 +215,7 @@ impl<V: StateView> ObjectView for Moment<'_, V> {
                         && group
                             .values(key.attribute)
                             .iter()
-                            .any(|value| SearchKey::of(key.attribute, value) == *key)
+                            .any(|value| SearchKey::new(key.attribute, value) == *key)
                     {
                         groups.push(id);
                     }

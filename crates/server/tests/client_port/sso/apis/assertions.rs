@@ -16,7 +16,7 @@ use super::{Apis, BILLING, ISSUER, SsoTestbed, document, encoded};
 struct Key(KeyPair);
 
 impl Key {
-    async fn of(apis: &Apis, machine: &str) -> Self {
+    async fn for_machine(apis: &Apis, machine: &str) -> Self {
         let pair = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).expect("a key");
         let public = BASE64_STANDARD.encode(pair.subject_public_key_info());
         apis.set(machine, "client_key", &public).await;
@@ -68,7 +68,10 @@ async fn request(apis: &Apis, server: usize, assertion: &str) -> Value {
 #[tokio::test(flavor = "multi_thread")]
 async fn no_two_servers_accept_one_assertion() {
     let apis = Apis::with(SsoTestbed::start_three().await).await;
-    let (key, header) = (Key::of(&apis, "reports").await, json!({ "alg": "ES256" }));
+    let (key, header) = (
+        Key::for_machine(&apis, "reports").await,
+        json!({ "alg": "ES256" }),
+    );
     let assertion = key.sign(&apis, &header, &json!({}));
     let (first, second, third) = tokio::join!(
         request(&apis, 0, &assertion),
@@ -92,8 +95,8 @@ async fn no_two_servers_accept_one_assertion() {
 async fn a_foreign_unsigned_or_misdirected_assertion_is_refused_and_audited() {
     let apis = Apis::start().await;
     let (own, foreign) = (
-        Key::of(&apis, "reports").await,
-        Key::of(&apis, "orders").await,
+        Key::for_machine(&apis, "reports").await,
+        Key::for_machine(&apis, "orders").await,
     );
     let (es256, valid) = (json!({ "alg": "ES256", "kid": "any" }), json!({}));
     let now_s = apis.servers[0].server.service().time().0 / 1_000;
@@ -137,7 +140,7 @@ async fn a_foreign_unsigned_or_misdirected_assertion_is_refused_and_audited() {
 async fn an_assertion_gets_one_token_which_ends_with_its_key() {
     let apis = Apis::start().await;
     let (key, header) = (
-        Key::of(&apis, "reports").await,
+        Key::for_machine(&apis, "reports").await,
         json!({ "alg": "ES256", "typ": "JWT" }),
     );
     let assertion = key.sign(&apis, &header, &json!({}));
@@ -151,7 +154,7 @@ async fn an_assertion_gets_one_token_which_ends_with_its_key() {
         "invalid_client"
     );
 
-    let next = Key::of(&apis, "reports").await;
+    let next = Key::for_machine(&apis, "reports").await;
     assert_eq!(
         apis.introspect(&apis.billing, &tokens).await["active"],
         false

@@ -69,7 +69,7 @@ impl UploadedImportFile {
     fn read(self, schema: &Schema, of_csv: &mut Vec<ImportColumn>) -> Parsed {
         let open = || TextDecodingReader::open_as(&self.content[..], self.encoding);
         let mut text = open()?;
-        let format = match AccountFileFormat::of(Path::new(&self.name)) {
+        let format = match AccountFileFormat::from_path(Path::new(&self.name)) {
             Some(format) => format,
             None => format_of(&mut text)
                 .map_err(|error| error.to_string())?

@@ -30,7 +30,7 @@ pub(super) fn page(visit: &Visit) -> Page {
         let text = "Only user managers can do this. If you need this role, ask an admin.";
         return page.error(StatusCode::FORBIDDEN, text);
     }
-    match visit.web.imports.of(&visit.visitor.account.id) {
+    match visit.web.imports.get(&visit.visitor.account.id) {
         Some(import) => of_import(page, visit, &import),
         None => page.section(form()),
     }

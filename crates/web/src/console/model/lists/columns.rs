@@ -140,7 +140,7 @@ impl ListColumn {
         reading: &Reader,
         object: &DirectoryObject,
     ) -> Result<HtmlTableCell, ServiceError> {
-        Ok(match (self, AccountState::of(reading, object)) {
+        Ok(match (self, AccountState::for_account(reading, object)) {
             (Self::State, Some(state)) => HtmlTableCell::badge(state.badge(language)),
             (Self::Mfa, _) if has_second_factor(object) => {
                 HtmlTableCell::badge(Tone::Good.badge(language.text("desk-on")))
@@ -166,7 +166,7 @@ impl ListColumn {
                     .map(|value| shortened(&value.to_string(), CHARS_MAX))
                     .collect()
             }
-            (Self::State, _) => AccountState::of(reading, object)
+            (Self::State, _) => AccountState::for_account(reading, object)
                 .map(|state| state.label(Language::ENGLISH).to_owned())
                 .into_iter()
                 .collect(),
@@ -255,7 +255,7 @@ impl AccountState {
     ];
 
     /// The state of an account. `None` for a group, and if the visitor may not see it.
-    pub(crate) fn of(reading: &Reader, object: &DirectoryObject) -> Option<Self> {
+    pub(crate) fn for_account(reading: &Reader, object: &DirectoryObject) -> Option<Self> {
         let is_visible = object.kind.is_account() && reading.shows(object, DISABLED);
         is_visible.then(|| {
             if object.is_set(DISABLED) {

@@ -16,8 +16,8 @@ pub(crate) enum ListKind {
 
 impl ListKind {
     /// Returns the list that shows an object, or `None` for an app or an identity provider.
-    pub(crate) fn of(object: &DirectoryObject) -> Option<Self> {
-        match AccountType::of(object) {
+    pub(crate) fn for_object(object: &DirectoryObject) -> Option<Self> {
+        match AccountType::from_object(object) {
             None => Some(Self::Groups),
             Some(AccountType::User) => Some(Self::Users),
             Some(AccountType::ServiceAccount) => Some(Self::ServiceAccounts),

@@ -216,7 +216,7 @@ impl ListQuery {
 
     /// Checks the conditions that no search filter expresses: an account's type and state.
     pub(super) fn accepts(&self, reading: &Reader, object: &DirectoryObject) -> bool {
-        (self.includes_all_accounts || ListKind::of(object) == Some(self.kind))
-            && (self.state.is_none() || self.state == AccountState::of(reading, object))
+        (self.includes_all_accounts || ListKind::for_object(object) == Some(self.kind))
+            && (self.state.is_none() || self.state == AccountState::for_account(reading, object))
     }
 }

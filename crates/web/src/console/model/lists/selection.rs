@@ -245,7 +245,7 @@ fn selected(
     let mut accounts: Vec<_> = found
         .filter_map(Result::transpose)
         .collect::<Result<_, _>>()?;
-    accounts.retain(|account| ListKind::of(account) == Some(kind));
+    accounts.retain(|account| ListKind::for_object(account) == Some(kind));
     Ok(accounts)
 }
 
