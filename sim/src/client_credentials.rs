@@ -29,7 +29,7 @@ use crate::{
 
 const API: &str = "billing";
 const MACHINE: &str = "reports";
-/// Address of the machine. Its revoked secrets count as wrong guesses, which must not delay the logins of people.
+/// Address of the machine. Its revoked secrets count as wrong guesses, which must not delay the logins of users.
 const FORWARDED_FOR: &str = "X-Forwarded-For: 192.0.2.8";
 /// Lifetimes of client assertions in seconds. The first ends during a run, and the second only by a wrong clock.
 const LIFETIMES_S: [u64; 3] = [3, 60, LONG_LIFETIME_S];

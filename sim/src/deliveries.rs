@@ -1,7 +1,7 @@
-//! A simulated operator changes the people of an app that gets deliveries. At the end, the app must equal the directory.
+//! A simulated operator changes the users of an app that gets deliveries. At the end, the app must equal the directory.
 //!
-//! Whenever the app delays a request, the operator changes that person for the last time. If the leader is deposed
-//! meanwhile, its request arrives after that of the next leader, and only a repetition can repair the person.
+//! Whenever the app delays a request, the operator changes that user for the last time. If the leader is deposed
+//! meanwhile, its request arrives after that of the next leader, and only a repetition can repair the user.
 
 mod app;
 
@@ -43,14 +43,14 @@ pub(crate) struct Operator {
 }
 
 impl Operator {
-    /// Adds the receivers, and changes people until it is cancelled.
+    /// Adds the receivers, and changes users until it is cancelled.
     pub(crate) async fn run(&self, settings: &SimulationSettings) {
         while let Err(error) = self.set_up().await {
             note!("deliveries are not set up: {error}");
             sleep(Duration::from_millis(300)).await;
         }
         let mut chance = SeededRandomGenerator::new(settings.seed, "deliveries");
-        // The persons that may still change.
+        // The users that may still change.
         let mut open: Vec<String> = Vec::new();
         for number in 0..=i32::MAX {
             sleep(Duration::from_millis(chance.in_range(30..=300))).await;
@@ -111,12 +111,12 @@ impl Operator {
     }
 
     async fn hire(&self, name: &str, chance: &mut SeededRandomGenerator) -> Result<(), Error> {
-        let person = NewAccount {
+        let user = NewAccount {
             login_name: name.to_owned(),
             real_name: name.to_owned(),
             ..NewAccount::default()
         };
-        self.client.create_account(person).await?;
+        self.client.create_account(user).await?;
         self.add(name, chance.percent(20).then_some(2)).await
     }
 
@@ -195,16 +195,16 @@ impl Operator {
             .members(GroupName::meant_by(GROUP), Read::Linearizable);
         let (members, mut active): (Vec<_>, _) = (members.try_collect().await?, BTreeMap::new());
         for member in &members {
-            let person = self
+            let user = self
                 .client
                 .get_account(&AccountName::meant_by(&member.id), Read::Linearizable)
                 .await?;
-            if person
+            if user
                 .attributes
                 .iter()
                 .all(|attribute| attribute.name != "disabled")
             {
-                active.insert(person.login_name, person.real_name);
+                active.insert(user.login_name, user.real_name);
             }
         }
         Ok((

@@ -11,7 +11,7 @@ use crate::{
     middlebox::{SimConnectionRefusalReason, SimNetworkMiddlebox},
     observer::SimDiskRollbackFaultPhase,
     plan::{INTERRUPTED_CHANGE, OLD_COPY, ScheduledSimFault, SimFault},
-    settings::{APP_HOST, CLIENT_HOSTS, PEOPLE_HOST, SimulationSettings},
+    settings::{APP_HOST, BROWSER_HOST, CLIENT_HOSTS, SimulationSettings},
     trace::note,
 };
 
@@ -481,7 +481,7 @@ impl<'a> SimFaultInjector<'a> {
                 let everybody =
                     others
                         .chain(CLIENT_HOSTS)
-                        .chain([judge::HOST, PEOPLE_HOST, APP_HOST]);
+                        .chain([judge::HOST, BROWSER_HOST, APP_HOST]);
                 everybody.map(from(*server)).collect()
             }
             SimFault::IsolatedFromServers { server } | SimFault::Muted { server } => {

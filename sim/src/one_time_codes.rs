@@ -1,4 +1,4 @@
-//! Simulated people who add an authenticator app in the web console and log in with its one-time codes, over HTTP.
+//! Simulated users who add an authenticator app in the web console and log in with its one-time codes, over HTTP.
 //!
 //! Each code goes to two servers at the same moment, if possible just before the leader fails, and later to two servers
 //! again. It must begin one session at most.
@@ -30,9 +30,9 @@ const SAME_ORIGIN: &str = "Sec-Fetch-Site: same-origin";
 const STEP_MS: u64 = 30_000;
 /// Number of attempts for each request before a code is entered. Each attempt goes to a random server.
 const ATTEMPTS: usize = 4;
-/// Pause before a simulated person repeats a request.
+/// Pause before a simulated user repeats a request.
 const RETRY_PAUSE: Duration = Duration::from_millis(300);
-/// Longest time for which a simulated person keeps a code back until the leader fails, in ms.
+/// Longest time for which a simulated user keeps a code back until the leader fails, in ms.
 const FAULT_WAIT_MAX_MS: u64 = 3000;
 /// Time before the end of the faults in which no account is created or changed, in ms. A request that timed out could
 /// otherwise take effect after the final list of accounts was read.
@@ -54,10 +54,10 @@ enum SimCodeAnswer {
     Unknown,
 }
 
-/// Simulated people who log in with one-time codes, one person after the other.
+/// Simulated users who log in with one-time codes, one user after the other.
 ///
 /// A run is shorter than a time step, so an authenticator app has only three valid codes: one confirms the app, and two
-/// are for logins. Then a new person follows.
+/// are for logins. Then a new user follows.
 pub(crate) struct SimAuthenticatorUsers {
     settings: SimulationSettings,
     plan: Vec<ScheduledSimFault>,
@@ -83,14 +83,14 @@ impl SimAuthenticatorUsers {
         }
     }
 
-    /// Lets people add an authenticator app and log in, until the faults end. Single sign-on must be set up.
+    /// Lets users add an authenticator app and log in, until the faults end. Single sign-on must be set up.
     pub(crate) async fn run(mut self) {
-        let mut people = 0;
+        let mut users = 0;
         while self.has_time_to_enrol() {
-            people += 1;
-            let person = format!("totp{people}");
-            if self.enrol_and_log_in(&person).await.is_none() {
-                note!("{person} gives up before the first login with a code");
+            users += 1;
+            let user = format!("totp{users}");
+            if self.enrol_and_log_in(&user).await.is_none() {
+                note!("{user} gives up before the first login with a code");
                 sleep(RETRY_PAUSE).await;
             }
         }
@@ -100,18 +100,18 @@ impl SimAuthenticatorUsers {
         elapsed_ms() + NO_ENROLMENT_MS < self.settings.faults_end_ms()
     }
 
-    /// Simulates one person from the creation of the account to the last code. Returns `None` if faults prevent a step.
-    async fn enrol_and_log_in(&mut self, person: &str) -> Option<()> {
+    /// Simulates one user from the creation of the account to the last code. Returns `None` if faults prevent a step.
+    async fn enrol_and_log_in(&mut self, user: &str) -> Option<()> {
         let account = NewAccount {
-            login_name: person.to_owned(),
-            real_name: person.to_owned(),
+            login_name: user.to_owned(),
+            real_name: user.to_owned(),
             password: Some(PASSWORD.into()),
             ..NewAccount::default()
         };
         self.operator.create_account(account).await.ok()?;
-        let password = format!("name={person}&password={PASSWORD}");
+        let password = format!("name={user}&password={PASSWORD}");
         let (seed, confirmed_ms) = self.add_authenticator_app(&password).await?;
-        note!("{person} has added an authenticator app");
+        note!("{user} has added an authenticator app");
         self.observer.count(ADDED);
         let verified = self.request(LOG_IN, &[SAME_ORIGIN], &password, |page| {
             hidden_field(page, "verified").map(str::to_owned)
@@ -119,7 +119,7 @@ impl SimAuthenticatorUsers {
         let verified = verified.await?;
         for time_ms in [confirmed_ms + STEP_MS, confirmed_ms + 2 * STEP_MS] {
             let form = format!("verified={verified}&code={}", seed.code_at(time_ms));
-            self.use_code(person, time_ms / STEP_MS, &form).await;
+            self.use_code(user, time_ms / STEP_MS, &form).await;
         }
         Some(())
     }
@@ -178,7 +178,7 @@ impl SimAuthenticatorUsers {
 
     /// Sends the form with the code of a time step to two servers, and after a pause to two servers again. Checks that at
     /// most one of the four requests begins a session.
-    async fn use_code(&mut self, person: &str, step: u64, form: &str) {
+    async fn use_code(&mut self, user: &str, step: u64, form: &str) {
         use SimCodeAnswer::{AlreadyUsed, SessionBegun};
         self.wait_for_leader_fault().await;
         let elections = self.observer.lock().leaders.len();
@@ -187,12 +187,12 @@ impl SimAuthenticatorUsers {
         sleep(Duration::from_millis(self.chance.in_range(200..=1500))).await;
         let is_after_failover = self.observer.lock().leaders.len() > elections;
         let second = self.send_to_two_servers(form).await;
-        note!("{person} enters the code of time step {step}: {first:?}, then {second:?}");
+        note!("{user} enters the code of time step {step}: {first:?}, then {second:?}");
 
         let answers = first.iter().chain(&second);
         let sessions = answers.filter(|answer| **answer == SessionBegun).count();
         if sessions > 1 {
-            let why = format!("{person} got {sessions} sessions for the code of time step {step}");
+            let why = format!("{user} got {sessions} sessions for the code of time step {step}");
             self.observer.saw_violation(why);
         }
         for pair in [first, second] {

@@ -32,7 +32,7 @@ const SESSIONS: &str = "read leases: new sessions found";
 /// It is shorter than most leases, so a change that waits for one is repeated.
 const ATTEMPT: Duration = Duration::from_millis(300);
 const PAUSE: Duration = Duration::from_millis(50);
-/// Logins of one person. They are too few to replace each other.
+/// Logins of one user. They are too few to replace each other.
 const LOGINS: usize = 30;
 
 /// Draws the rate of a server's monotonic clock.
@@ -111,7 +111,7 @@ impl Workload {
     }
 
     async fn change(&self) {
-        let account = AccountName::meant_by(&self.create_person("leased").await);
+        let account = AccountName::meant_by(&self.create_user("leased").await);
         let writer = self.operator.with_deadline(ATTEMPT);
         for number in 0_u64..=u64::MAX {
             let name = format!("Version {number}");
@@ -147,11 +147,11 @@ impl Workload {
         let mut chance = SeededRandomGenerator::new(self.settings.seed, "logins with leases");
         let servers = self.settings.servers;
         for round in 0_u64..=u64::MAX {
-            let person = self.create_person(&format!("visitor{round}")).await;
+            let user = self.create_user(&format!("visitor{round}")).await;
             for _ in 0..LOGINS {
                 sleep(4 * PAUSE).await;
                 if let Some((request, cookie)) =
-                    begin_session(&person, || *chance.choose(servers)).await
+                    begin_session(&user, || *chance.choose(servers)).await
                 {
                     join_all(
                         servers
@@ -179,17 +179,17 @@ impl Workload {
     }
 
     /// Returns the login name. Each attempt has its own, because an earlier one may have succeeded.
-    async fn create_person(&self, prefix: &str) -> String {
+    async fn create_user(&self, prefix: &str) -> String {
         let mut attempt = 0;
         loop {
             attempt += 1;
-            let person = NewAccount {
+            let user = NewAccount {
                 login_name: format!("{prefix}-{attempt}"),
                 real_name: prefix.to_owned(),
                 password: Some(PASSWORD.into()),
                 ..NewAccount::default()
             };
-            match self.operator.create_account(person).await {
+            match self.operator.create_account(user).await {
                 Ok(created) => return created.login_name,
                 Err(_) => sleep(ATTEMPT).await,
             }

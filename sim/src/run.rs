@@ -32,7 +32,7 @@ use crate::{
     plan::{ScheduledSimFault, plan},
     read_leases,
     settings::{
-        APP_HOST, CLIENT_HOSTS, FOLLOWER_HOSTS, PEOPLE_HOST, PROBER_HOST, SimulationSettings,
+        APP_HOST, BROWSER_HOST, CLIENT_HOSTS, FOLLOWER_HOSTS, PROBER_HOST, SimulationSettings,
         WORKERS,
     },
     sso::{SimSsoWorkload, receive_notices},
@@ -203,7 +203,7 @@ impl SimulationRun {
         }
     }
 
-    /// Adds an app that uses single sign-on, the people who log in to it, those who log in with one-time codes, a
+    /// Adds an app that uses single sign-on, the users who log in to it, those who log in with one-time codes, a
     /// machine that gets tokens, and an app that gets deliveries.
     fn add_app(&self, sim: &mut Sim<'_>) {
         let (seed, observer) = (self.settings.seed, self.observer.clone());
@@ -221,7 +221,7 @@ impl SimulationRun {
         let (settings, observer) = (self.settings.clone(), self.observer.clone());
         let done = Arc::clone(&self.done);
         let (plan, app) = (self.plan.clone(), self.receiver.clone());
-        sim.client(PEOPLE_HOST, async move {
+        sim.client(BROWSER_HOST, async move {
             let until = Instant::now() + Duration::from_millis(settings.faults_end_ms());
             tokio::time::sleep(Duration::from_millis(CLIENTS_MS)).await;
             let there_is_time = || Instant::now() < until;
@@ -246,9 +246,9 @@ impl SimulationRun {
                     let _cancelled = timeout_at(until, operator.run(&settings)).await;
                 }
             };
-            let (people, machine) = (users.run(there_is_time), machine.run(there_is_time));
+            let (logins, machine) = (users.run(there_is_time), machine.run(there_is_time));
             let ((), (), (), _cancelled, _) =
-                join5(people, machine, deliveries, with_codes, leases).await;
+                join5(logins, machine, deliveries, with_codes, leases).await;
             done.add_permits(1);
             Ok(())
         });

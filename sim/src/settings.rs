@@ -14,8 +14,8 @@ pub(crate) const WORKERS: usize = 2;
 pub(crate) const PROBER_HOST: &str = "p1";
 /// Names of the simulated hosts whose clients subscribe to the change stream.
 pub(crate) const FOLLOWER_HOSTS: [&str; 2] = ["f1", "f2"];
-/// Name of the simulated host with the browsers of people who log in to an app, and name of the app's own host.
-pub(crate) const PEOPLE_HOST: &str = "b1";
+/// Name of the simulated host with the browsers of users who log in to an app, and name of the app's own host.
+pub(crate) const BROWSER_HOST: &str = "b1";
 pub(crate) const APP_HOST: &str = "wiki";
 pub(crate) const CLIENT_PORT: u16 = 7400;
 pub(crate) const PEER_PORT: u16 = 7401;

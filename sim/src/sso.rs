@@ -1,6 +1,6 @@
-//! Simulated people who log in to an app by single sign-on, over HTTP.
+//! Simulated users who log in to an app by single sign-on, over HTTP.
 //!
-//! The app redeems each authorization code at two servers at the same moment. Each person is
+//! The app redeems each authorization code at two servers at the same moment. Each user is
 //! disabled or logged out before, during or after the redemption.
 
 use std::time::Duration;
@@ -21,12 +21,12 @@ use crate::{
     clients::connect,
     http,
     observer::SimulationRunRecorder,
-    settings::{APP_HOST, PEOPLE_HOST, SimulationSettings},
+    settings::{APP_HOST, BROWSER_HOST, SimulationSettings},
     trace::note,
 };
 
 pub(crate) const ISSUER: &str = "https://id.example.org";
-const PEOPLE: [&str; 2] = ["sara", "tomas"];
+const USERS: [&str; 2] = ["sara", "tomas"];
 pub(crate) const PASSWORD: &str = "seventh-sesame";
 /// Port on which the simulated app receives back-channel logout notices.
 const APP_PORT: u16 = 80;
@@ -54,7 +54,7 @@ const REFUSED_AFTER: &str = "single sign-on: requests refused after the end of a
 const RENEWED_TWICE: &str = "single sign-on: refresh tokens that two servers renewed";
 const TOLD: &str = "single sign-on: notices that a session has ended";
 
-/// Moment at which a person is disabled or logged out, relative to the app's redemption of the
+/// Moment at which a user is disabled or logged out, relative to the app's redemption of the
 /// authorization code.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum SimAccessRevocationTiming {
@@ -69,7 +69,7 @@ struct SimOauthAppTokens {
     refresh: String,
 }
 
-/// Simulated users of single sign-on: the people, the app that they log in to, and the operator who
+/// Simulated users of single sign-on: the users, the app that they log in to, and the operator who
 /// disables them.
 pub(crate) struct SimSsoWorkload {
     settings: SimulationSettings,
@@ -86,7 +86,7 @@ impl SimSsoWorkload {
         Ok(Self {
             settings: settings.clone(),
             observer: observer.clone(),
-            chance: SeededRandomGenerator::new(settings.seed, PEOPLE_HOST),
+            chance: SeededRandomGenerator::new(settings.seed, BROWSER_HOST),
             operator: connect(settings)?.with_deadline(OPERATOR_DEADLINE),
         })
     }
@@ -108,7 +108,7 @@ impl SimSsoWorkload {
         }
     }
 
-    /// Lets people use the app until `there_is_time` returns false.
+    /// Lets users use the app until `there_is_time` returns false.
     pub(crate) async fn run(mut self, there_is_time: impl Fn() -> bool) {
         while there_is_time() {
             let pause = self.chance.in_range(20..=300);
@@ -147,13 +147,13 @@ impl SimSsoWorkload {
             ],
             ..NewAccount::default()
         };
-        let people = PEOPLE.map(|name| NewAccount {
+        let users = USERS.map(|name| NewAccount {
             login_name: name.to_owned(),
             real_name: name.to_owned(),
             password: Some(PASSWORD.into()),
             ..NewAccount::default()
         });
-        for account in people.into_iter().chain([app]) {
+        for account in users.into_iter().chain([app]) {
             match self.operator.create_account(account).await {
                 Ok(_) => {}
                 // An earlier attempt of the set-up has already created the account.
@@ -168,14 +168,14 @@ impl SimSsoWorkload {
         self.chance.choose::<&str>(self.settings.servers)
     }
 
-    /// Simulates one person who logs in to the app, uses it, and is disabled or logged out.
+    /// Simulates one user who logs in to the app, uses it, and is disabled or logged out.
     async fn use_app(&mut self, there_is_time: &impl Fn() -> bool) {
-        let person = *self.chance.choose(&PEOPLE);
+        let user = *self.chance.choose(&USERS);
         let operator = self.operator.clone();
-        let enable = async || edit(&operator, person, AttributeEdit::clear("disabled")).await;
-        let Some(code) = self.log_in(person).await else {
-            // The login may have failed because an earlier, timed-out request to disable the person
-            // took effect late. So the person is enabled again.
+        let enable = async || edit(&operator, user, AttributeEdit::clear("disabled")).await;
+        let Some(code) = self.log_in(user).await else {
+            // The login may have failed because an earlier, timed-out request to disable the user
+            // took effect late. So the user is enabled again.
             until_done("enabled", &enable, there_is_time).await;
             return;
         };
@@ -185,7 +185,7 @@ impl SimSsoWorkload {
             SimAccessRevocationTiming::Afterwards,
         ]);
         let disables = self.chance.percent(60);
-        note!("{person} gets a code; disabled: {disables}, {end:?}");
+        note!("{user} gets a code; disabled: {disables}, {end:?}");
         let redemption = format!(
             "grant_type=authorization_code&code={code}&redirect_uri={}&code_verifier={VERIFIER}&client_id={APP_HOST}",
             REDIRECT_URI[1]
@@ -195,9 +195,9 @@ impl SimSsoWorkload {
         let end_access = async || {
             if disables {
                 let disabled = AttributeEdit::replace("disabled", ["true".to_owned()]);
-                edit(&operator, person, disabled).await
+                edit(&operator, user, disabled).await
             } else {
-                let all = TokenName::Of(AccountName::meant_by(person));
+                let all = TokenName::Of(AccountName::meant_by(user));
                 operator.revoke_tokens(&all, None).await
             }
         };
@@ -219,7 +219,7 @@ impl SimSsoWorkload {
         if let (Some(first), Some(second)) = (&first, &second) {
             self.observer.count(REDEEMED_TWICE);
             if first.refresh != second.refresh {
-                let why = format!("{a} and {b} gave different logins for one code of {person}");
+                let why = format!("{a} and {b} gave different logins for one code of {user}");
                 self.observer.saw_violation(why);
             }
         }
@@ -228,20 +228,20 @@ impl SimSsoWorkload {
         }
         let received = first.or(second);
         if end == SimAccessRevocationTiming::Before && received.is_some() {
-            let why = format!("a code of {person} gave tokens after the end of the session");
+            let why = format!("a code of {user} gave tokens after the end of the session");
             self.observer.saw_violation(why);
         }
-        self.check_refused(person, &redemption, received.as_ref())
+        self.check_refused(user, &redemption, received.as_ref())
             .await;
         if disables {
             until_done("enabled", &enable, there_is_time).await;
         }
     }
 
-    /// Logs a person in to the app like a browser, with a random server for each request. Returns
+    /// Logs a user in to the app like a browser, with a random server for each request. Returns
     /// the authorization code.
-    async fn log_in(&mut self, person: &str) -> Option<String> {
-        let (resumed, cookie) = begin_session(person, || self.server()).await?;
+    async fn log_in(&mut self, user: &str) -> Option<String> {
+        let (resumed, cookie) = begin_session(user, || self.server()).await?;
         let response = http::ask(self.server(), &resumed, &[&cookie], "").await?;
         let (_, code) = response.header("location")?.split_once("?code=")?;
         code.split('&').next().map(str::to_owned)
@@ -262,10 +262,10 @@ impl SimSsoWorkload {
         }
     }
 
-    /// Checks that no server gives the app tokens or data of a person whose session has ended.
+    /// Checks that no server gives the app tokens or data of a user whose session has ended.
     async fn check_refused(
         &mut self,
-        person: &str,
+        user: &str,
         redemption: &str,
         tokens: Option<&SimOauthAppTokens>,
     ) {
@@ -292,9 +292,8 @@ impl SimSsoWorkload {
         ] {
             match answer.map(|answer| answer.status()) {
                 Some(200) => {
-                    let why = format!(
-                        "{server} accepted {what} of {person} after the end of the session"
-                    );
+                    let why =
+                        format!("{server} accepted {what} of {user} after the end of the session");
                     self.observer.saw_violation(why);
                 }
                 Some(400..=499) => self.observer.count(REFUSED_AFTER),
@@ -304,9 +303,9 @@ impl SimSsoWorkload {
     }
 }
 
-/// Logs a person in at the login page. Returns the request that leads on to the app, and the header with her cookie.
+/// Logs a user in at the login page. Returns the request that leads on to the app, and the header with her cookie.
 pub(crate) async fn begin_session(
-    person: &str,
+    user: &str,
     mut server: impl FnMut() -> &'static str,
 ) -> Option<(String, String)> {
     let opened = format!(
@@ -316,7 +315,7 @@ pub(crate) async fn begin_session(
     );
     let login = http::ask(server(), &opened, &[], "").await?;
     let (_, request) = login.header("location")?.split_once("/login?request=")?;
-    let form = format!("request={request}&name={person}&password={PASSWORD}");
+    let form = format!("request={request}&name={user}&password={PASSWORD}");
     let from_page = ["Sec-Fetch-Site: same-origin"];
     let session = http::ask(server(), "POST /login", &from_page, &form).await?;
     let cookie = session.header("set-cookie")?.split(';').next()?;
@@ -362,10 +361,10 @@ async fn until_done(
     false
 }
 
-async fn edit(operator: &Client, person: &str, edit: AttributeEdit) -> Result<(), Error> {
+async fn edit(operator: &Client, user: &str, edit: AttributeEdit) -> Result<(), Error> {
     let change = UpdateAccount {
         edits: vec![edit],
-        ..UpdateAccount::of(AccountName::meant_by(person))
+        ..UpdateAccount::of(AccountName::meant_by(user))
     };
     operator.update_account(change).await.map(drop)
 }

@@ -121,14 +121,14 @@ pub struct NewAccount {
     pub login_name: String,
     /// Name of the account's owner for display; empty for a service.
     pub real_name: String,
-    /// Whether the account is for a program (a service), not for a person.
+    /// Whether the account is for a program (a service), not for a user.
     pub service: bool,
     /// Other attributes of the account; docs/reference/attributes.md lists them.
     pub attributes: Vec<Attribute>,
     /// Whether to assign the directory's next POSIX number to the account. Only for operators.
     pub assign_posix_number: bool,
     /// Initial password of the account. If the servers have `access = "open"`, every client can
-    /// change the account of a person that has neither a password nor a role.
+    /// change the account of a user that has neither a password nor a role.
     pub password: Option<Password>,
     /// Hash of the account's password from another program, instead of `password`. Only for
     /// operators.

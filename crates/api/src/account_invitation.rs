@@ -1,4 +1,4 @@
-//! Calls that invite persons by mail.
+//! Calls that invite users by mail.
 
 use futures_util::Stream;
 use uuid::Uuid;

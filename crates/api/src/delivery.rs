@@ -76,7 +76,7 @@ impl Client {
         self.preview(app, protocol, false)
     }
 
-    /// Streams the persons with an active user at an app's SCIM receiver that is not managed from here. Only for operators.
+    /// Streams the local users with an active user at an app's SCIM receiver that is not managed from here. Only for operators.
     pub fn existing_users(
         &self,
         app: &AccountName,
@@ -111,7 +111,7 @@ impl Client {
         self.wait_for_receipt(account, wait, false).await
     }
 
-    /// Like [`receipt`](Self::receipt), but SCIM receivers are asked anew whether the person is out.
+    /// Like [`receipt`](Self::receipt), but SCIM receivers are asked anew whether the user is out.
     pub async fn fresh_receipt(
         &self,
         account: &AccountName,
@@ -120,7 +120,7 @@ impl Client {
         self.wait_for_receipt(account, wait, true).await
     }
 
-    /// States that a person who is disabled, expired or deleted is out of an app. `is_done = false` takes that back. For user
+    /// States that a local user who is disabled, expired or deleted is out of an app. `is_done = false` takes that back. For user
     /// managers and operators.
     pub async fn tick_off(
         &self,

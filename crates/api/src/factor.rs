@@ -1,4 +1,4 @@
-//! Calls about the second factors of persons: passkeys, authenticator apps and recovery codes.
+//! Calls about the second factors of users: passkeys, authenticator apps and recovery codes.
 
 use uuid::Uuid;
 

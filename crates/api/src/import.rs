@@ -11,7 +11,7 @@ use crate::{
 };
 
 impl Client {
-    /// Creates a person with second factors and links, in one change. A dry run validates only the account.
+    /// Creates a user with second factors and links, in one change. A dry run validates only the account.
     pub async fn create_with_credentials(
         &self,
         account: NewAccount,
@@ -29,7 +29,7 @@ impl Client {
         self.write(request).await
     }
 
-    /// Gives a person second factors and links. The factors replace those of earlier imports.
+    /// Gives a user second factors and links. The factors replace those of earlier imports.
     pub async fn import_credentials(
         &self,
         account: &AccountName,

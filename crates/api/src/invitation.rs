@@ -51,7 +51,7 @@ impl Invitation {
         }
     }
 
-    /// Text of the invitation token for the invited person: letters, digits, `-` and `_`.
+    /// Text of the invitation token for the invited user: letters, digits, `-` and `_`.
     pub fn token(&self) -> String {
         let mut bytes = self.encode_to_vec();
         let checksum = Sha256::digest(&bytes);

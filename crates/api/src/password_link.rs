@@ -62,7 +62,7 @@ impl Client {
         self.write(request).await
     }
 
-    /// Creates the account of a new operator, and a link to a page on which that person enters a
+    /// Creates the account of a new operator, and a link to a page on which that user enters a
     /// login name, real name and password. Only for operators. The account becomes a member of the
     /// group `operators`, which is created if necessary. The servers delete the account if the link
     /// expires unused.

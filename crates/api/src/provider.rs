@@ -1,4 +1,4 @@
-//! Calls about other providers, and the links of persons to them.
+//! Calls about other providers, and the links of users to them.
 
 use crate::{
     AccountName, Client, Error, Read,

@@ -84,7 +84,7 @@ const SYNONYMS: [&str; 5] = [
     "delete remove rm del",
 ];
 
-/// Nouns that people type, each with the command that they mean.
+/// Nouns that users type, each with the command that they mean.
 const NOUNS: [(&str, &str); 6] = [
     ("users account accounts person people", "user"),
     ("backups", "backup"),
@@ -94,7 +94,7 @@ const NOUNS: [(&str, &str); 6] = [
     ("operator", "admin"),
 ];
 
-/// Options that people type, each with the one that they mean. The parser finds similar spellings.
+/// Options that users type, each with the one that they mean. The parser finds similar spellings.
 const OPTIONS: [(&str, &str); 12] = [
     ("authority", "ca-dir"),
     ("brake-creation", "limit-creations"),

@@ -35,7 +35,7 @@
 //!
 //! Only operators give a first password or a token to an account that is [bound](crate::providers::bound_to) to a provider.
 //!
-//! In the first and the last column, an account is a person: user managers create services, and unauthenticated clients
+//! In the first and the last column, an account is a user: user managers create services, and unauthenticated clients
 //! cannot change them.
 //!
 //! Only operators change the login name of a privileged account, although its owner can change other attributes of that
@@ -46,7 +46,7 @@
 //! A client with a token has the rights of the token's account, as far as the token's scope allows.
 //! An API token that a password alone has created carries no role. No token can change the password
 //! of its own account, create other tokens or delete its own account, because the effect would
-//! outlive the token. But a person without a password sets one, and creates tokens, in a session
+//! outlive the token. But a user without a password sets one, and creates tokens, in a session
 //! that has just begun.
 
 mod admins;
@@ -364,7 +364,7 @@ fn check_roles<O: ObjectView>(
         }
         // A server proposes the creation of an account by an unauthenticated client only if its configuration has
         // `access = "open"`.
-        Action::Create(ObjectKind::Person, edits) if asking == ClientWithRoles::Anyone => {
+        Action::Create(ObjectKind::User, edits) if asking == ClientWithRoles::Anyone => {
             check_edits(schema, ObjectAccessLevel::Owner, edits)
         }
         Action::Create(..) => Err(role_needed(Role::UserManager)),
@@ -417,7 +417,7 @@ fn check_roles<O: ObjectView>(
             let is_itself = principal.account() == Some(target.id);
             let (least, role) = match target.kind {
                 ObjectKind::Service => (ObjectAccessLevel::Manager, Role::UserManager),
-                ObjectKind::Person | ObjectKind::Group => {
+                ObjectKind::User | ObjectKind::Group => {
                     (ObjectAccessLevel::Operator, Role::Operator)
                 }
             };
@@ -426,7 +426,7 @@ fn check_roles<O: ObjectView>(
                 // link to the account's mail address.
                 TokenPurpose::PasswordLink
                     if asking == ClientWithRoles::Anyone
-                        && target.kind == ObjectKind::Person
+                        && target.kind == ObjectKind::User
                         && !target.values(MAIL).is_empty() =>
                 {
                     if is_privileged(objects, &target.id)? {
@@ -446,11 +446,11 @@ fn check_roles<O: ObjectView>(
                     Ok(())
                 }
                 // Only operators create client secrets, because whoever has an app's secret can
-                // receive people's logins to the app.
+                // receive users's logins to the app.
                 TokenPurpose::ClientSecret if asking.has(Role::Operator) => Ok(()),
                 TokenPurpose::ClientSecret => Err(role_needed(Role::Operator)),
                 // Any client may start an OAuth device login for an app, because the device gets no
-                // access until a person approves it.
+                // access until a user approves it.
                 TokenPurpose::DeviceLogin if is_app(target) => Ok(()),
                 TokenPurpose::DeviceLogin => Err(role_needed(Role::Operator)),
                 // No client can log in to the web console or to an app as another account.
@@ -627,7 +627,7 @@ impl ClientWithRoles {
         target: &DirectoryObject,
         is_privileged: impl FnOnce() -> Result<bool, E>,
     ) -> Result<ObjectAccessLevel, E> {
-        let person = target.kind == ObjectKind::Person;
+        let user = target.kind == ObjectKind::User;
         let account = target.kind.is_account();
         let by_role = match self {
             Self::Operator => return Ok(ObjectAccessLevel::Operator),
@@ -637,7 +637,7 @@ impl ClientWithRoles {
             }
             _ if is_for_operators(target) => return Ok(ObjectAccessLevel::Nothing),
             Self::Account(id, _) if *id == target.id => return Ok(ObjectAccessLevel::Owner),
-            Self::Anyone if person && !has_credential(target) => ObjectAccessLevel::Owner,
+            Self::Anyone if user && !has_credential(target) => ObjectAccessLevel::Owner,
             Self::Account(..) if self.has(Role::UserManager) => ObjectAccessLevel::Manager,
             Self::Account(..) if account && self.has(Role::HelpDesk) => ObjectAccessLevel::Password,
             Self::Anyone | Self::Account(..) => ObjectAccessLevel::Nothing,

@@ -1,4 +1,4 @@
-//! Other providers, by which people log in and workloads prove their identity.
+//! Other providers, by which users log in and workloads prove their identity.
 //!
 //! A provider is a service account with a `provider_issuer`. A server verifies its tokens, and proposes a [`Step`] with the
 //! provider's secret as the principal. The rules decide which account that opens.
@@ -52,7 +52,7 @@ pub enum Step {
         /// The secret, encrypted with the cluster secret.
         secret: Vec<u8>,
     },
-    /// A person links the own account, in a fresh session or by a password link.
+    /// A user links the own account, in a fresh session or by a password link.
     Link(Link),
     /// A provider links the account that a SCIM client has created.
     Adopt {
@@ -61,7 +61,7 @@ pub enum Step {
         /// Value of the claim in `provider_links_by`.
         external_id: String,
     },
-    /// A provider creates a person with a link.
+    /// A provider creates a user with a link.
     Create {
         /// The new link.
         link: Link,
@@ -70,34 +70,34 @@ pub enum Step {
         /// Names and mail address.
         edits: Vec<AttributeEdit>,
     },
-    /// A provider adds a person to a group that follows its claims, or removes them.
+    /// A provider adds a user to a group that follows its claims, or removes them.
     Follow {
-        /// The person's link.
+        /// The user's link.
         link: Link,
         /// The group.
         group: ObjectId,
-        /// Whether the person has a claim of the group.
+        /// Whether the user has a claim of the group.
         is_member: bool,
     },
     /// A provider begins a session without a second factor of this directory.
     LogIn {
-        /// The person's link.
+        /// The user's link.
         link: Link,
-        /// The person.
+        /// The user.
         account: ObjectId,
         /// The new session.
         session: NewTokenSpec,
         /// The provider's report.
         login: ProviderLogin,
     },
-    /// A person or the help desk removes a link, which ends the person's other sessions.
+    /// A user or the help desk removes a link, which ends the user's other sessions.
     Unlink {
-        /// The person.
+        /// The user.
         account: ObjectSelector,
         /// The provider, which may have been deleted.
         provider: ObjectId,
     },
-    /// A provider no longer admits a linked person, which ends their logins and tokens. A bound
+    /// A provider no longer admits a linked user, which ends their logins and tokens. A bound
     /// account also loses its SSH keys.
     Revoke(Link),
 }
@@ -159,7 +159,7 @@ pub enum Refusal {
          group with a role"
     )]
     Privileged,
-    /// The person would lock themselves out.
+    /// The user would lock themselves out.
     #[error(
         "this linked identity is the account's last login method; set a password or add a \
         passkey first"

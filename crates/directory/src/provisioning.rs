@@ -9,7 +9,7 @@
 //! A leader that finds an unknown copy sends the object at once and again after a minute, because no sender can keep a
 //! deposed leader's request from arriving late.
 //!
-//! **Invariant:** a receipt says that a person is out only if her copy is `checked` after her departure and after the
+//! **Invariant:** a receipt says that a user is out only if her copy is `checked` after her departure and after the
 //! last restore. [`Deprovisioning`] says what that takes. A receipt follows from the copies and her
 //! checklist alone, so every server can give it.
 
@@ -41,12 +41,12 @@ pub use consequences::{Consequences, brakes, ended_members, is_urgent};
 pub use evidence::{Deprovisioning, Observation, SentNames};
 pub use options::{Feature, Features, OauthClient, Options, UserName};
 pub(crate) use rules::follow_addresses;
-pub use scim::{Person, Plan, Scope, Step, Wanted};
+pub use scim::{Plan, ScimUser, Scope, Step, Wanted};
 
 /// The way in which an app gets changes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Protocol {
-    /// The present state of the persons and groups that may open the app (RFC 7644).
+    /// The present state of the users and groups that may open the app (RFC 7644).
     Scim,
     /// Every change of the directory, in order (Standard Webhooks).
     Webhook,
@@ -120,11 +120,11 @@ pub struct Receiver {
     pub secret_set: Time,
     /// The part that the leader reports.
     pub progress: Progress,
-    /// Number of persons whose copy is active.
+    /// Number of users whose copy is active.
     pub accounts: u64,
     /// Number of copies with an error.
     pub failed: u64,
-    /// Number of persons with a [namesake](RemoteCopy::namesake).
+    /// Number of users with a [namesake](RemoteCopy::namesake).
     pub namesakes: u64,
     /// A header of each webhook, as `name: value` and encrypted like the secrets; empty for none.
     pub header: Vec<u8>,
@@ -192,10 +192,10 @@ impl Progress {
     }
 }
 
-/// A person, a group, or a person's membership of a group.
+/// A user, a group, or a user's membership of a group.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Item {
-    /// The person or the group.
+    /// The user or the group.
     pub object: ObjectId,
     /// The group of a membership.
     pub group: Option<ObjectId>,
@@ -227,9 +227,9 @@ pub struct RemoteCopy {
     pub failures: u32,
     /// The last of these failures.
     pub error: String,
-    /// Revision after which the receiver has shown that the person has no active user; 0 if it has not.
+    /// Revision after which the receiver has shown that the local user has no active user; 0 if it has not.
     pub checked: Revision,
-    /// The receiver's id of an active user with the person's name or address that is not managed from here, or empty.
+    /// The receiver's id of an active user with the local user's name or address that is not managed from here, or empty.
     pub namesake: String,
     /// Whether the target has rejected a creation with 409, and has not shown the account since.
     pub has_conflict: bool,
@@ -247,7 +247,7 @@ pub struct RemoteCopy {
 }
 
 impl RemoteCopy {
-    /// The copy of a person of whom the receiver has got nothing.
+    /// The copy of a user of whom the receiver has got nothing.
     pub fn absent() -> Self {
         Self {
             state: CopyState::Inactive,
@@ -312,10 +312,10 @@ pub struct Report {
     pub copies: Vec<CopyChange>,
 }
 
-/// Lets the leader ask SCIM receivers anew whether a person is out.
+/// Lets the leader ask SCIM receivers anew whether a user is out.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Question {
-    /// The person, who may be deleted.
+    /// The user, who may be deleted.
     pub account: ObjectId,
     /// The apps of the receivers.
     pub apps: Vec<ObjectId>,

@@ -172,7 +172,7 @@ impl BackupSchedule {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, IntoStaticStr)]
 #[strum(serialize_all = "snake_case")]
 pub enum SiteText {
-    /// Where people get help: a mail address, a URL or a line of text.
+    /// Where users get help: a mail address, a URL or a line of text.
     HelpContact,
     /// URL of the privacy policy.
     PrivacyUrl,

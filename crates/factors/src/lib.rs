@@ -29,7 +29,7 @@ pub use totp::{TotpSeed, is_totp_code};
 
 use zeroize::Zeroizing;
 
-/// Splits a secret text into groups of four characters, for a person to type.
+/// Splits a secret text into groups of four characters, for a user to type.
 fn in_groups_of_four(text: &str, separator: char) -> Zeroizing<String> {
     // A string that grows would leave copies of the secret in freed memory.
     let mut groups = Zeroizing::new(String::with_capacity(2 * text.len()));

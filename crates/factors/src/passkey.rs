@@ -28,7 +28,7 @@ use self::{
 };
 pub use self::{error::PasskeyError, imported::ImportedPasskey, response::PasskeyAssertion};
 
-/// Time that the browser gives a person to use an authenticator. It is the default that section 15.1 recommends.
+/// Time that the browser gives a user to use an authenticator. It is the default that section 15.1 recommends.
 const TIMEOUT_MS: u32 = 300_000;
 
 /// The identity server as the website for which passkeys are registered.
@@ -45,7 +45,7 @@ pub struct PasskeyOwner<'a> {
     pub id: [u8; 16],
     /// Login name, which the browser shows in its list of passkeys.
     pub login_name: &'a str,
-    /// Full name of the person. If it is empty, the login name is used.
+    /// Full name of the user. If it is empty, the login name is used.
     pub display_name: &'a str,
 }
 
@@ -214,7 +214,7 @@ impl RelyingParty {
     ///
     /// If `allowed` is empty, the passkey is the only factor: the browser offers all discoverable passkeys, and user
     /// verification is required. Otherwise the passkey is a second factor: `allowed` has the `stored` values of the
-    /// account's passkeys, and the person's presence is enough.
+    /// account's passkeys, and the user's presence is enough.
     pub fn begin_login(
         &self,
         allowed: &[&[u8]],

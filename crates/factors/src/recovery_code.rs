@@ -1,4 +1,4 @@
-//! Recovery codes, which a person types in place of a lost second factor.
+//! Recovery codes, which a user types in place of a lost second factor.
 
 use std::fmt;
 

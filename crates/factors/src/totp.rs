@@ -53,7 +53,7 @@ impl TotpSeed {
         &self.0
     }
 
-    /// The seed in base32 and in groups of four characters, for a person to type into an authenticator app.
+    /// The seed in base32 and in groups of four characters, for a user to type into an authenticator app.
     pub fn text(&self) -> Zeroizing<String> {
         in_groups_of_four(&self.base32(), ' ')
     }

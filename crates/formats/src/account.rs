@@ -9,7 +9,7 @@ use quorid_passwords::{is_bare_digest, is_hash};
 use uuid::Uuid;
 
 use super::{
-    PERSON, SERVICE,
+    SERVICE, USER,
     columns::AccountField,
     dates::{Boundary, Calendar},
     parse_uuid,
@@ -60,7 +60,7 @@ pub struct ParsedAccount {
     pub credentials: Option<Credentials>,
     /// Whether the line is a record of another identity server. Its `former_subject` then selects the account.
     pub is_foreign: bool,
-    /// Whether the person had a second factor there, which does not come along.
+    /// Whether the user had a second factor there, which does not come along.
     pub has_lost_factor: bool,
     /// Names of attributes that an existing account loses; `password` stands for its password.
     pub cleared: Vec<String>,
@@ -79,7 +79,7 @@ pub struct ParsedAccount {
     pub invalid_date: Option<String>,
 }
 
-/// Second factors and links of an imported person. `Debug` hides them.
+/// Second factors and links of an imported user. `Debug` hides them.
 #[derive(Clone, Default, PartialEq)]
 pub struct Credentials {
     /// The values, as the servers take them.
@@ -179,11 +179,11 @@ impl ParsedAccount {
             AccountField::Kind => {
                 let kind = single(values)?;
                 self.service = match kind.trim().to_lowercase().as_str() {
-                    PERSON => Some(false),
+                    USER => Some(false),
                     SERVICE => Some(true),
                     _ => {
                         return Err(format!(
-                            "`{kind}` is not a kind of account; use {PERSON} or {SERVICE}"
+                            "`{kind}` is not a kind of account; use {USER} or {SERVICE}"
                         ));
                     }
                 };
@@ -338,7 +338,7 @@ impl ParsedAccount {
                 .any(|name| name == "password")
     }
 
-    /// Returns a warning if the line is valid, but has something that people seldom intend and that is easy to overlook.
+    /// Returns a warning if the line is valid, but has something that users seldom intend and that is easy to overlook.
     pub fn warning(&self) -> Option<&'static str> {
         let name = &self.login_name;
         if name.len() > 1 && name.starts_with('\'') && name.ends_with('\'') {

@@ -1,4 +1,4 @@
-//! Names that people and other programs give to the columns of files with accounts.
+//! Names that users and other programs give to the columns of files with accounts.
 
 /// Names of columns in the exports of Active Directory, Entra ID, Google Workspace, Keycloak and others, by the field
 /// that they provide. They are written as [`loosely`] returns them.
@@ -173,7 +173,7 @@ pub(super) fn usual_field(column: &str) -> Option<&'static str> {
     found.map(|(field, _)| *field)
 }
 
-/// Whether the name of a column suggests that it says who must not log in. Ignoring such a column could let in people
+/// Whether the name of a column suggests that it says who must not log in. Ignoring such a column could let in users
 /// who have left.
 pub fn may_limit_logins(column: &str) -> bool {
     may_be_status(column) || may_be_end_date(column)

@@ -36,7 +36,7 @@ pub enum AccountField<'s> {
     TotpSeed,
     /// Id of an existing account that the import updates.
     Id,
-    /// Whether the account belongs to a person or a service.
+    /// Whether the account belongs to a user or a service.
     Kind,
     /// Names of groups that get the account as a member.
     Groups,
@@ -73,9 +73,9 @@ impl<'s> AccountField<'s> {
         attributes(schema).map(Self::Attribute).chain(Self::OTHERS)
     }
 
-    /// The fields that persons can have, for lists from which somebody chooses.
-    pub fn of_persons(schema: &'s Schema) -> impl Iterator<Item = Self> {
-        Self::all(schema).filter(|field| !matches!(field, Self::Attribute(row) if !row.kinds.contains(&ObjectKind::Person)))
+    /// The fields that users can have, for lists from which somebody chooses.
+    pub fn of_users(schema: &'s Schema) -> impl Iterator<Item = Self> {
+        Self::all(schema).filter(|field| !matches!(field, Self::Attribute(row) if !row.kinds.contains(&ObjectKind::User)))
     }
 
     /// Column name of the account field in import files.
@@ -128,9 +128,9 @@ impl<'s> AccountField<'s> {
     }
 }
 
-/// Names of the fields of persons, separated by commas, for error messages.
+/// Names of the fields of users, separated by commas, for error messages.
 fn names(schema: &Schema) -> String {
-    let names: Vec<_> = AccountField::of_persons(schema)
+    let names: Vec<_> = AccountField::of_users(schema)
         .map(AccountField::name)
         .collect();
     names.join(", ")
@@ -369,7 +369,7 @@ impl<'s> ImportColumnRules<'s> {
             .or_else(|| self.usual_fields(column, origin))
     }
 
-    /// Account fields that people and other programs mean by a column, unless `--map` names another column for them.
+    /// Account fields that users and other programs mean by a column, unless `--map` names another column for them.
     fn usual_fields(&self, column: &str, origin: Origin) -> Option<Vec<AccountField<'s>>> {
         if let Some(mut fields) = self.preset_fields(column) {
             fields.retain(|field| !(field.has_one_column() && self.maps_to(*field)));
@@ -561,7 +561,7 @@ impl<'s> ImportLineParser for ImportColumnRules<'s> {
         } else if field.is_single() {
             return vec![cell.to_owned()];
         } else if ["mail", "phone"].contains(&field.name()) && !cell.contains(";ext=") {
-            // People separate these by semicolons, which no valid value has.
+            // Users separate these by semicolons, which no valid value has.
             &['\n', ';']
         } else {
             &['\n']
@@ -719,7 +719,7 @@ const HEADER: &str = "the first line must name the columns, as in login_name,rea
 /// Maximum number of ignored columns whose names are kept for the report.
 const OTHERS_LISTED_MAX: usize = 100;
 
-/// Error message for unknown columns, keys or LDAP attributes. It advises ignoring only what cannot let people in.
+/// Error message for unknown columns, keys or LDAP attributes. It advises ignoring only what cannot let users in.
 pub(super) fn unknown_names(what: &str, unknown: &[&str]) -> String {
     let names = not_recognised(what, unknown);
     let Some(name) = unknown.iter().find(|column| may_limit_logins(column)) else {

@@ -42,7 +42,7 @@ const GROUPS: [&str; 8] = [
     "ipausergroup",
     "group",
 ];
-/// LDAP object classes of people, in lower case.
+/// LDAP object classes of users, in lower case.
 const PEOPLE: [&str; 4] = [
     "person",
     "organizationalperson",
@@ -140,7 +140,7 @@ impl LdifContent {
         self.accounts.replace_passwords = true;
     }
 
-    /// Makes the import delete all people who are not in the LDIF file.
+    /// Makes the import delete all users who are not in the LDIF file.
     pub fn delete_others(&mut self) -> Result<(), LdifLoginNamesError> {
         let mut nameless = None;
         let mut has_account = false;
@@ -313,8 +313,8 @@ impl<'e> ParsedLdifEntry<'e> {
         let is_unit = |(attribute, value): &(String, String)| {
             attribute == "ou" && value.eq_ignore_ascii_case("services")
         };
-        let people = &PEOPLE[..3];
-        self.has_class(&["account"]) && !self.has_class(people) && self.below.iter().any(is_unit)
+        let users = &PEOPLE[..3];
+        self.has_class(&["account"]) && !self.has_class(users) && self.below.iter().any(is_unit)
     }
 
     /// Values of the LDIF attribute `name`. If the first component of the entry's DN has this attribute, its value
@@ -386,7 +386,7 @@ impl<'s> LdifImportConverter<'s> {
         let kind = if said.is_service() {
             ObjectKind::Service
         } else {
-            ObjectKind::Person
+            ObjectKind::User
         };
         let account = if self.has_login_name(&said) {
             self.read_account(position, &said, kind)

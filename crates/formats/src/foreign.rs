@@ -50,7 +50,7 @@ impl Kind {
         })
     }
 
-    /// Reads all accounts. People write these files by hand, so they are small.
+    /// Reads all accounts. Users write these files by hand, so they are small.
     pub(super) fn read(
         self,
         mut input: TextDecodingReader<impl BufRead>,

@@ -1,7 +1,7 @@
 //! The files of `kc.sh export`: a realm with or without its users, several realms, or a part of a realm's users.
 //!
 //! [`read`] streams the users, because they need not fit into memory. [`Site`] translates the rest of a realm, and
-//! [`Person`] one user.
+//! [`TranslatedUser`] one user.
 //!
 //! **Invariant:** nobody gets more than Keycloak gave. Each key is translated, known to be harmless (`keys.rs`), or
 //! reported. A client with a restriction that is not translated is closed.
@@ -11,13 +11,13 @@ mod credentials;
 mod flows;
 mod groups;
 mod keys;
-mod person;
 mod providers;
 mod realm;
 mod record;
 mod roles;
 mod site;
 mod survey;
+mod user;
 
 use std::{
     cell::Cell,
@@ -35,12 +35,12 @@ pub use self::{
     clients::{Client, Secret},
     credentials::Password,
     groups::{Group, numbered},
-    person::{CLAIMED_VALUES_MAX, Person, PersonRules, was_disabled},
     providers::Provider,
     realm::{Realm, User},
     record::{Note, Record, digest},
     site::Site,
     survey::Survey,
+    user::{CLAIMED_VALUES_MAX, TranslatedUser, UserRules, was_disabled},
 };
 use crate::{FilePosition, text::TextDecodingReader, without_hashes};
 

@@ -66,10 +66,10 @@ pub const LAST_LOGIN_DAY: &str = "last_login_day";
 /// Name of the exported column with the memberships that expire. An import skips it.
 pub const EXPIRING_GROUPS: &str = "expiring_groups";
 
-/// Name of the column with the kind of the account in import files. An empty value means a person.
+/// Name of the column with the kind of the account in import files. An empty value means a user.
 pub const KIND: &str = "kind";
 /// Value for people in the column `kind` of import files.
-pub const PERSON: &str = "person";
+pub const USER: &str = "person";
 /// Value for service accounts in the column `kind` of import files.
 pub const SERVICE: &str = "service";
 

@@ -661,7 +661,7 @@ fn csv_line<C: ImportLineParser>(
             header.count
         )));
     }
-    // Spreadsheets and people leave out the empty cells at the end of a row.
+    // Spreadsheets and users leave out the empty cells at the end of a row.
     fields.resize(header.count, Vec::new());
     let has_value = |index: &&usize| !fields[**index].trim_ascii().is_empty();
     if let Some(index) = header.unnamed.iter().find(has_value) {

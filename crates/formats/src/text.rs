@@ -157,7 +157,7 @@ pub fn read_text(input: impl Read) -> io::Result<String> {
     }
 }
 
-/// Reads a file that people write by hand, and that is therefore short.
+/// Reads a file that users write by hand, and that is therefore short.
 pub(super) fn read_short(input: impl Read) -> io::Result<Vec<u8>> {
     let mut bytes = Vec::new();
     input

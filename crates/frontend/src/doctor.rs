@@ -61,7 +61,7 @@ impl Frontend {
             .reading(caller, ReadConsistency::Stale)
             .await?;
         let users = reader
-            .all(SearchFilter::Kinds(ObjectKind::PERSONS), 2)
+            .all(SearchFilter::Kinds(ObjectKind::USERS), 2)
             .await?;
         let has_apps = !reader.clients(1).await?.is_empty();
         drop(reader);

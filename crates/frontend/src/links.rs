@@ -1,4 +1,4 @@
-//! Links with which people set a password in a browser.
+//! Links with which users set a password in a browser.
 
 use std::sync::Arc;
 
@@ -31,7 +31,7 @@ impl Frontend {
         format!("https://{address}console/{path}")
     }
 
-    /// URL for a new password that a person gets by mail. By default it is at the issuer, because the
+    /// URL for a new password that a user gets by mail. By default it is at the issuer, because the
     /// cookies that lead back to an app and confirm a factor belong to that host.
     pub fn mailed_link(&self, code: &str) -> String {
         self.mailed_page(&format!("{NEW_PASSWORD}/{code}"))

@@ -1,4 +1,4 @@
-//! gRPC service `quorid.v1.AccountInvitations`: invites persons by mail.
+//! gRPC service `quorid.v1.AccountInvitations`: invites users by mail.
 
 use quorid_api::proto::{
     self, CancelInvitationsRequest, InvitationResult, InvitationResults, ListInvitationsRequest,

@@ -40,7 +40,7 @@ pub(super) use self::{
 use super::RequestError;
 
 /// Values of the gRPC field `kind` of accounts.
-const PERSON: &str = "person";
+const USER: &str = "person";
 const SERVICE: &str = "service";
 
 /// Returns the kinds of accounts that a gRPC list request selects.
@@ -48,7 +48,7 @@ pub(super) fn kinds(asked: i32) -> Result<&'static [ObjectKind], RequestError> {
     use proto::AccountKinds as Kinds;
     match Kinds::try_from(asked) {
         Ok(Kinds::Unspecified) => Ok(ObjectKind::ACCOUNTS),
-        Ok(Kinds::Persons) => Ok(ObjectKind::PERSONS),
+        Ok(Kinds::Persons) => Ok(ObjectKind::USERS),
         Ok(Kinds::Services) => Ok(&[ObjectKind::Service]),
         Err(_) => Err(RequestError::Message(format!(
             "kinds is {asked}; use ACCOUNT_KINDS_PERSONS (1), ACCOUNT_KINDS_SERVICES (2), or omit it"
@@ -63,17 +63,17 @@ pub(crate) fn new_account(
 ) -> Result<CreateRequest, RequestError> {
     let asked = request.account.unwrap_or_default();
     let kind = match asked.kind.as_str() {
-        "" | PERSON => ObjectKind::Person,
+        "" | USER => ObjectKind::User,
         SERVICE => ObjectKind::Service,
         other => {
             let kind = shown(other);
             return Err(RequestError::Message(format!(
-                "account.kind is `{kind}`; use {PERSON} or {SERVICE}"
+                "account.kind is `{kind}`; use {USER} or {SERVICE}"
             )));
         }
     };
     let mut names = vec![set(schema, "login_name", &asked.login_name)?];
-    if kind == ObjectKind::Person || !asked.real_name.is_empty() {
+    if kind == ObjectKind::User || !asked.real_name.is_empty() {
         names.push(set(schema, "real_name", &asked.real_name)?);
     }
     let edits = [
@@ -455,7 +455,7 @@ pub(super) fn account(shown: &VisibleObject) -> proto::Account {
         last_login_day: None,
         kind: match account.kind {
             ObjectKind::Service => SERVICE,
-            ObjectKind::Person | ObjectKind::Group => PERSON,
+            ObjectKind::User | ObjectKind::Group => USER,
         }
         .to_owned(),
         referenced: referenced(shown),

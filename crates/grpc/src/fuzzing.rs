@@ -209,7 +209,7 @@ fn list(request: &ListAccountsRequest) -> Result<(), Status> {
     if let Some(filter) = convert::filter(Schema::builtin(), &request.filter)? {
         let somebody = DirectoryObject {
             id: ID.parse().expect("an id"),
-            kind: ObjectKind::Person,
+            kind: ObjectKind::User,
             created: stamp(),
             changed: stamp(),
             version: Revision(1),

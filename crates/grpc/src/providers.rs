@@ -1,4 +1,4 @@
-//! gRPC service `quorid.v1.Providers`: other providers, and the links of persons to them.
+//! gRPC service `quorid.v1.Providers`: other providers, and the links of users to them.
 
 use quorid_api::{
     proto,

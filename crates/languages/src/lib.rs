@@ -31,7 +31,7 @@ impl Language {
         index: SOURCES.len() - 1,
     };
 
-    /// Returns the languages that people speak, English first.
+    /// Returns the languages that users speak, English first.
     pub fn all() -> impl Iterator<Item = Self> {
         (0..Self::PSEUDO.index).map(|index| Self { index })
     }

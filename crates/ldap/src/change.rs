@@ -357,7 +357,7 @@ impl LdapServerSession {
     }
 
     /// Returns the account or group to which a DN refers. Fails if a DN below `ou=people` has the login name of a
-    /// service, or one below `ou=services` that of a person, because people and services share one set of login names.
+    /// service, or one below `ou=services` that of a user, because users and services share one set of login names.
     async fn resolve_dn(&self, dn: &str) -> Result<(OrgUnit, ObjectSelector), Failure> {
         let (unit, named) = self.object(dn)?;
         if unit != OrgUnit::Groups {

@@ -21,7 +21,7 @@ pub(super) fn for_object(schema: &Schema, object: &DirectoryObject) -> Vec<&'sta
 
 fn with(kind: ObjectKind, has_number: bool, has_keys: bool) -> Vec<&'static str> {
     let mut classes = match kind {
-        ObjectKind::Person => vec!["top", "person", "organizationalPerson", "inetOrgPerson"],
+        ObjectKind::User => vec!["top", "person", "organizationalPerson", "inetOrgPerson"],
         ObjectKind::Service => vec!["top", "account"],
         ObjectKind::Group => vec!["top", "groupOfNames", "groupOfUniqueNames"],
     };
@@ -36,7 +36,7 @@ fn with(kind: ObjectKind, has_number: bool, has_keys: bool) -> Vec<&'static str>
 fn posix(kind: ObjectKind) -> &'static [&'static str] {
     match kind {
         ObjectKind::Group => &["posixGroup"],
-        ObjectKind::Person | ObjectKind::Service => &["posixAccount", "shadowAccount"],
+        ObjectKind::User | ObjectKind::Service => &["posixAccount", "shadowAccount"],
     }
 }
 

@@ -275,7 +275,7 @@ fn build_entry(
     streams_unsettled: bool,
 ) -> Result<ObjectEntry, ServiceError> {
     let name = match object.kind {
-        ObjectKind::Person | ObjectKind::Service => object.login_name(),
+        ObjectKind::User | ObjectKind::Service => object.login_name(),
         ObjectKind::Group => object.group_name(),
     };
     let dn = || tree.entry(object.kind, name);
@@ -286,7 +286,7 @@ fn build_entry(
     add_stored_attributes(reading, tree, object, &mut filling)?;
     match object.kind {
         ObjectKind::Group => members(reading, tree, object, streams_unsettled, &mut filling)?,
-        ObjectKind::Person | ObjectKind::Service => account(reading, object, &mut filling)?,
+        ObjectKind::User | ObjectKind::Service => account(reading, object, &mut filling)?,
     }
     filling.operational("memberOf", || {
         let groups = reading.groups_of(&object.id)?.into_iter();
@@ -459,7 +459,7 @@ fn actor(
 
 pub(super) fn structural(kind: ObjectKind) -> &'static str {
     match kind {
-        ObjectKind::Person => "inetOrgPerson",
+        ObjectKind::User => "inetOrgPerson",
         ObjectKind::Service => "account",
         ObjectKind::Group => "groupOfNames",
     }

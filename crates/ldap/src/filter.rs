@@ -81,7 +81,7 @@ impl LdapFilterConverter<'_> {
         };
         Ok(match filter {
             LdapFilter::And(filters) => {
-                // In LDAP, `cn` is the group name of a group, but the real name of a person. A condition for
+                // In LDAP, `cn` is the group name of a group, but the real name of a user. A condition for
                 // `objectClass` in the same filter decides which one is meant.
                 let kinds = filters.iter().find_map(|filter| {
                     let LdapFilter::Equality(name, class) = filter else {
@@ -163,7 +163,7 @@ impl LdapFilterConverter<'_> {
             "memberof" => SearchFilter::InAnyGroup,
             // LDAP entries have `sn` and `homeDirectory` even if none is stored, because the server computes the values
             // then.
-            "sn" => SearchFilter::Kinds(ObjectKind::PERSONS),
+            "sn" => SearchFilter::Kinds(ObjectKind::USERS),
             "homedirectory" => SearchFilter::Or(vec![
                 self.any(name, |row| SearchFilter::Present {
                     attribute: row.number,
@@ -217,7 +217,7 @@ impl LdapFilterConverter<'_> {
                     let who = vec![SearchFilter::Not(Box::new(has_family_name)), has_two_words];
                     (SearchFilter::And(who), DEFAULT_GIVEN_NAME)
                 }
-                "sn" => (SearchFilter::Kinds(ObjectKind::PERSONS), DEFAULT_SURNAME),
+                "sn" => (SearchFilter::Kinds(ObjectKind::USERS), DEFAULT_SURNAME),
                 "homedirectory" => (self.present("uidNumber"), DEFAULT_HOME),
                 _ => return own,
             };
@@ -378,7 +378,7 @@ impl LdapFilterConverter<'_> {
         match class.to_ascii_lowercase().as_str() {
             "top" => SearchFilter::And(Vec::new()),
             "person" | "organizationalperson" | "inetorgperson" => {
-                SearchFilter::Kinds(ObjectKind::PERSONS)
+                SearchFilter::Kinds(ObjectKind::USERS)
             }
             "account" => SearchFilter::Kinds(&[ObjectKind::Service]),
             "posixaccount" | "shadowaccount" => having(ObjectKind::ACCOUNTS, &["uidNumber"]),
@@ -455,7 +455,7 @@ fn kinds_of(name: &str, class: &str) -> Option<&'static [ObjectKind]> {
         return None;
     }
     match class.trim().to_ascii_lowercase().as_str() {
-        "person" | "organizationalperson" | "inetorgperson" => Some(ObjectKind::PERSONS),
+        "person" | "organizationalperson" | "inetorgperson" => Some(ObjectKind::USERS),
         "posixaccount" | "shadowaccount" | "ldappublickey" => Some(ObjectKind::ACCOUNTS),
         "groupofnames" | "groupofuniquenames" | "posixgroup" => Some(ObjectKind::GROUPS),
         _ => None,

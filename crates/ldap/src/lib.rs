@@ -1,4 +1,4 @@
-//! LDAP interface, for programs that authenticate people by LDAP.
+//! LDAP interface, for programs that authenticate users by LDAP.
 //!
 //! Every server answers every request and sends no referrals, because LDAP clients do not know the leader.
 //!

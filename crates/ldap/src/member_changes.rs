@@ -275,7 +275,7 @@ fn selector(kind: ObjectKind, name: String) -> Option<ObjectSelector> {
         ObjectKind::Group => GroupName::from_stored(name)
             .ok()
             .map(ObjectSelector::GroupName),
-        ObjectKind::Person | ObjectKind::Service => LoginName::from_stored(name)
+        ObjectKind::User | ObjectKind::Service => LoginName::from_stored(name)
             .ok()
             .map(ObjectSelector::LoginName),
     }

@@ -376,7 +376,7 @@ impl<'a> LdapEntryDraft<'a> {
         Err(LdapError::new(LdapResultCode::NotALlowedOnRDN, why))
     }
 
-    /// Gives a new person whose `cn` is blank a real name. Stores the given name that an entry shows, if a new family
+    /// Gives a new user whose `cn` is blank a real name. Stores the given name that an entry shows, if a new family
     /// name would hide it.
     fn complete_names(&self, values: &mut BTreeMap<AttributeNumber, Vec<AttributeValue>>) {
         let text = |attribute| Some(values.get(&attribute)?.first()?.to_string());

@@ -1,4 +1,4 @@
-//! Structure of the LDAP tree: people, services and groups, each below an organizational unit.
+//! Structure of the LDAP tree: users, services and groups, each below an organizational unit.
 
 use std::fmt;
 
@@ -55,7 +55,7 @@ impl OrgUnit {
 
     pub(super) fn for_kind(kind: ObjectKind) -> Self {
         match kind {
-            ObjectKind::Person => Self::People,
+            ObjectKind::User => Self::People,
             ObjectKind::Service => Self::Services,
             ObjectKind::Group => Self::Groups,
         }
@@ -63,7 +63,7 @@ impl OrgUnit {
 
     pub(super) fn kind(self) -> ObjectKind {
         match self {
-            Self::People => ObjectKind::Person,
+            Self::People => ObjectKind::User,
             Self::Services => ObjectKind::Service,
             Self::Groups => ObjectKind::Group,
         }
@@ -71,7 +71,7 @@ impl OrgUnit {
 
     pub(super) fn kinds(self) -> &'static [ObjectKind] {
         match self {
-            Self::People => ObjectKind::PERSONS,
+            Self::People => ObjectKind::USERS,
             Self::Services => &[ObjectKind::Service],
             Self::Groups => ObjectKind::GROUPS,
         }
@@ -266,7 +266,7 @@ mod tests {
     }
 
     #[test]
-    fn people_log_in_by_uid_anywhere_below_the_base() {
+    fn users_log_in_by_uid_anywhere_below_the_base() {
         let tree = LdapTreeLayout::below("dc=example,dc=org").expect("valid");
         let name = |dn| tree.login_name(&Dn::parse(dn).expect("valid"));
         let ana = LoginName::parse("ana").expect("valid");

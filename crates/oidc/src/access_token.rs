@@ -27,7 +27,7 @@ pub struct OauthAccessTokenClaims {
     pub api: Option<ApiClaims>,
     /// The further claims of a token in Keycloak's format. One for an API has none.
     pub keycloak: Option<KeycloakClaims>,
-    /// The login of the person; `None` for a machine.
+    /// The login of the user; `None` for a machine.
     pub authentication: Option<Authentication>,
     /// The key to which the token is bound.
     pub key: Option<ProofKey>,
@@ -51,7 +51,7 @@ pub struct Authentication {
 /// The stored record that an access token depends on.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum TokenOrigin {
-    /// Id of the grant that a person's login has created.
+    /// Id of the grant that a user's login has created.
     Grant(String),
     /// Id of the client secret or the key with which a machine has authenticated.
     Credential(String),

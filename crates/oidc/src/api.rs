@@ -63,7 +63,7 @@ impl ApiRequest {
 pub struct ChosenApi {
     /// Id of the API's service account.
     pub id: String,
-    /// Scopes of the API. In a request, none stands for all that the person has.
+    /// Scopes of the API. In a request, none stands for all that the user has.
     pub scopes: Vec<String>,
     /// Whether the request named neither the API nor one of its scopes, so that the login also works without it.
     pub is_optional: bool,

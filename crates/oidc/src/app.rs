@@ -1,12 +1,12 @@
 use crate::{OauthScope, OauthScopeSet, redirect_uri::is_below};
 
-/// Registration of an app (an OAuth client): a web site or program to which people log in with
+/// Registration of an app (an OAuth client): a web site or program to which users log in with
 /// single sign-on.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct OidcAppRegistration {
     /// Client id of the app, which is the login name of its service account, or an alias.
     pub client_id: String,
-    /// Name of the app that people see.
+    /// Name of the app that users see.
     pub name: String,
     /// Registered redirect URIs: the URLs to which authorization responses may be sent.
     pub redirect_uris: Vec<String>,

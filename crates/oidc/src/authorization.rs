@@ -103,11 +103,11 @@ pub struct AuthorizationRequest {
     pub nonce: Option<String>,
     /// Values of the parameter `prompt`, with which the app requires or forbids user interaction.
     pub prompt: Vec<OidcPromptParameter>,
-    /// Longest time since the person last logged in, in seconds.
+    /// Longest time since the user last logged in, in seconds.
     pub max_age_s: Option<u64>,
     /// Login name or mail address for the login page.
     pub login_hint: Option<String>,
-    /// ID token of the person whom the app expects. It is not verified; see [`crate::IdTokenHintClaims`].
+    /// ID token of the user whom the app expects. It is not verified; see [`crate::IdTokenHintClaims`].
     pub id_token_hint: Option<String>,
     /// Language tags in the order of preference.
     pub ui_locales: Vec<String>,
@@ -132,14 +132,14 @@ pub struct AuthorizationRequest {
 /// The parts of a SAML request that OpenID Connect does not have.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SamlLogin {
-    /// Id of the app's request; `None` if the person has begun the login.
+    /// Id of the app's request; `None` if the user has begun the login.
     pub request_id: Option<String>,
     /// Authentication contexts that the app accepts.
     pub contexts: Vec<String>,
     /// Whether the app gets a random name.
     #[serde(default)]
     pub is_transient: bool,
-    /// Name of the person whom the app expects.
+    /// Name of the user whom the app expects.
     pub subject: Option<String>,
 }
 
@@ -532,7 +532,7 @@ impl OauthAuthorizationRequest {
     }
 }
 
-/// Authorization request that waits for the person to log in. The login page contains it in sealed form, so that any
+/// Authorization request that waits for the user to log in. The login page contains it in sealed form, so that any
 /// server can continue.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PendingAuthorization {

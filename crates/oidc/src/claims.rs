@@ -1,4 +1,4 @@
-//! Claims: the statements about a person, a login or a grant in tokens and at the userinfo endpoint.
+//! Claims: the statements about a user, a login or a grant in tokens and at the userinfo endpoint.
 
 use base64::{Engine as _, prelude::BASE64_URL_SAFE_NO_PAD};
 use serde_json::{Map, Value, json};
@@ -43,7 +43,7 @@ pub(crate) const PASSWORD_ACR: &str = "pwd";
 /// Value of the claim `acr` for a login with a second factor. The claim `amr` has the same value then.
 pub(crate) const SECOND_FACTOR_ACR: &str = "mfa";
 
-/// Data of a person, from which the claims for an app are chosen.
+/// Data of a user, from which the claims for an app are chosen.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct OidcUserClaims {
     /// Identifier of the user: the account id, unless the app has chosen another one.

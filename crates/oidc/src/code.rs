@@ -75,7 +75,7 @@ pub struct AuthorizationCode {
     /// The app's own scopes that it has asked for.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub optional_scopes: Vec<String>,
-    /// The API for the access token, with the scopes that the person has allowed.
+    /// The API for the access token, with the scopes that the user has allowed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub api: Option<ChosenApi>,
     /// The other APIs of the login.

@@ -46,7 +46,7 @@ pub enum OauthErrorCode {
     RequestUriNotSupported,
     /// The OpenID Connect parameter `registration` is not supported.
     RegistrationNotSupported,
-    /// The person has not approved the device yet (RFC 8628).
+    /// The user has not approved the device yet (RFC 8628).
     AuthorizationPending,
     /// The device polls the token endpoint too often (RFC 8628).
     SlowDown,

@@ -438,7 +438,7 @@ fn api_seeds() -> Vec<(u8, String)> {
     });
     let header = r#"{"alg":"ES256"}"#;
     let full_header = r#"{"alg":"ES256","kid":"k","typ":"client-authentication+jwt","crit":null}"#;
-    let of_person = json!({
+    let of_user = json!({
         "iss": ISSUER, "sub": "ana@example.org", "account_id": "1", "aud": issuer().url(crate::USERINFO_PATH),
         "client_id": "a", "scope": "openid email", "sid": "s", "grant_id": "g", "jti": "j", "iat": 1, "exp": 2,
     });
@@ -469,7 +469,7 @@ fn api_seeds() -> Vec<(u8, String)> {
         ),
         (8, format!("{header}\n{plain}")),
         (8, format!("{full_header}\n{full}")),
-        (9, of_person.to_string()),
+        (9, of_user.to_string()),
         (9, exchanged.to_string()),
         (10, registration.to_string()),
     ]

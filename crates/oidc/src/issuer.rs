@@ -6,7 +6,7 @@ pub const AUTHORIZE_PATH: &str = "/oauth2/authorize";
 pub const PUSH_PATH: &str = "/oauth2/par";
 /// Path at which an app exchanges a code or refresh token for tokens.
 pub const TOKEN_PATH: &str = "/oauth2/token";
-/// Path at which an app reads the claims of a person with an access token.
+/// Path at which an app reads the claims of a user with an access token.
 pub const USERINFO_PATH: &str = "/oauth2/userinfo";
 /// Path of the public keys that verify ID tokens.
 pub const JWKS_PATH: &str = "/oauth2/jwks";
@@ -20,7 +20,7 @@ pub const REGISTER_PATH: &str = "/oauth2/register";
 pub const LOGOUT_PATH: &str = "/oauth2/logout";
 /// Path at which a device without a browser asks for a code (RFC 8628).
 pub const DEVICE_PATH: &str = "/oauth2/device";
-/// Path of the page at which a person types the code that a device shows. It is short, because people type it too.
+/// Path of the page at which a user types the code that a device shows. It is short, because users type it too.
 pub const DEVICE_PAGE_PATH: &str = "/device";
 /// Path of the discovery document by OpenID Connect.
 pub const OPENID_CONFIGURATION_PATH: &str = "/.well-known/openid-configuration";

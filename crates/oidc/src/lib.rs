@@ -4,7 +4,7 @@
 //! A login at an app has these steps:
 //!
 //! 1. [`OauthAuthorizationRequest::parse`] and [`OauthAuthorizationRequest::check`] read the request that a browser brings from
-//!    the app. While the person logs in, the request is part of the login page as a sealed [`PendingAuthorization`].
+//!    the app. While the user logs in, the request is part of the login page as a sealed [`PendingAuthorization`].
 //! 2. [`AuthorizationCode::seal`] encrypts the result of the login into a code, and [`OauthRedirectTarget::success`] sends
 //!    it to the app.
 //! 3. [`OauthTokenRequest::parse`], [`AuthorizationCode::open`] and [`AuthorizationCode::check_redemption`] accept the code

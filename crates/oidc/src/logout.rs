@@ -16,7 +16,7 @@ use crate::{
 /// Lifetime of a back-channel logout token, in ms. OpenID Connect recommends two minutes at most.
 const LOGOUT_TOKEN_LIFETIME_MS: u64 = 2 * 60 * 1_000;
 
-/// Request of an app to log a person out, which a browser brings (RP-initiated logout).
+/// Request of an app to log a user out, which a browser brings (RP-initiated logout).
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct OidcLogoutRequest {

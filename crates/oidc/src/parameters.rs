@@ -6,7 +6,7 @@ use zeroize::Zeroizing;
 
 use crate::{OauthError, OauthErrorCode, SecretFromOauthClient};
 
-/// Longest token, code or `id_token_hint` in bytes. An ID token contains the names of all groups of a person.
+/// Longest token, code or `id_token_hint` in bytes. An ID token contains the names of all groups of a user.
 pub(crate) const TOKEN_BYTES_MAX: usize = 32 * 1024;
 /// Longest address in bytes.
 pub(crate) const URI_BYTES_MAX: usize = 2048;

@@ -3,7 +3,7 @@
 //! 1. [`Metadata`] and [`KeySet`] describe the provider.
 //! 2. [`Login::authorization_url`] sends the browser there, and [`Login::code`] reads what it brings back.
 //! 3. [`Login::token_request`] redeems the code, and [`Login::verify`] checks the ID token.
-//! 4. [`Identity`] has the person's claims. GitHub has no ID token, so [`github`] makes them from its API.
+//! 4. [`Identity`] has the user's claims. GitHub has no ID token, so [`github`] makes them from its API.
 
 #[cfg(any(test, feature = "fuzzing"))]
 pub(crate) mod fuzzing;
@@ -60,10 +60,10 @@ pub enum Error {
         "the identity provider rejected the code{0}; check the redirect URI registered there for this site"
     )]
     CodeRefused(String),
-    /// The person has declined the login, or the provider does not let them use this site.
+    /// The user has declined the login, or the provider does not let them use this site.
     #[error("the identity provider returned access_denied{0}")]
     Denied(String),
-    /// The person lacks a claim of `provider_admits`.
+    /// The user lacks a claim of `provider_admits`.
     #[error("{0}")]
     NotAdmitted(String),
     /// A document, a token or a setting is wrong.

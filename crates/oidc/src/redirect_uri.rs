@@ -143,7 +143,7 @@ impl<'a> UriParts<'a> {
     }
 }
 
-/// A sentence for people who set up an app: the first difference between a registered address and the one that the app
+/// A sentence for users who set up an app: the first difference between a registered address and the one that the app
 /// sent.
 pub fn first_difference(registered: &str, sent: &str) -> String {
     let (ours, theirs) = (UriParts::split(registered), UriParts::split(sent));

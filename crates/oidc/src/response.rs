@@ -6,7 +6,7 @@ use strum::IntoStaticStr;
 
 use crate::{OauthError, OidcIssuerUrl};
 
-/// Characters that are percent-encoded in the `Location` header. Redirect URIs are typed by people,
+/// Characters that are percent-encoded in the `Location` header. Redirect URIs are typed by users,
 /// so they may contain such characters.
 const UNSAFE_IN_HEADER: &AsciiSet = &CONTROLS.add(b' ');
 

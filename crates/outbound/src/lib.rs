@@ -1,4 +1,4 @@
-//! Messages that a Quorid server sends on its own initiative: mail to people, requests to apps, backups to a bucket,
+//! Messages that a Quorid server sends on its own initiative: mail to users, requests to apps, backups to a bucket,
 //! and ACME orders.
 //!
 //! This crate is internal: its public items may change in any version.

@@ -79,7 +79,7 @@ pub struct PasswordSettings {
     pub queue: usize,
     /// Minimum length of every new password, in characters. By default it depends on MFA.
     pub length_min: Option<usize>,
-    /// Client networks in which many people share an IP address, such as those of HTTP proxies.
+    /// Client networks in which many users share an IP address, such as those of HTTP proxies.
     pub shared_networks: Vec<IpNetwork>,
 }
 
@@ -267,7 +267,7 @@ impl HashPool {
         scheme.is_ok_and(|scheme| scheme.is_argon2id_of(&self.params))
     }
 
-    /// Returns true if the settings list the client address as one that many people share.
+    /// Returns true if the settings list the client address as one that many users share.
     #[must_use]
     pub fn shares(&self, source: SourceAddress) -> bool {
         self.shared_networks

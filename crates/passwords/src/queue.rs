@@ -1,7 +1,7 @@
 //! Priority queue for password hashing.
 //!
 //! Attackers who guess passwords send many requests at once, from one address or from thousands.
-//! People who log in must not wait behind them, so the order is not first come, first served:
+//! Users who log in must not wait behind them, so the order is not first come, first served:
 //!
 //! 1. Clients that have recently logged in from the same address are first.
 //! 2. Other clients follow, sorted by the number of recent wrong passwords and waiting requests of
@@ -28,7 +28,7 @@ pub enum PasswordHashPriority {
     /// A client that has not recently logged in from the same address. Hashing new passwords also
     /// has this lower priority, so that an import does not delay logins.
     Unknown {
-        /// IP address of the client; none if many people share the address.
+        /// IP address of the client; none if many users share the address.
         from: Option<SourceAddress>,
         /// Number of recent wrong passwords from the client's address.
         failures: u32,

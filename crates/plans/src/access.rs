@@ -213,7 +213,7 @@ fn entry_cells(entry: AccessEntry, page: &AccessPage) -> Vec<String> {
             paths(&entry.paths)
         };
     let factor = match (entry.needs_second_factor, account.has_second_factor) {
-        _ if account.kind != quorid_formats::PERSON => "",
+        _ if account.kind != quorid_formats::USER => "",
         (true, true) => "required",
         (true, false) => "required, none yet",
         (false, true) => "yes",

@@ -32,7 +32,7 @@ pub enum ErrorKind {
     Refused(Reason),
     /// A line of an import describes no account or group.
     InvalidLine,
-    /// A line of an import describes a person and the account is a service, or the reverse.
+    /// A line of an import describes a user and the account is a service, or the reverse.
     KindDiffers,
     /// The file of an import ends within a line.
     Truncated,

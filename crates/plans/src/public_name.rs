@@ -12,16 +12,16 @@ use quorid_runtime::seams::{Clock as _, SystemClock};
 
 use crate::{Error, Result, names::Names};
 
-/// Number of persons whose factors are read at the same time.
+/// Number of users whose factors are read at the same time.
 const IN_FLIGHT: usize = 16;
-/// Maximum number of persons that a sentence names.
+/// Maximum number of users that a sentence names.
 const NAMES_MAX: usize = 5;
 
-/// The persons none of whose passkeys works at a host. Those who may not log in anyway are left out.
+/// The users none of whose passkeys works at a host. Those who may not log in anyway are left out.
 #[derive(Debug, Default)]
 pub struct Stranded {
     /// Those without an authenticator app and recovery codes. They cannot log in.
-    pub locked_out: Vec<Person>,
+    pub locked_out: Vec<LockedOutUser>,
     /// Number of those who have one of these.
     pub others: usize,
     /// Login names of those among the others who have no password. Their codes are of no use without one.
@@ -30,9 +30,9 @@ pub struct Stranded {
     pub invitations: Vec<AccountInvitation>,
 }
 
-/// A person who is locked out.
+/// A user who is locked out.
 #[derive(Debug)]
-pub struct Person {
+pub struct LockedOutUser {
     /// Id of the account.
     pub id: String,
     /// Its login name.
@@ -86,7 +86,7 @@ impl Stranded {
                 }
                 continue;
             }
-            stranded.locked_out.push(Person {
+            stranded.locked_out.push(LockedOutUser {
                 has_address: !names.values(&account.attributes, MAIL).is_empty(),
                 has_password: account.has_password,
                 id: account.id,
@@ -107,14 +107,14 @@ impl Stranded {
         if !self.locked_out.is_empty() {
             warnings.push(format!(
                 "passkeys do not work on a different domain, which locks out {}: {}",
-                persons(self.locked_out.len()),
+                users(self.locked_out.len()),
                 self.names()
             ));
         }
         if self.others > 0 {
             warnings.push(format!(
                 "{} will need a password and a code instead of their passkeys",
-                persons(self.others)
+                users(self.others)
             ));
         }
         if !self.without_password.is_empty() {
@@ -156,11 +156,7 @@ impl Stranded {
     /// The first login names of those who are locked out.
     #[must_use]
     pub fn names(&self) -> String {
-        first_of(
-            self.locked_out
-                .iter()
-                .map(|person| person.login_name.as_str()),
-        )
+        first_of(self.locked_out.iter().map(|user| user.login_name.as_str()))
     }
 }
 
@@ -191,7 +187,7 @@ fn first_of<'a>(names: impl ExactSizeIterator<Item = &'a str>) -> String {
     }
 }
 
-fn persons(count: usize) -> String {
+fn users(count: usize) -> String {
     format!("{count} {}", if count == 1 { "user" } else { "users" })
 }
 
@@ -213,8 +209,8 @@ pub enum NotInvited {
     },
 }
 
-impl Person {
-    /// Removes the person's passkeys and password, and invites them by mail. The inner error says why they got no invitation.
+impl LockedOutUser {
+    /// Removes the user's passkeys and password, and invites them by mail. The inner error says why they got no invitation.
     ///
     /// The password goes first, so that it never suffices alone.
     pub async fn invite_again(&self, client: &Client) -> Result<Result<(), NotInvited>> {
@@ -242,7 +238,7 @@ impl Person {
             client.update_account(change).await?;
         }
         client.reset_factors_to_reinvite(&account[0], None).await?;
-        // From here on, a later run does not find the person.
+        // From here on, a later run does not find the user.
         let why = match client.send_invitations(&account, true, None).await {
             Ok(mut results) => results
                 .pop()

@@ -13,7 +13,7 @@ use quorid_service::provisioning::{State, check_secret, normal_header};
 pub use self::options::ScimOptions;
 use crate::{Error, Result, names::Names};
 
-/// Maximum number of persons that a warning names.
+/// Maximum number of users that a warning names.
 const NAMED_MAX: usize = 10;
 
 /// Requested properties of a new receiver.
@@ -100,7 +100,7 @@ impl ReceiverSpec {
             .hint(format!("quorid provisioning secret {app}"))
             .hint(format!("quorid modify {app} --set {protocol}_address=URL"))),
             Ok(_) => Ok(()),
-            // A misspelled app for SCIM would be open to everybody, and so get all persons.
+            // A misspelled app for SCIM would be open to everybody, and so get all users.
             Err(ApiError::Rejected(why))
                 if why.reason == Reason::AccountNotFound && *protocol == Protocol::Webhook =>
             {

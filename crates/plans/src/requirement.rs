@@ -1,4 +1,4 @@
-//! Finds the persons whom a requirement for logins affects, and words the warnings about them.
+//! Finds the users whom a requirement for logins affects, and words the warnings about them.
 
 use std::collections::BTreeSet;
 
@@ -24,35 +24,35 @@ const NAMES_IN_WARNING_MAX: usize = 20;
 /// Number of accounts that are requested at the same time.
 const CONCURRENT_READS: usize = 16;
 
-/// Persons for whom a requirement for logins is set.
+/// Users for whom a requirement for logins is set.
 #[derive(Clone, Debug)]
 pub enum Scope {
     /// The members of a group, after the changes of members that the same command makes. The name is `None` for a group
     /// that the command creates.
     Group(Option<GroupName>, MemberChanges),
-    /// The persons who may open an app.
+    /// The users who may open an app.
     App(AccountName),
-    /// The persons who have a role.
+    /// The users who have a role.
     Roles,
-    /// All persons.
+    /// All users.
     Everybody,
 }
 
-/// Person whose logins a requirement changes.
+/// User whose logins a requirement changes.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
-pub struct AffectedPerson {
+pub struct AffectedUser {
     /// Name of the account.
     pub login_name: String,
-    /// Whether the person has a second factor.
+    /// Whether the user has a second factor.
     pub has_second_factor: bool,
 }
 
-/// All persons whose logins one requirement changes.
+/// All users whose logins one requirement changes.
 pub struct Impact {
     requirement: LoginRequirement,
     is_of_app: bool,
-    /// The affected persons, in the order of their login names.
-    pub persons: Vec<AffectedPerson>,
+    /// The affected users, in the order of their login names.
+    pub users: Vec<AffectedUser>,
 }
 
 impl Impact {
@@ -63,56 +63,53 @@ impl Impact {
         scope: &Scope,
     ) -> Result<Self, ApiError> {
         let names = &Names::read(client, Read::Linearizable).await?;
-        let persons = match scope {
+        let users = match scope {
             Scope::Group(group, changes) => {
                 let members = members_after(client, group.as_ref(), changes).await?;
-                persons_among(client, names, members).await?
+                users_among(client, names, members).await?
             }
-            Scope::App(app) => persons_of_app(client, names, app).await?,
-            Scope::Everybody => all_persons(client, names).await?,
+            Scope::App(app) => users_of_app(client, names, app).await?,
+            Scope::Everybody => all_users(client, names).await?,
             Scope::Roles => {
                 let has_role = |group: &Group| !names.values(&group.attributes, ROLE).is_empty();
-                persons_among(client, names, groups_where(client, has_role).await?).await?
+                users_among(client, names, groups_where(client, has_role).await?).await?
             }
         };
         let is_of_app = matches!(scope, Scope::App(_));
-        Ok(Self::among(persons, requirement, is_of_app))
+        Ok(Self::among(users, requirement, is_of_app))
     }
 
-    /// Whom a requirement affects among the persons for whom it is set.
+    /// Whom a requirement affects among the users for whom it is set.
     #[must_use]
     pub fn among(
-        mut persons: Vec<AffectedPerson>,
+        mut users: Vec<AffectedUser>,
         requirement: LoginRequirement,
         is_of_app: bool,
     ) -> Self {
-        // An app concerns only logins in a browser, which already ask for a second factor if the person has one.
+        // An app concerns only logins in a browser, which already ask for a second factor if the user has one.
         if is_of_app && requirement == LoginRequirement::SecondFactor {
-            persons.retain(|person| !person.has_second_factor);
+            users.retain(|user| !user.has_second_factor);
         }
-        persons.sort();
-        persons.dedup();
+        users.sort();
+        users.dedup();
         Self {
             requirement,
             is_of_app,
-            persons,
+            users,
         }
     }
 
-    /// Whether LDAP, SCIM and the API refuse the passwords of the affected persons.
+    /// Whether LDAP, SCIM and the API refuse the passwords of the affected users.
     pub fn need_tokens(&self) -> bool {
         self.requirement == LoginRequirement::SecondFactor && !self.is_of_app
     }
 
     /// One warning for each consequence of the requirement that concerns somebody.
     pub fn warnings(&self) -> Vec<String> {
-        let all: Vec<_> = self.persons.iter().collect();
-        let without_factor = self
-            .persons
-            .iter()
-            .filter(|person| !person.has_second_factor);
+        let all: Vec<_> = self.users.iter().collect();
+        let without_factor = self.users.iter().filter(|user| !user.has_second_factor);
         let without_factor: Vec<_> = without_factor.collect();
-        let (consequence, persons) = match (self.requirement, self.is_of_app) {
+        let (consequence, users) = match (self.requirement, self.is_of_app) {
             (LoginRequirement::SecondFactor, false) => {
                 ("must set up MFA at the next browser login", &without_factor)
             }
@@ -128,7 +125,7 @@ impl Impact {
                 &all,
             ),
         };
-        let mut warnings: Vec<_> = warning(consequence, persons).into_iter().collect();
+        let mut warnings: Vec<_> = warning(consequence, users).into_iter().collect();
         if self.need_tokens() {
             let tokens = "must use a token for LDAP, SCIM and the API, which reject a password alone, and tokens that were created with one";
             warnings.extend(warning(tokens, &all));
@@ -137,13 +134,13 @@ impl Impact {
     }
 }
 
-/// Words the warning that a consequence applies to these persons. `None` if there are none.
-fn warning(consequence: &str, persons: &[&AffectedPerson]) -> Option<String> {
-    let named = persons.iter().take(NAMES_IN_WARNING_MAX);
-    let names: Vec<_> = named.map(|person| person.login_name.as_str()).collect();
-    let more = persons.len() - names.len();
+/// Words the warning that a consequence applies to these users. `None` if there are none.
+fn warning(consequence: &str, users: &[&AffectedUser]) -> Option<String> {
+    let named = users.iter().take(NAMES_IN_WARNING_MAX);
+    let names: Vec<_> = named.map(|user| user.login_name.as_str()).collect();
+    let more = users.len() - names.len();
     let names = names.join(", ");
-    Some(match (persons.len(), more) {
+    Some(match (users.len(), more) {
         (0, _) => return None,
         (1, _) => format!("1 user {consequence}: {names}"),
         (count, 0) => format!("{count} users {consequence}: {names}"),
@@ -288,34 +285,34 @@ async fn groups_where(
     Ok(named.collect())
 }
 
-/// Returns the persons who may open an app.
-async fn persons_of_app(
+/// Returns the users who may open an app.
+async fn users_of_app(
     client: &Client,
     names: &Names,
     app: &AccountName,
-) -> Result<Vec<AffectedPerson>, ApiError> {
+) -> Result<Vec<AffectedUser>, ApiError> {
     let app = client.get_account(app, Read::Linearizable).await?;
     let opens_app = |group: &Group| names.values(&group.attributes, OPENS_APP).contains(&app.id);
     let groups = groups_where(client, opens_app).await?;
     match OpenTo::new(&names.values(&app.attributes, OPEN_TO).concat(), groups) {
-        OpenTo::Everybody => all_persons(client, names).await,
-        OpenTo::Groups(groups) => persons_among(client, names, groups).await,
+        OpenTo::Everybody => all_users(client, names).await,
+        OpenTo::Groups(groups) => users_among(client, names, groups).await,
     }
 }
 
-async fn all_persons(client: &Client, names: &Names) -> Result<Vec<AffectedPerson>, ApiError> {
+async fn all_users(client: &Client, names: &Names) -> Result<Vec<AffectedUser>, ApiError> {
     let all = client.accounts_of(AccountKinds::Persons, "", Read::Linearizable);
-    all.map_ok(|account| AffectedPerson::new(account, names))
+    all.map_ok(|account| AffectedUser::new(account, names))
         .try_collect()
         .await
 }
 
-/// Returns the persons among these accounts, and among the members of these groups and of their nested groups.
-async fn persons_among(
+/// Returns the users among these accounts, and among the members of these groups and of their nested groups.
+async fn users_among(
     client: &Client,
     names: &Names,
     mut pending: Vec<MemberName>,
-) -> Result<Vec<AffectedPerson>, ApiError> {
+) -> Result<Vec<AffectedUser>, ApiError> {
     let mut seen = BTreeSet::new();
     let mut accounts = Vec::new();
     while let Some(member) = pending.pop() {
@@ -331,20 +328,20 @@ async fn persons_among(
         .iter()
         .map(|name| client.get_account(name, Read::Session));
     let mut reads = stream::iter(reads).buffer_unordered(CONCURRENT_READS);
-    let mut persons = Vec::new();
+    let mut users = Vec::new();
     while let Some(read) = reads.next().await {
         match read {
             Ok(account) if account.kind == SERVICE => {}
-            Ok(account) => persons.push(AffectedPerson::new(account, names)),
+            Ok(account) => users.push(AffectedUser::new(account, names)),
             // The account was deleted after its group was read.
             Err(ApiError::Rejected(why)) if why.reason == Reason::AccountNotFound => {}
             Err(error) => return Err(error),
         }
     }
-    Ok(persons)
+    Ok(users)
 }
 
-impl AffectedPerson {
+impl AffectedUser {
     fn new(account: Account, names: &Names) -> Self {
         Self {
             has_second_factor: !names.values(&account.attributes, SECOND_FACTORS).is_empty(),
@@ -358,15 +355,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_warning_names_twenty_persons_and_counts_the_others() {
-        let person = |number| AffectedPerson {
+    fn a_warning_names_twenty_users_and_counts_the_others() {
+        let user = |number| AffectedUser {
             login_name: format!("p{number}"),
             has_second_factor: false,
         };
-        let persons: Vec<_> = (1..=23).map(person).collect();
-        let persons: Vec<_> = persons.iter().collect();
+        let users: Vec<_> = (1..=23).map(user).collect();
+        let users: Vec<_> = users.iter().collect();
         assert_eq!(warning("must", &[]), None);
-        let text = warning("must", &persons).expect("a warning");
+        let text = warning("must", &users).expect("a warning");
         assert!(text.starts_with("23 users must: p1, p2, "), "{text}");
         assert!(text.contains("p20 and 3 more; "), "{text}");
     }

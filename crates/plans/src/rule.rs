@@ -20,11 +20,11 @@ use crate::{Error, Result, members::change_members, names::values, schema};
 /// The effect of a rule on the present members of a group.
 #[derive(Debug)]
 pub struct Plan {
-    /// Login names of the persons who join, in ascending order.
+    /// Login names of the users who join, in ascending order.
     pub joining: Vec<String>,
-    /// Login names of the persons who leave, in ascending order.
+    /// Login names of the users who leave, in ascending order.
     pub leaving: Vec<String>,
-    /// Number of persons who stay.
+    /// Number of users who stay.
     pub staying: usize,
     /// A consequence of the rule that its author may not expect.
     pub warning: Option<&'static str>,
@@ -33,7 +33,7 @@ pub struct Plan {
 }
 
 impl Plan {
-    /// Compares all persons with a rule. `None` removes the group's rule, and keeps its members.
+    /// Compares all users with a rule. `None` removes the group's rule, and keeps its members.
     pub async fn new(client: &Client, group: GroupName, rule: Option<&str>) -> Result<Self> {
         let schema = schema::read(client, Read::Linearizable).await?;
         let attribute = schema.name(MEMBER_RULE).name;
@@ -85,7 +85,7 @@ impl Plan {
         Ok(plan)
     }
 
-    /// Refuses a plan by which many persons leave, unless so many are approved.
+    /// Refuses a plan by which many users leave, unless so many are approved.
     pub fn check_brake(&self, approved: usize) -> Result {
         let count = self.leaving.len();
         let members = count + self.staying;
@@ -141,12 +141,12 @@ pub(crate) fn stored(schema: &Schema, group: &[Attribute]) -> Result<Option<Memb
     text.map(|text| parse(schema, text)).transpose()
 }
 
-/// The attributes of a person, as a rule takes them.
+/// The attributes of a user, as a rule takes them.
 pub(crate) fn numbered(
     schema: &Schema,
-    person: &[Attribute],
+    user: &[Attribute],
 ) -> BTreeMap<AttributeNumber, Vec<AttributeValue>> {
-    let known = person.iter().filter_map(|attribute| {
+    let known = user.iter().filter_map(|attribute| {
         let row = schema
             .by_name(&attribute.name)
             .ok()

@@ -8,7 +8,7 @@
 
 use crate::{is_plain_name, split_path};
 
-/// Known settings of a program that logs people in by OpenID Connect.
+/// Known settings of a program that logs users in by OpenID Connect.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct SsoAppPreset {
     /// Name of the preset on the command line.
@@ -32,9 +32,9 @@ pub struct SsoAppPreset {
     pub place: &'static str,
     /// Template of the single sign-on settings, in the program's own configuration format.
     pub settings: &'static str,
-    /// How long a disabled person stays in. Completes the sentence "A disabled person".
+    /// How long a disabled user stays in. Completes the sentence "A disabled person".
     pub disabled: &'static str,
-    /// Settings by which an installation may know people by login name, unlike `settings`. It must keep them.
+    /// Settings by which an installation may know users by login name, unlike `settings`. It must keep them.
     pub by_name: &'static str,
     /// Further advice for the operator.
     pub note: &'static str,

@@ -1,11 +1,11 @@
-//! Services that log people in by SAML. Each is known from its own documentation, and was not tried.
+//! Services that log users in by SAML. Each is known from its own documentation, and was not tried.
 
 /// The addresses and attributes of a service. `{tenant}` stands for the organisation's account there.
 #[derive(Debug, PartialEq, Eq)]
 pub struct SamlPreset {
     /// Value of `--preset`.
     pub name: &'static str,
-    /// Name that people see.
+    /// Name that users see.
     pub title: &'static str,
     /// Meaning of the tenant at this service.
     pub tenant: &'static str,

@@ -67,7 +67,7 @@ pub enum AccessDenied {
         /// Name of the refused operation, as the subject of the error message.
         what: &'static str,
     },
-    /// A search found nothing, and could find no other person because it needs a hidden attribute.
+    /// A search found nothing, and could find no other user because it needs a hidden attribute.
     #[error(
         "you cannot search other users by `{attribute}`, because the visible_attributes setting hides it from users \
          without a role"
@@ -95,7 +95,7 @@ pub enum AccessDenied {
          and then log in with the new one"
     )]
     PasswordExpired,
-    /// The password is right, but the person needs a second factor, for which this interface cannot ask.
+    /// The password is right, but the user needs a second factor, for which this interface cannot ask.
     #[error(
         "this account requires MFA, so its password alone is not accepted here; create a token in the web console, \
          and use it instead of the password"
@@ -110,7 +110,7 @@ pub enum AccessDenied {
     /// Users can delete their own account only in an open directory.
     #[error("you cannot delete your own account; ask a user manager or another admin")]
     OwnDeletion,
-    /// The password is right, but the person has a second factor, without which this action is refused.
+    /// The password is right, but the user has a second factor, without which this action is refused.
     #[error(
         "this account has MFA enabled, so its password alone is not enough for this action; use \
          the web console, or create a token there and use it instead of the password"

@@ -42,7 +42,7 @@ pub const CERTIFICATE_PATH: &str = "/saml/certificate";
 pub const LOGIN_PATH: &str = "/saml/sso";
 /// Path that receives the logout requests and responses of apps.
 pub const LOGOUT_PATH: &str = "/saml/slo";
-/// Path at which a person begins a login to an app that has not asked for one.
+/// Path at which a user begins a login to an app that has not asked for one.
 pub const START_PATH: &str = "/saml/start";
 
 const ASSERTION: &str = "urn:oasis:names:tc:SAML:2.0:assertion";

@@ -37,7 +37,7 @@ pub struct Demands {
     pub contexts: Vec<String>,
     /// Whether the `NameID` is a random one.
     pub is_transient: bool,
-    /// The `NameID` of the person who must log in.
+    /// The `NameID` of the user who must log in.
     pub subject: Option<String>,
 }
 

@@ -27,9 +27,9 @@ pub struct AuthnRequest {
     pub consumer: Option<String>,
     /// Index of that address in the app's metadata, if the request names one.
     pub consumer_index: Option<String>,
-    /// Whether the person must log in again.
+    /// Whether the user must log in again.
     pub forces_login: bool,
-    /// Whether the person must not be asked anything.
+    /// Whether the user must not be asked anything.
     pub is_passive: bool,
     /// Authentication contexts, in the order of preference.
     pub contexts: Vec<String>,
@@ -39,7 +39,7 @@ pub struct AuthnRequest {
     pub name_format: Option<String>,
     /// Entity in whose namespace the `NameID` must be.
     pub name_qualifier: Option<String>,
-    /// The `NameID` of the person who must log in.
+    /// The `NameID` of the user who must log in.
     pub subject: Option<String>,
 }
 

@@ -1,4 +1,4 @@
-//! The signed response that logs a person in to an app (SAML Profiles, section 4.1.4.2).
+//! The signed response that logs a user in to an app (SAML Profiles, section 4.1.4.2).
 
 use std::collections::BTreeMap;
 
@@ -58,7 +58,7 @@ pub struct Assertion<'a> {
     pub consumer: &'a str,
     /// Id of the app's request; `None` if there was none.
     pub request: Option<&'a str>,
-    /// The person's `NameID`.
+    /// The user's `NameID`.
     pub name: (NameFormat, &'a str),
     /// Values by the names of their attributes.
     pub attributes: &'a BTreeMap<String, Vec<String>>,
@@ -66,7 +66,7 @@ pub struct Assertion<'a> {
     pub context: &'a str,
     /// Id of the session at the identity provider.
     pub session: &'a str,
-    /// Time at which the person has logged in.
+    /// Time at which the user has logged in.
     pub authenticated_at_ms: u64,
     /// The present time.
     pub issued_at_ms: u64,
@@ -186,7 +186,7 @@ impl Assertion<'_> {
 /// The second-level status of a response without an assertion (SAML Core, section 3.2.2.2).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Status {
-    /// The person would have to be asked something.
+    /// The user would have to be asked something.
     NoPassive,
     /// The app cannot get the `NameID` that it asks for.
     InvalidNameIdPolicy,

@@ -103,7 +103,7 @@ impl ScimResourceType {
 
     pub(super) fn kinds(self) -> &'static [ObjectKind] {
         match self {
-            Self::User => ObjectKind::PERSONS,
+            Self::User => ObjectKind::USERS,
             Self::Group => ObjectKind::GROUPS,
         }
     }

@@ -190,7 +190,7 @@ impl ScimRequest {
             let mut changes = changes.with_hold(&client, Some(&object));
             let mut left_out = std::mem::take(&mut changes.left_out);
             let is_active = changes.is_active;
-            // A PATCH is atomic, except that no invalid value may keep a person in who has left, or out who is back.
+            // A PATCH is atomic, except that no invalid value may keep a user in who has left, or out who is back.
             let is_state = |edit: &AttributeEdit| [DISABLED, HOLDS].contains(&edit.attribute);
             if let (UpdateBody::Operations(_), Some(why)) = (change, left_out.first())
                 && !changes.edits.iter().any(is_state)

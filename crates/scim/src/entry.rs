@@ -8,7 +8,7 @@ use super::{
     filter::{CompareOp, Condition},
 };
 
-/// SCIM type of the first entry in a list such as `emails`. The directory belongs to an employer, so a person's first
+/// SCIM type of the first entry in a list such as `emails`. The directory belongs to an employer, so a user's first
 /// address counts as the work address.
 const FIRST: &str = "work";
 /// SCIM type of all entries after the first in a list such as `emails`.

@@ -108,7 +108,7 @@ fn existing(of: ScimResourceType) -> DirectoryObject {
     }
     DirectoryObject {
         id: ObjectId::from_bytes([1; 16]),
-        kind: of.kinds().first().copied().unwrap_or(ObjectKind::Person),
+        kind: of.kinds().first().copied().unwrap_or(ObjectKind::User),
         created: stamp.clone(),
         changed: stamp,
         version: Revision(7),

@@ -1,4 +1,4 @@
-//! SCIM 2.0 interface (RFC 7643, 7644, 9865), with which identity providers such as Entra ID and Okta provision people
+//! SCIM 2.0 interface (RFC 7643, 7644, 9865), with which identity providers such as Entra ID and Okta provision users
 //! and groups.
 //!
 //! SCIM resources are computed from accounts and groups when they are read, and a SCIM change becomes the same edits as

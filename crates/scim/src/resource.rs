@@ -144,7 +144,7 @@ impl ScimResourceBuilder<'_> {
 /// SCIM resource type for a kind of object. `None` for service accounts, which are not SCIM resources.
 pub(super) fn type_of(kind: ObjectKind) -> Option<ScimResourceType> {
     match kind {
-        ObjectKind::Person => Some(ScimResourceType::User),
+        ObjectKind::User => Some(ScimResourceType::User),
         ObjectKind::Group => Some(ScimResourceType::Group),
         ObjectKind::Service => None,
     }

@@ -124,7 +124,7 @@ pub struct ValidatedServerConfig {
     /// The table as it was given. Its values are in the other fields, as far as they are in effect.
     pub fallback: FallbackConfigSection,
     pub metrics_from: Option<Vec<IpNetwork>>,
-    /// Language for people who ask for none that has a catalogue.
+    /// Language for users who ask for none that has a catalogue.
     pub language: Language,
     pub timing: Timing,
     pub shutdown_delay_ms: u64,

@@ -21,7 +21,7 @@ use super::{
 /// Member of a group.
 #[derive(Debug)]
 pub struct GroupMember {
-    /// Kind of the group's member: person, service or group.
+    /// Kind of the group's member: user, service or group.
     pub kind: ObjectKind,
     /// Object id of the group's member.
     pub id: ObjectId,

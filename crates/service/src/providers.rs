@@ -1,7 +1,7 @@
 //! Other providers: their settings, logins by them, links to them, and their workloads.
 //!
 //! `quorid_oidc::provider` makes and verifies the messages, and the rules in `quorid_directory::providers` decide which
-//! account a verified person gets. Only this module decrypts a provider's secret.
+//! account a verified user gets. Only this module decrypts a provider's secret.
 //!
 //! The browser carries a login attempt in an encrypted cookie.
 
@@ -68,10 +68,10 @@ pub enum Error {
          link the two accounts"
     )]
     NameTaken(String),
-    /// The account at the provider is linked to another person.
+    /// The account at the provider is linked to another user.
     #[error("this external account is linked to another account")]
     LinkTaken,
-    /// The provider has not verified the address of a person who would get an account.
+    /// The provider has not verified the address of a user who would get an account.
     #[error("the identity provider has not verified the email address, so no account was created")]
     Unverified,
     /// The MFA step of the login failed, or single sign-on is not ready. Never wraps a
@@ -128,7 +128,7 @@ impl From<Fault> for Error {
 pub struct Offer {
     /// Login name of the provider.
     pub name: String,
-    /// Name that people see.
+    /// Name that users see.
     pub label: String,
 }
 
@@ -201,7 +201,7 @@ impl DirectoryService {
 }
 
 impl Providers<'_> {
-    /// The providers by which people can log in, by this server's own state.
+    /// The providers by which users can log in, by this server's own state.
     pub fn offers(self) -> Result<Vec<Offer>, ServiceError> {
         let all = Provider::all(&self.service.node.read()?)?;
         let active = all

@@ -39,7 +39,7 @@ pub struct Caller {
     /// now, and nothing is changed.
     pub dry_run: bool,
     /// Whether the interface asks for a second factor where one is needed, as pages in a browser do. Other interfaces
-    /// refuse the password of a person who needs one.
+    /// refuse the password of a user who needs one.
     pub checks_second_factor: bool,
     /// Interface of the request. On the web, stricter rules for new passwords apply.
     pub interface: Interface,
@@ -222,7 +222,7 @@ impl<T> AtRevision<T> {
 /// Request to create an account or a group.
 #[derive(Debug, Clone)]
 pub struct CreateRequest {
-    /// Kind of the new object: person, service or group.
+    /// Kind of the new object: user, service or group.
     pub kind: ObjectKind,
     /// Attributes of the new object.
     pub edits: Vec<AttributeEdit>,
@@ -373,7 +373,7 @@ pub struct VisibleObject {
     pub actors: [Option<String>; 2],
 }
 
-/// Account to which an attribute of an object refers, for example the manager of a person.
+/// Account to which an attribute of an object refers, for example the manager of a user.
 #[derive(Debug)]
 pub struct ReferencedAccount {
     /// Attribute that contains the reference to the account.

@@ -202,20 +202,24 @@ stored! {
 }
 
 /// Implements [`ProtobufFieldCodec`] for enums without fields that are stored as protobuf enums with the same values.
+///
+/// `Value(Stored)` names a value that has another name in the protobuf enum.
 macro_rules! stored_enum {
-    ($($Type:ident as $ProtoEnum:ty, $what:literal: $($Value:ident)*;)*) => {$(
+    (@stored $Enum:ident $Value:ident) => { $Enum::$Value };
+    (@stored $Enum:ident $Value:ident $Stored:ident) => { $Enum::$Stored };
+    ($($Type:ident as $ProtoEnum:ty, $what:literal: $($Value:ident $(($Stored:ident))?)*;)*) => {$(
         impl ProtobufFieldCodec<i32> for $Type {
             fn store(&self) -> i32 {
                 type ProtoEnum = $ProtoEnum;
                 match self {
-                    $(Self::$Value => ProtoEnum::$Value.into(),)*
+                    $(Self::$Value => i32::from(stored_enum!(@stored ProtoEnum $Value $($Stored)?)),)*
                 }
             }
 
             fn load(field: i32) -> Result<Self, Fault> {
                 type ProtoEnum = $ProtoEnum;
                 match ProtoEnum::try_from(field).or_fault(concat!("reading a stored ", $what))? {
-                    $(ProtoEnum::$Value => Ok(Self::$Value),)*
+                    $(stored_enum!(@stored ProtoEnum $Value $($Stored)?) => Ok(Self::$Value),)*
                     ProtoEnum::Unspecified => Err(missing($what)),
                 }
             }
@@ -226,7 +230,7 @@ macro_rules! stored_enum {
 pub(super) use stored_enum;
 
 stored_enum! {
-    ObjectKind as proto::Kind, "kind of object": Person Group Service;
+    ObjectKind as proto::Kind, "kind of object": User(Person) Group Service;
     ObjectChangeKind as proto::Done, "kind of change": Created Changed Deleted Restored Purged;
     Role as proto::Role, "role": Reader Auditor HelpDesk UserManager Operator;
     DirectoryLimit as proto::Limit, "limit":

@@ -65,7 +65,7 @@ fn command(number: u64, operation: Operation) -> Command {
 fn create(id: u8, name: u8, verifier: bool) -> Operation {
     Operation::Create {
         id: object_id(id),
-        kind: ObjectKind::Person,
+        kind: ObjectKind::User,
         edits: vec![
             AttributeEdit::login_name(&login_name(name)),
             AttributeEdit::real_name(&RealName::parse("Some One").expect("valid")),
@@ -745,7 +745,7 @@ fn the_pages_of_a_search_have_every_match_once() {
 fn from_level_14_the_groups_that_new_members_have_do_not_limit_their_number() {
     let folder = tempfile::tempdir().expect("a folder");
     let store = filled(&folder, 200);
-    let people: Vec<_> = (0..200)
+    let users: Vec<_> = (0..200)
         .map(object_id)
         .map(ObjectSelector::AccountId)
         .collect();
@@ -767,8 +767,8 @@ fn from_level_14_the_groups_that_new_members_have_do_not_limit_their_number() {
         });
         reply.expect("written").outcome.result.map(drop)
     };
-    create(1_000, people.clone()).expect("created");
-    // Each of 25 groups above the first one is in the same 25 others: 651 memberships above each person.
+    create(1_000, users.clone()).expect("created");
+    // Each of 25 groups above the first one is in the same 25 others: 651 memberships above each user.
     for index in 1_001..=1_050 {
         let inner = if index <= 1_025 {
             1_000..=1_000
@@ -782,7 +782,7 @@ fn from_level_14_the_groups_that_new_members_have_do_not_limit_their_number() {
         .expect("created");
     }
     let before = store.rows_read();
-    assert_eq!(create(1_051, people.clone()), Ok(()));
+    assert_eq!(create(1_051, users.clone()), Ok(()));
     assert!(store.rows_read() - before < 200 * 20);
 
     let older = quorid_directory::StateChangeEvent::LevelRaised {
@@ -791,7 +791,7 @@ fn from_level_14_the_groups_that_new_members_have_do_not_limit_their_number() {
     store.write(|state| state.record(&older)).expect("written");
     let limit = quorid_directory::DirectoryLimit::MembershipsLookedAt;
     assert_eq!(
-        create(1_052, people),
+        create(1_052, users),
         Err(quorid_directory::Rejection::LimitExceeded { limit })
     );
 }

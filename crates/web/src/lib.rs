@@ -43,7 +43,7 @@ pub struct Web {
     console: bool,
     /// Settings of the endpoints for single sign-on.
     sso: SsoSettings,
-    /// Language for people who ask for none that has a catalogue.
+    /// Language for users who ask for none that has a catalogue.
     default_language: Language,
     /// Limit for log messages about apps with a wrong client secret.
     refused_apps: LineLimit,

@@ -32,7 +32,7 @@ use crate::{
 
 /// Query parameter and form field of a login that must be made anew, even in a browser that has a session.
 pub(crate) const AGAIN: &str = "again";
-/// Form field with which a person keeps the session when the browser is closed.
+/// Form field with which a user keeps the session when the browser is closed.
 const STAY: &str = "stay";
 
 impl Web {
@@ -62,9 +62,9 @@ pub(crate) struct LoginForms<'a> {
     pub(crate) lead: String,
     /// Icon of the app that the user is logging in to.
     pub(crate) app: Option<Avatar>,
-    /// Whether the person must use a second factor even in a remembered browser.
+    /// Whether the user must use a second factor even in a remembered browser.
     pub(crate) ignores_devices: bool,
-    /// Whether an earlier login must not count, so that a provider has to ask the person again.
+    /// Whether an earlier login must not count, so that a provider has to ask the user again.
     pub(crate) is_fresh: bool,
 }
 
@@ -275,7 +275,7 @@ impl<'a> LoginForms<'a> {
         outcome.unwrap_or_else(|error| {
             let second = self.second_page(verified, &browser);
             let page = second.unwrap_or_else(|_| self.password_page(name, browser.stays));
-            // The usual advice about the app's clock does not help a person who has entered a recovery code.
+            // The usual advice about the app's clock does not help a user who has entered a recovery code.
             let is_wrong_recovery_code =
                 matches!(error, SecondFactorError::WrongCode) && !is_totp_code(form.get("code"));
             LoginFormOutcome::Page(Box::new(if is_wrong_recovery_code {
@@ -304,7 +304,7 @@ impl<'a> LoginForms<'a> {
         }
     }
 
-    /// Logs a person in with the password that they have just set.
+    /// Logs a user in with the password that they have just set.
     pub(crate) async fn with_password(
         &self,
         caller: &Caller,

@@ -71,7 +71,7 @@ enum SsoEndpoint {
     Authorize,
     /// Endpoint that resumes an app's authorization request after the user has logged in.
     Resume,
-    /// Form with which a person allows an app to read their data.
+    /// Form with which a user allows an app to read their data.
     Consent,
     /// Takes an authorization request from the app itself.
     Push,
@@ -85,7 +85,7 @@ enum SsoEndpoint {
     LogIn,
     /// Begins the login of a device without a browser.
     Device,
-    /// Page on which a person allows the login of a device.
+    /// Page on which a user allows the login of a device.
     DevicePage,
     /// Forward authentication: a reverse proxy asks whether a browser may access an application.
     ForwardAuth,
@@ -103,7 +103,7 @@ enum SsoEndpoint {
     SamlCertificate,
     /// A login that an app begins by SAML.
     SamlLogin,
-    /// A login by SAML that the person begins.
+    /// A login by SAML that the user begins.
     SamlStart,
     SamlLogout,
     /// The frame by which keycloak-js learns whether frames get cookies.
@@ -307,7 +307,7 @@ impl SsoHttpRequest {
             .unwrap_or_default()
     }
 
-    /// Returns the language of a page. `account` is that of the person who is logged in.
+    /// Returns the language of a page. `account` is that of the user who is logged in.
     fn language(&self, account: Option<&DirectoryObject>) -> Language {
         let parameters = FormValues::parse(&self.parameters);
         let ui_locales = match parameters.find("ui_locales") {

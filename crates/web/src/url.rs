@@ -210,7 +210,7 @@ urls! {
         Logout = "{LOGOUT_PATH}",
         /// Logout messages of SAML apps.
         SamlLogout = "/saml/slo",
-        /// Page on which a person allows the login of a device.
+        /// Page on which a user allows the login of a device.
         Device = "{DEVICE_PAGE_PATH}",
     }
 }

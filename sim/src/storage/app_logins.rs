@@ -1,4 +1,4 @@
-//! Generates commands of single sign-on, which refer to each other: a person logs in and opens an app, the app renews its
+//! Generates commands of single sign-on, which refer to each other: a user logs in and opens an app, the app renews its
 //! access, and the session ends.
 
 use std::iter;
@@ -12,8 +12,8 @@ use quorid_directory::{
 };
 use quorid_history::chance::SeededRandomGenerator;
 
-/// Ids of the only person and of the only app in the generated commands of single sign-on.
-const PERSON: ObjectId = ObjectId::from_bytes([1; 16]);
+/// Ids of the only user and of the only app in the generated commands of single sign-on.
+const USER: ObjectId = ObjectId::from_bytes([1; 16]);
 const APP: ObjectId = ObjectId::from_bytes([2; 16]);
 /// Id of the API in grants. The rules store it without looking for its account.
 const API: ObjectId = ObjectId::from_bytes([3; 16]);
@@ -21,7 +21,7 @@ const API: ObjectId = ObjectId::from_bytes([3; 16]);
 /// Name of the report's counter for accepted grants with an API.
 pub(super) const FIGURE: &str = "logins to apps with an API";
 
-/// Kinds of the first commands, which chance alone would seldom put in this order: the person, the app, a password, a
+/// Kinds of the first commands, which chance alone would seldom put in this order: the user, the app, a password, a
 /// session and a grant.
 const FIRST_KINDS: [u64; 5] = [0, 1, 11, 10, 7];
 
@@ -30,7 +30,7 @@ const FIRST_KINDS: [u64; 5] = [0, 1, 11, 10, 7];
 pub(super) struct RandomSsoCommandGenerator {
     /// Number of commands so far.
     generated: usize,
-    /// Log index of the command that set the person's password last.
+    /// Log index of the command that set the user's password last.
     password: Revision,
     /// Log index of the command that changed the configuration of single sign-on last.
     configuration: Revision,
@@ -50,13 +50,13 @@ impl RandomSsoCommandGenerator {
         let operator = Principal::Operator(CommonName::of_certificate("olga"));
         let in_session = |session| Principal::Token {
             id: session,
-            account: PERSON,
+            account: USER,
         };
         let first = FIRST_KINDS.get(self.generated).copied();
         let kind = first.unwrap_or_else(|| chance.in_range(0..=13));
         self.generated += 1;
         let operation = match (kind, self.session, self.grant) {
-            (0, ..) => create(PERSON, ObjectKind::Person, "sara", &[(REAL_NAME, "Sara")]),
+            (0, ..) => create(USER, ObjectKind::User, "sara", &[(REAL_NAME, "Sara")]),
             (1, ..) => {
                 let attributes = [
                     (REDIRECT_URI, "https://wiki.example.org/callback"),
@@ -82,14 +82,14 @@ impl RandomSsoCommandGenerator {
                 }
             }
             (12, _, Some(grant)) => Operation::ReleaseGrant { grant },
-            (13, ..) => Operation::EndStaleLogins { account: PERSON },
+            (13, ..) => Operation::EndStaleLogins { account: USER },
             (7..=9, Some(session), _) => {
                 let token = self.new_grant(session, chance);
                 return (in_session(session), create_token(token));
             }
             (10, ..) if self.password > Revision(0) => {
                 let by_password = Principal::Account {
-                    id: PERSON,
+                    id: USER,
                     password: self.password,
                 };
                 let token = new_token(TokenPurpose::Session, digest(chance), chance);
@@ -101,7 +101,7 @@ impl RandomSsoCommandGenerator {
                 let text = format!("$argon2id$v=19$x${:016x}", chance.next());
                 let verifier = StoredHash::parse(&text).expect("a valid verifier");
                 Operation::Change {
-                    target: ObjectSelector::AccountId(PERSON),
+                    target: ObjectSelector::AccountId(USER),
                     expected_version: None,
                     edits: Vec::new(),
                     verifier: HashChange::Set(verifier),
@@ -200,7 +200,7 @@ fn create(
 
 fn create_token(token: NewTokenSpec) -> Operation {
     Operation::CreateToken {
-        account: ObjectSelector::AccountId(PERSON),
+        account: ObjectSelector::AccountId(USER),
         token,
     }
 }

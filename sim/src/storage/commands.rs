@@ -214,7 +214,7 @@ impl RandomRaftLogEntryGenerator {
                 kind: if self.chance.percent(20) {
                     ObjectKind::Service
                 } else {
-                    ObjectKind::Person
+                    ObjectKind::User
                 },
                 edits: vec![
                     AttributeEdit::login_name(&self.login_name()),

@@ -1,4 +1,4 @@
-//! Generates commands of second factors, which refer to each other: a new person logs in and adds factors. Then these
+//! Generates commands of second factors, which refer to each other: a new user logs in and adds factors. Then these
 //! are used, get wrong codes, and are replaced or removed.
 
 use quorid_directory::{
@@ -34,17 +34,17 @@ pub(super) fn figure_of(operation: &Operation) -> Option<&'static str> {
     figures.find_map(|(figure, is_counted)| is_counted.then_some(figure))
 }
 
-/// Generator of commands of second factors. It often begins again with a new person, because a power cut may have
+/// Generator of commands of second factors. It often begins again with a new user, because a power cut may have
 /// removed a command on which all later ones depend.
 #[derive(Default)]
 pub(super) struct SecondFactorCommandGenerator {
-    person: Option<SimPersonWithFactors>,
+    user: Option<SimUserWithFactors>,
 }
 
-/// Person in the generated commands of second factors, with the tokens that these commands created if they succeeded.
-struct SimPersonWithFactors {
+/// User in the generated commands of second factors, with the tokens that these commands created if they succeeded.
+struct SimUserWithFactors {
     id: ObjectId,
-    /// Log index of the command that created the person with a password.
+    /// Log index of the command that created the user with a password.
     password: Revision,
     session: Option<TokenId>,
     /// Ids of all second factors and remembered devices, including removed ones.
@@ -60,55 +60,55 @@ impl SecondFactorCommandGenerator {
         index: Revision,
         chance: &mut SeededRandomGenerator,
     ) -> (Principal, Operation) {
-        let Some(person) = &mut self.person else {
+        let Some(user) = &mut self.user else {
             let id = random_id(chance);
-            self.person = Some(SimPersonWithFactors {
+            self.user = Some(SimUserWithFactors {
                 id,
                 password: index,
                 session: None,
                 factors: Vec::new(),
                 totp: None,
             });
-            return (operator(), create_person(id, chance));
+            return (operator(), create_user(id, chance));
         };
-        let account = ObjectSelector::AccountId(person.id);
+        let account = ObjectSelector::AccountId(user.id);
         let by_password = Principal::Account {
-            id: person.id,
-            password: person.password,
+            id: user.id,
+            password: user.password,
         };
-        let Some(session) = person.session else {
+        let Some(session) = user.session else {
             let token = browser_token(TokenPurpose::Session, chance);
-            person.session = Some(token.id);
+            user.session = Some(token.id);
             return (by_password, Operation::CreateToken { account, token });
         };
         let in_session = Principal::Token {
             id: session,
-            account: person.id,
+            account: user.id,
         };
-        let Some(totp) = person.totp else {
+        let Some(totp) = user.totp else {
             let kinds = [Totp, Passkey, RecoveryCode, RecoveryCode];
-            return (in_session, person.add(&kinds, chance));
+            return (in_session, user.add(&kinds, chance));
         };
-        let factor = *chance.choose(&person.factors);
+        let factor = *chance.choose(&user.factors);
         match chance.in_range(0..=15) {
-            0..=1 => (by_password, person.log_in(totp, index, chance)),
-            2..=5 => (by_password, person.log_in(factor, index, chance)),
+            0..=1 => (by_password, user.log_in(totp, index, chance)),
+            2..=5 => (by_password, user.log_in(factor, index, chance)),
             6..=9 => (by_password, Operation::CountWrongCode { factor: totp }),
             10..=11 => {
                 let kind = *chance.choose(&[Totp, Passkey, RecoveryCode]);
-                (in_session, person.add(&[kind], chance))
+                (in_session, user.add(&[kind], chance))
             }
             12..=13 => {
                 let factor = Some(factor);
                 (in_session, Operation::RemoveFactors { account, factor })
             }
             14 => {
-                self.person = None;
+                self.user = None;
                 let factor = None;
                 (operator(), Operation::RemoveFactors { account, factor })
             }
             _ => {
-                self.person = None;
+                self.user = None;
                 let delete = Operation::Delete {
                     target: account,
                     expected_version: None,
@@ -119,7 +119,7 @@ impl SecondFactorCommandGenerator {
     }
 }
 
-impl SimPersonWithFactors {
+impl SimUserWithFactors {
     fn add(&mut self, kinds: &[SecondFactorKind], chance: &mut SeededRandomGenerator) -> Operation {
         let factors: Vec<_> = kinds.iter().map(|kind| new_factor(*kind, chance)).collect();
         self.factors.extend(factors.iter().map(|factor| factor.id));
@@ -180,12 +180,12 @@ fn new_factor(kind: SecondFactorKind, chance: &mut SeededRandomGenerator) -> New
     }
 }
 
-pub(super) fn create_person(id: ObjectId, chance: &mut SeededRandomGenerator) -> Operation {
+pub(super) fn create_user(id: ObjectId, chance: &mut SeededRandomGenerator) -> Operation {
     let name = format!("person{}", chance.in_range(0..=999_999));
     let hash = format!("$argon2id$v=19$x${:016x}", chance.next());
     Operation::Create {
         id,
-        kind: ObjectKind::Person,
+        kind: ObjectKind::User,
         edits: vec![
             AttributeEdit::login_name(&LoginName::parse(&name).expect("a valid name")),
             AttributeEdit::real_name(&RealName::parse(&name).expect("a valid name")),

@@ -1,4 +1,4 @@
-//! Generates staged changes of members: new persons are staged and committed, and then settled while other commands
+//! Generates staged changes of members: new users are staged and committed, and then settled while other commands
 //! change or delete them.
 
 use std::collections::VecDeque;
@@ -9,21 +9,21 @@ use quorid_directory::{
 };
 use quorid_history::chance::SeededRandomGenerator;
 
-use super::{commands::random_id, second_factors::create_person};
+use super::{commands::random_id, second_factors::create_user};
 
 /// Name of the report's counter for accepted commits.
 pub(super) const FIGURE: &str = "staged changes: commits";
 
 /// Number of different ids of changes. They are reused, so that a change that a power cut left is finished later.
 const CHANGE_IDS: u64 = 4;
-/// Number of persons that one change adds.
-const PERSONS: usize = 3;
+/// Number of users that one change adds.
+const USERS: usize = 3;
 
 /// Generator of the commands of one staged change after the other.
 #[derive(Default)]
 pub(super) struct StagedChangeCommandGenerator {
     planned: VecDeque<Operation>,
-    /// The group of the last change, and the persons that it added.
+    /// The group of the last change, and the users that it added.
     last: Option<(ObjectId, Vec<ObjectSelector>)>,
 }
 
@@ -35,13 +35,12 @@ impl StagedChangeCommandGenerator {
         self.planned.pop_front().expect("a plan has commands")
     }
 
-    /// Plans a change that creates a group with new persons, or replaces some members of the last group by them.
+    /// Plans a change that creates a group with new users, or replaces some members of the last group by them.
     /// Some groups are deleted afterwards, which suspends their memberships.
     fn plan(&mut self, chance: &mut SeededRandomGenerator) {
-        let persons = [(); PERSONS].map(|()| random_id(chance));
-        self.planned
-            .extend(persons.map(|id| create_person(id, chance)));
-        let add = persons.map(ObjectSelector::AccountId).to_vec();
+        let users = [(); USERS].map(|()| random_id(chance));
+        self.planned.extend(users.map(|id| create_user(id, chance)));
+        let add = users.map(ObjectSelector::AccountId).to_vec();
         let existing = self.last.take().filter(|_| chance.percent(50));
         let creates_group = existing.is_none();
         let (group, remove) = existing.unwrap_or_else(|| (random_id(chance), Vec::new()));

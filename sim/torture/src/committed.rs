@@ -149,7 +149,7 @@ mod tests {
             principal: Principal::Operator(CommonName::of_certificate("olga")),
             operation: Change::Create {
                 id: ObjectId::from_bytes([number; 16]),
-                kind: ObjectKind::Person,
+                kind: ObjectKind::User,
                 edits: vec![
                     AttributeEdit::login_name(&login_name(number)),
                     AttributeEdit::real_name(&RealName::parse("Somebody").unwrap()),

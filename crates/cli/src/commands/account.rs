@@ -78,7 +78,7 @@ impl AccountCommand {
     pub(crate) fn run(self, outer: ConnectionOptions) -> ExitCode {
         match self {
             Self::List(c) => client(outer, c, async |args, context| {
-                get::run(ListObjectsArgs::persons(args.filter, args.read), context).await
+                get::run(ListObjectsArgs::users(args.filter, args.read), context).await
             }),
             Self::Show(c) => client(outer, c, lookup::run),
             Self::Dormant(c) => client(outer, c, dormant::run),

@@ -1,4 +1,4 @@
-//! `quorid app`: registers applications that log people in by single sign-on, and prints their settings.
+//! `quorid app`: registers applications that log users in by single sign-on, and prints their settings.
 //!
 //! An app is a service account with redirect URIs. The same commands manage APIs, which have an address, and machines,
 //! which only call APIs. The client id of each is its login name, or an alias.

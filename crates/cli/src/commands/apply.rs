@@ -119,7 +119,7 @@ pub(crate) async fn run_with(
         now: SystemTime::now(),
     };
     let plan = Plan::new(&document, options, &context.client, &LocalFiles).await?;
-    for name in plan.absent_persons() {
+    for name in plan.absent_users() {
         context.out.warn(&format!(
             "the file lists the user `{name}`, who does not exist"
         ));

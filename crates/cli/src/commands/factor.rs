@@ -1,4 +1,4 @@
-//! `quorid mfa`: lists and resets the second factors of persons, and sets requirements for their logins.
+//! `quorid mfa`: lists and resets the second factors of users, and sets requirements for their logins.
 
 mod require;
 

@@ -41,8 +41,8 @@ pub(crate) struct ListObjectsArgs {
 }
 
 impl ListObjectsArgs {
-    /// Arguments of `quorid get` that list the login names of the persons who match a condition.
-    pub(crate) fn persons(filter: Option<String>, read: ConsistencyOptions) -> Self {
+    /// Arguments of `quorid get` that list the login names of the users who match a condition.
+    pub(crate) fn users(filter: Option<String>, read: ConsistencyOptions) -> Self {
         Self {
             what: ListedObjectKind::Users,
             filter,

@@ -1,4 +1,4 @@
-//! `quorid provider`: other providers, by which people and workloads log in, and the links of people to them.
+//! `quorid provider`: other providers, by which users and workloads log in, and the links of users to them.
 
 mod add;
 mod show;
@@ -83,7 +83,7 @@ pub(crate) enum ProviderCommand {
     Delete(ClientArgs<NameArgs>),
     /// Lists the identity providers that a user is linked to
     #[command(after_help = LINKS_EXAMPLES)]
-    Links(ClientArgs<PersonArgs>),
+    Links(ClientArgs<UserArgs>),
     /// Unlinks a user from an identity provider
     #[command(after_help = UNLINK_EXAMPLES)]
     Unlink(ClientArgs<UnlinkArgs>),
@@ -96,7 +96,7 @@ pub(crate) struct NameArgs {
 }
 
 #[derive(Args, Debug)]
-pub(crate) struct PersonArgs {
+pub(crate) struct UserArgs {
     /// Username, email address or UUID of the user
     #[arg(value_name = "USERNAME")]
     login_name: String,
@@ -107,7 +107,7 @@ pub(crate) struct UnlinkArgs {
     /// Name of the identity provider, or its UUID if it was deleted
     provider: String,
     #[command(flatten)]
-    person: PersonArgs,
+    person: UserArgs,
 }
 
 impl ProviderCommand {
@@ -171,10 +171,16 @@ async fn remove(NameArgs { name }: NameArgs, context: &Context) -> CommandResult
     )
 }
 
-async fn unlink(UnlinkArgs { provider, person }: UnlinkArgs, context: &Context) -> CommandResult {
+async fn unlink(
+    UnlinkArgs {
+        provider,
+        person: user,
+    }: UnlinkArgs,
+    context: &Context,
+) -> CommandResult {
     let (account, name) = (
-        context.user(&person.login_name).await?,
-        escape(&person.login_name),
+        context.user(&user.login_name).await?,
+        escape(&user.login_name),
     );
     let links = context
         .client
@@ -199,7 +205,7 @@ async fn unlink(UnlinkArgs { provider, person }: UnlinkArgs, context: &Context) 
         .await?;
     context.report(
         "unlinked",
-        &person.login_name,
+        &user.login_name,
         format!(
             "unlinked {name} from {}, and revoked the user's sessions",
             escape(&provider)

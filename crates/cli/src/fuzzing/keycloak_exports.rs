@@ -6,7 +6,7 @@ use quorid_directory::{LoginName, Schema};
 use quorid_formats::{
     columns::ImportColumnRules,
     entries::normal_name,
-    keycloak::{self, PersonRules, Realm, Record, Site, Survey, User},
+    keycloak::{self, Realm, Record, Site, Survey, User, UserRules},
 };
 use serde_json::{Value, json};
 
@@ -37,8 +37,8 @@ fn survey(data: &[u8]) -> Survey {
 
 /// Checks that each client and provider gets a valid login name that nobody else has, and values that the servers take.
 fn check_realm(realm: &Realm, survey: &Survey, users: &[User]) {
-    let persons = users.iter().filter(|user| user.is_person());
-    let mut names: BTreeSet<_> = persons.map(|user| normal_name(&user.username)).collect();
+    let humans = users.iter().filter(|user| user.is_user());
+    let mut names: BTreeSet<_> = humans.map(|user| normal_name(&user.username)).collect();
     let columns = ImportColumnRules::new(Schema::builtin(), Vec::new(), Vec::new(), true)
         .expect("there are no options");
     let site = Site::new(realm, survey, &columns);
@@ -61,7 +61,7 @@ fn check_realm(realm: &Realm, survey: &Survey, users: &[User]) {
             );
         }
     }
-    let rules = PersonRules {
+    let rules = UserRules {
         columns,
         owner: "keycloak:office".to_owned(),
         trusts_addresses: false,
@@ -76,11 +76,11 @@ fn check_realm(realm: &Realm, survey: &Survey, users: &[User]) {
 }
 
 /// Checks that a second migration of the same user changes nothing.
-fn check_user(user: &User, rules: &PersonRules) {
-    let first = rules.person(user);
+fn check_user(user: &User, rules: &UserRules) {
+    let first = rules.translate(user);
     let groups = rules.site.groups().len();
     assert!(first.groups.iter().all(|index| *index < groups));
-    let line = rules.person(user).into_line(rules, Some(&first.state()));
+    let line = rules.translate(user).into_line(rules, Some(&first.state()));
     assert!(line.password.is_none() && line.password_hash.is_none());
     assert!(line.credentials.is_none() && line.cleared.is_empty());
 }

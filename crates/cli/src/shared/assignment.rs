@@ -35,7 +35,7 @@ pub(crate) fn attribute_name(text: &str) -> Result<String, String> {
 }
 
 /// Whether a command-line argument looks like `attribute=value`, such as `mail=ana@example.org`, and not like a
-/// person's name.
+/// user's name.
 pub(crate) fn looks_like_assignment(text: &str) -> bool {
     let name = text.split_once('=').map_or("", |(name, _)| name);
     let is_of_name =

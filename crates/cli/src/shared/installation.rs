@@ -324,7 +324,7 @@ impl ServerInstallOptions {
         Ok(())
     }
 
-    /// Removes the private key of an earlier server, which other people may know, and then the server's configuration.
+    /// Removes the private key of an earlier server, which other users may know, and then the server's configuration.
     fn remove_old_server(&self, name: &str) -> CommandResult {
         let config = self.dir.join("quorid.toml");
         if !config.exists() {

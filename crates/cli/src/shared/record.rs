@@ -6,7 +6,7 @@ use prost_types::Timestamp;
 use quorid_api::{Account, Attribute, proto::ReferencedAccount};
 use quorid_directory::{LOGIN_NAME, REAL_NAME, Schema, SchemaAttribute};
 use quorid_formats::is_appended;
-pub(crate) use quorid_formats::{COMPUTED_COLUMNS, KIND, PERSON, SERVICE, attributes};
+pub(crate) use quorid_formats::{COMPUTED_COLUMNS, KIND, SERVICE, USER, attributes};
 pub(crate) use quorid_plans::document::authors::author;
 use quorid_runtime::seams::{Clock as _, SystemClock};
 use serde::Serialize;
@@ -30,7 +30,7 @@ pub(crate) struct AccountCliOutput {
     /// Accounts that created the account and last changed it.
     #[serde(skip)]
     actors: Vec<ReferencedAccount>,
-    /// Kind of the account, such as `service`. Empty for a person.
+    /// Kind of the account, such as `service`. Empty for a user.
     #[serde(skip_serializing_if = "String::is_empty")]
     kind: String,
     id: String,
@@ -59,7 +59,7 @@ impl From<Account> for AccountCliOutput {
             referenced: account.referenced,
             actors: account.actors,
             kind: match account.kind.as_str() {
-                PERSON => String::new(),
+                USER => String::new(),
                 _ => account.kind,
             },
             id: account.id,

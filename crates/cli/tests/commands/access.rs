@@ -316,7 +316,7 @@ async fn dry_runs_say_who_would_gain_and_lose_what() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_dry_run_of_an_import_has_the_effects_for_new_people_too_or_says_that_it_has_none() {
+async fn the_dry_run_of_an_import_has_the_effects_for_new_users_too_or_says_that_it_has_none() {
     let site = Site::start().await;
     let import = |lines: &str| {
         let file = format!("login_name,real_name,groups,manager,description\n{lines}");

@@ -38,7 +38,7 @@ fn succeed(site: &CliTestCluster, command: &str) -> String {
     site.succeed(&command.split(' ').collect::<Vec<_>>())
 }
 
-/// Creates persons with the addresses `NAME@example.org`.
+/// Creates users with the addresses `NAME@example.org`.
 fn import(site: &CliTestCluster, names: impl IntoIterator<Item = impl AsRef<str>>) {
     let mut file = "login_name,real_name,mail\n".to_owned();
     for name in names {
@@ -77,7 +77,7 @@ async fn answer(at: Server<'_>, mail: &Mail) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_new_person_gets_in_by_the_mail_and_is_not_warned_of_the_first_password() {
+async fn a_new_user_gets_in_by_the_mail_and_is_not_warned_of_the_first_password() {
     let (site, mail) = start(1).await;
     let at = Server(&site.cluster, 0);
     succeed(&site, "create ana =1+1 --set mail=ana@example.org --invite");
@@ -113,7 +113,7 @@ async fn a_new_person_gets_in_by_the_mail_and_is_not_warned_of_the_first_passwor
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_invited_person_is_warned_of_a_password_that_somebody_else_sets() {
+async fn an_invited_user_is_warned_of_a_password_that_somebody_else_sets() {
     let (site, mail) = start(1).await;
     succeed(&site, "create ana Ana --set mail=ana@example.org --invite");
     mail.wait_for(1).await;
@@ -137,7 +137,7 @@ async fn a_link_holds_if_the_connection_breaks_after_its_mail() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_import_invites_each_person_once_and_reports_a_refused_address() {
+async fn an_import_invites_each_user_once_and_reports_a_refused_address() {
     let (site, mail) = start(1).await;
     let file = format!(
         "login_name,real_name,mail,password,locale\nana,Ana,ana@example.org,,de\nben,Ben,gone@example.org,,\n\
@@ -166,7 +166,7 @@ async fn an_import_invites_each_person_once_and_reports_a_refused_address() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn persons_are_selected_by_filter_and_group_and_a_cancellation_ends_the_link() {
+async fn users_are_selected_by_filter_and_group_and_a_cancellation_ends_the_link() {
     let (site, mail) = start(1).await;
     import(&site, ["ana", "ben", "cleo"]);
     let planned = succeed(&site, "invitation send --all --dry-run");

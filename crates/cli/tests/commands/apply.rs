@@ -66,11 +66,11 @@ secret_file = "hook.secret"
 "#;
 
 impl CliTestCluster {
-    /// Starts a cluster with the persons and the secrets that the file names. Returns the file's path too.
+    /// Starts a cluster with the users and the secrets that the file names. Returns the file's path too.
     async fn for_file() -> (Self, String) {
         let directory = Self::start().await;
-        let persons = format!("login_name,password\nana,{PASSWORD}\nben,{PASSWORD}\ncleo,\n");
-        assert_eq!(directory.import_text("persons.csv", &persons, &[]).0, 0);
+        let users = format!("login_name,password\nana,{PASSWORD}\nben,{PASSWORD}\ncleo,\n");
+        assert_eq!(directory.import_text("persons.csv", &users, &[]).0, 0);
         directory.write_file("wiki.secret", &format!("{SECRET}\r\n"));
         directory.write_file("provider.secret", "secret at the provider\n");
         directory.write_file("hook.secret", &format!("whsec_{SECRET}\n"));
@@ -279,7 +279,7 @@ async fn runs_that_are_killed_converge() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_person_joins_the_new_group_before_leaving_the_old_one() {
+async fn a_user_joins_the_new_group_before_leaving_the_old_one() {
     let (directory, _) = CliTestCluster::for_file().await;
     for [old, new] in [["'ana'", ""], ["", "'ana'"]] {
         let groups = format!(

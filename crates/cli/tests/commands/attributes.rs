@@ -106,9 +106,9 @@ pub(crate) fn samples(attribute: &SchemaAttribute) -> Vec<String> {
     samples.map(|sample| (*sample).to_owned()).collect()
 }
 
-/// Attributes that clients can give to the accounts of persons.
+/// Attributes that clients can give to the accounts of users.
 fn of_accounts(schema: &Schema) -> impl Iterator<Item = &SchemaAttribute> {
-    let of_accounts = |attribute: &&SchemaAttribute| attribute.kinds.contains(&ObjectKind::Person);
+    let of_accounts = |attribute: &&SchemaAttribute| attribute.kinds.contains(&ObjectKind::User);
     let writable = schema.rows().iter().filter(|row| !row.is_read_only());
     // These two also change `disabled` and the password, and have tests of their own.
     let is_plain = |row: &&SchemaAttribute| !["holds", "password_source"].contains(&&*row.name);
@@ -217,7 +217,7 @@ fn export(directory: &CliTestCluster, file: &Path) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_service_is_an_account_without_what_only_persons_have() {
+async fn a_service_is_an_account_without_what_only_users_have() {
     let directory = CliTestCluster::start().await;
     let password = directory.write_file("password", "open millet");
     directory.succeed(&["create", "ana", "Ana"]);

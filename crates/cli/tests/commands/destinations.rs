@@ -86,24 +86,24 @@ async fn a_hyphen_is_standard_output_and_so_is_its_name_under_dev() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn rejected_lines_are_never_written_over_the_file_that_is_imported() {
-    const PEOPLE: &str = "login_name,real_name\nana,Ana\nb d,Bad\n";
+    const USERS: &str = "login_name,real_name\nana,Ana\nb d,Bad\n";
     let directory = CliTestCluster::start().await;
-    let people = directory.write_file("people.csv", PEOPLE);
+    let users = directory.write_file("people.csv", USERS);
     let path = |name: &str| directory.file(name).to_string_lossy().into_owned();
     symlink("people.csv", path("link.csv")).expect("a link");
-    fs::hard_link(&people, path("same.csv")).expect("a link");
-    fs::hard_link(&people, path("new.csv.partial")).expect("a link");
+    fs::hard_link(&users, path("same.csv")).expect("a link");
+    fs::hard_link(&users, path("new.csv.partial")).expect("a link");
     for (file, rejected) in [
-        (people.as_str(), people.as_str()),
-        (&people, &path("link.csv")),
-        (&path("link.csv"), &people),
-        (&people, &path("same.csv")),
-        ("-", &people),
+        (users.as_str(), users.as_str()),
+        (&users, &path("link.csv")),
+        (&path("link.csv"), &users),
+        (&users, &path("same.csv")),
+        ("-", &users),
         // The file for rejected lines has the extension `.partial` until the import is complete.
         (&path("new.csv.partial"), &path("new.csv")),
     ] {
         let mut import = directory.operator(&["import", file, "--rejected", rejected]);
-        let output = import.stdin(File::open(&people).expect("a file")).output();
+        let output = import.stdin(File::open(&users).expect("a file")).output();
         let output = output.expect("the command runs");
         let errors = String::from_utf8_lossy(&output.stderr);
         assert_eq!(output.status.code(), Some(2), "{errors}");
@@ -112,7 +112,7 @@ async fn rejected_lines_are_never_written_over_the_file_that_is_imported() {
             "{errors}"
         );
     }
-    assert_eq!(fs::read_to_string(&people).expect("a file"), PEOPLE);
+    assert_eq!(fs::read_to_string(&users).expect("a file"), USERS);
     assert_eq!(directory.succeed(&["get", "users"]), "");
 
     // A terminal or /dev/null may be the input and the output of the same command.

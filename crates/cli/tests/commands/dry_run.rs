@@ -105,12 +105,12 @@ async fn lines_of_a_dry_run_are_compared_as_the_import_compares_them() {
     let directory = CliTestCluster::start().await;
     directory.succeed(&["create", "zoe", "Zoe"]);
     directory.succeed(&["create", "ana", "Ana", "--set", "manager=zoe"]);
-    let people = "login_name,real_name,manager\nben,Ben,\nana,Ana,ben\n";
-    let people = directory.write_file("people.csv", people);
+    let users = "login_name,real_name,manager\nben,Ben,\nana,Ana,ben\n";
+    let users = directory.write_file("people.csv", users);
     let groups = "group_name,members\nStaff,ana\nstaff,ana\n";
     let groups = directory.write_file("groups.csv", groups);
     for (words, exit, errors) in [
-        (&["import", &people][..], 7, "LOGIN_NAME_TAKEN"),
+        (&["import", &users][..], 7, "LOGIN_NAME_TAKEN"),
         (&["group", "import", &groups], 0, ""),
     ] {
         for options in [&["--dry-run"][..], &[]] {

@@ -63,7 +63,7 @@ impl CliTestCluster {
     }
 }
 
-fn person(name: &str, unit: &str, more: &str) -> String {
+fn user(name: &str, unit: &str, more: &str) -> String {
     format!(
         "dn: uid={name},ou={unit},dc=x\nobjectClass: inetOrgPerson\nuid: {name}\ncn: {name} of {unit}\n{more}\n"
     )
@@ -148,12 +148,12 @@ async fn columns_that_say_who_is_active_are_read_and_never_ignored_unnoticed() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn people_and_groups_of_one_name_in_different_units_are_not_merged() {
+async fn users_and_groups_of_one_name_in_different_units_are_not_merged() {
     let directory = CliTestCluster::start().await;
     let text = [
-        person("sam", "people", ""),
-        person("sam", "former", ""),
-        person("dora", "people", ""),
+        user("sam", "people", ""),
+        user("sam", "former", ""),
+        user("dora", "people", ""),
         group("admins", "web", "member: uid=sam,ou=people,dc=x\n"),
         group("Admins", "db", "member: uid=dora,ou=people,dc=x\n"),
         group("alumni", "web", "member: uid=sam,ou=former,dc=x\n"),
@@ -194,7 +194,7 @@ async fn an_account_joins_its_primary_group_of_an_earlier_file() {
     );
     let (exit, _, stderr) = directory.import_text(
         "p.ldif",
-        &person("op", "people", "uidNumber: 5001\ngidNumber: 5100\n"),
+        &user("op", "people", "uidNumber: 5001\ngidNumber: 5100\n"),
         &[],
     );
     assert_eq!(

@@ -19,7 +19,7 @@ fn json_of(directory: &CliTestCluster, arguments: &[&str]) -> Value {
 async fn factors_are_listed_reset_and_named_in_the_history() {
     let directory = CliTestCluster::start().await;
     directory.set_up_sso();
-    directory.add_person_with_totp("ana").await;
+    directory.add_user_with_totp("ana").await;
     let listed = json_of(&directory, &["mfa", "list", "ana"]);
     assert_eq!(listed["factors"][0]["kind"], "totp");
     assert_eq!(listed["recovery_codes_left"], 10);
@@ -58,7 +58,7 @@ async fn factors_are_listed_reset_and_named_in_the_history() {
 async fn exports_leave_second_factors_out_and_imports_ignore_them() {
     let directory = CliTestCluster::start().await;
     directory.set_up_sso();
-    directory.add_person_with_totp("ana").await;
+    directory.add_user_with_totp("ana").await;
     let factors = |name| directory.lookup(name)["attributes"]["second_factors"].clone();
     assert_eq!(factors("ana"), json!(["totp"]));
     for format in ["csv", "jsonl", "ldif"] {
@@ -131,7 +131,7 @@ async fn a_failed_mail_is_logged_with_account_and_reason() {
         cluster: cluster.start().await.expect("a cluster"),
     };
     directory.set_up_sso();
-    directory.add_person_with_totp("ana").await;
+    directory.add_user_with_totp("ana").await;
     directory.succeed(&["modify", "ana", "--set", "mail=ana@example.org"]);
     directory.succeed(&["mfa", "reset", "ana"]);
 
@@ -153,7 +153,7 @@ async fn a_failed_mail_is_logged_with_account_and_reason() {
 async fn logins_are_listed_and_counted() {
     let directory = CliTestCluster::start().await;
     directory.set_up_sso();
-    directory.add_person_with_totp("ana").await;
+    directory.add_user_with_totp("ana").await;
     let listed = json_of(&directory, &["logins", "ana"]);
     let login = &listed["logins"][0];
     let shown = [&login["interface"], &login["way"], &login["failure"]];

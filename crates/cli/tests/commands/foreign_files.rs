@@ -65,7 +65,7 @@ async fn authelias_users_keep_their_passwords_and_groups_and_stay_disabled() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn people_of_auth0_and_okta_keep_their_subjects_and_stay_blocked() {
+async fn users_of_auth0_and_okta_keep_their_subjects_and_stay_blocked() {
     let directory = CliTestCluster::start().await;
     let auth0 = [
         json!({"_id": {"$oid": "a1"}, "tenant": "t", "email": "ana@example.org", "email_verified": true, "passwordHash": BCRYPT}),

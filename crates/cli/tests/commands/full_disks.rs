@@ -74,14 +74,14 @@ async fn full_disks_prevent_new_accounts_and_nothing_else() {
     directory
         .wait_for_all("refuse", |status| status.creates_refused)
         .await;
-    let people = directory.write_file("people.csv", "login_name,real_name\nemil,Emil\nfay,Fay\n");
+    let users = directory.write_file("people.csv", "login_name,real_name\nemil,Emil\nfay,Fay\n");
     let photo = format!("description={}", "x".repeat(1025));
     for refused in [
         &["create", "dora", "Dora Ek"][..],
         &["group", "create", "guests"],
         &["group", "add", "staff", "ben"],
         &["modify", "ana", "--set", &photo],
-        &["import", &people],
+        &["import", &users],
     ] {
         let expected = (Some(5), "INSUFFICIENT_STORAGE".to_owned());
         assert_eq!(directory.refuse(refused), expected, "{refused:?}");

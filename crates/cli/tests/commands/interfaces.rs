@@ -417,13 +417,13 @@ async fn the_command_and_the_console_import_a_file_alike() {
         }
     }
     let [command, form] = [by_command, by_form].map(|site| {
-        let people = site.succeed(&words("user list --output json"));
-        let people = people
+        let users = site.succeed(&words("user list --output json"));
+        let users = users
             .lines()
             .map(|line| serde_json::from_str::<Value>(line).expect("JSON"));
-        let mut people: Vec<_> = people
-            .map(|person| {
-                let name = person["login_name"].as_str().expect("a name");
+        let mut users: Vec<_> = users
+            .map(|user| {
+                let name = user["login_name"].as_str().expect("a name");
                 format!(
                     "{name} {} {:?}",
                     site.lookup(name)["real_name"],
@@ -431,8 +431,8 @@ async fn the_command_and_the_console_import_a_file_alike() {
                 )
             })
             .collect();
-        people.sort();
-        people
+        users.sort();
+        users
     });
     assert_eq!(
         command,

@@ -6,7 +6,7 @@ use crate::directory::CliTestCluster;
 
 const OPENLDAP: &str = include_str!("files/slapcat.ldif");
 
-const PEOPLE: &str = r#"{"login_name":"ana","real_name":"Ana Lima","given_name":"Ana","family_name":"Lima","mail":["ana@example.org","a@example.org"],"phone":"+351 21 000","manager":"ben","posix_number":70001,"home":"/srv/ana","zone":"Europe/Lisbon","badge_number":"B 7"}
+const USERS: &str = r#"{"login_name":"ana","real_name":"Ana Lima","given_name":"Ana","family_name":"Lima","mail":["ana@example.org","a@example.org"],"phone":"+351 21 000","manager":"ben","posix_number":70001,"home":"/srv/ana","zone":"Europe/Lisbon","badge_number":"B 7"}
 {"login_name":"ben","real_name":"Ben Okri","description":"two\nlines ","posix_number":70002,"expires":"2040-12-31T18:00:00Z","disabled":"true"}
 {"login_name":"zoë","real_name":"Zoë","mail":"zoë@example.org","external_id":["okta:1","x"],"shell":"/bin/sh"}
 {"login_name":"gitea","kind":"service","mail":"git@example.org","posix_number":70003,"ssh_public_key":"ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIOMqqnkVzrm0SdG6UOoqKLsabgH5C9okWi0dh2l9GKJl git"}
@@ -29,8 +29,8 @@ fn counts(summary: &Value) -> [[u64; 4]; 2] {
 async fn exported_entries_are_imported_unchanged() {
     let directory = CliTestCluster::start().await;
     directory.succeed(&["schema", "create", "badge_number"]);
-    let people = directory.write_file("people.jsonl", PEOPLE);
-    directory.succeed(&["import", &people]);
+    let users = directory.write_file("people.jsonl", USERS);
+    directory.succeed(&["import", &users]);
     let groups = directory.write_file("groups.jsonl", GROUPS);
     directory.succeed(&["group", "import", &groups]);
     let export = || directory.succeed(&["export", "--format", "ldif"]);
@@ -70,7 +70,7 @@ async fn exported_entries_are_imported_unchanged() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn people_and_groups_of_another_server_come_with_their_passwords() {
+async fn users_and_groups_of_another_server_come_with_their_passwords() {
     let directory = CliTestCluster::start().await;
     let file = directory.write_file("directory", OPENLDAP);
     let output = directory.run(&["import", &file]);
@@ -122,7 +122,7 @@ async fn people_and_groups_of_another_server_come_with_their_passwords() {
 #[tokio::test(flavor = "multi_thread")]
 async fn entries_refer_to_each_other_across_the_blocks_of_the_temporary_file() {
     let directory = CliTestCluster::start().await;
-    let person = |number: usize| {
+    let user = |number: usize| {
         let manager = match number {
             0 => "manager: cn=Person 259,dc=org\n",
             _ => "",
@@ -130,8 +130,8 @@ async fn entries_refer_to_each_other_across_the_blocks_of_the_temporary_file() {
         format!("dn: cn=Person {number},dc=org\nobjectClass: person\nuid: p{number}\n{manager}\n")
     };
     let group = "dn: cn=first,dc=org\nobjectClass: groupOfNames\nmember: cn=Person 0,dc=org\n\n";
-    let people: String = (0..260).map(person).collect();
-    let file = directory.write_file("people.ldif", &format!("{group}{people}"));
+    let users: String = (0..260).map(user).collect();
+    let file = directory.write_file("people.ldif", &format!("{group}{users}"));
     let (exit, summary) = directory.import(&[&file]);
     assert_eq!(exit, Some(0), "{summary}");
     assert_eq!(counts(&summary), [[260, 0, 0, 0], [1, 0, 0, 0]]);

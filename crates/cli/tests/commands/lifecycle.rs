@@ -24,7 +24,7 @@ fn assert_refused(directory: &CliTestCluster, command: &str, expected: &str) {
     );
 }
 
-/// A file of the persons `p0`, `p1` and so on, who are all in Sales and in the group `lisbon`.
+/// A file of the users `p0`, `p1` and so on, who are all in Sales and in the group `lisbon`.
 fn staff(count: usize) -> String {
     let lines: Vec<_> = (0..count)
         .map(|number| format!("p{number},P,e{number},Sales,lisbon\n"))
@@ -113,7 +113,7 @@ fn sync_command(directory: &CliTestCluster, content: &str) -> String {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_synchronised_file_moves_and_disables_only_its_own_persons() {
+async fn a_synchronised_file_moves_and_disables_only_its_own_users() {
     let directory = CliTestCluster::start().await;
     let run = |command: &str| run(&directory, command);
     let is_disabled = |name| directory.lookup(name)["attributes"]["disabled"] == json!(["true"]);

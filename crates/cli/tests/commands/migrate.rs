@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 
 use crate::directory::{CliTestCluster, testbed};
 
-const PEOPLE: &str = "login_name,real_name,family_name,manager,password,disabled\n\
+const USERS_CSV: &str = "login_name,real_name,family_name,manager,password,disabled\n\
                       ana,Ana Lima,Lima,ben,,\nben,Ben Okri,Okri,,,true\nreader,A Program,Program,,Initial pw 1,\n";
 
 /// Source and target cluster of a migration test, and the options with which `quorid migrate ldap`
@@ -31,7 +31,7 @@ impl MigrationTestClusters {
             .setting("ldap.base", "dc=example,dc=org");
         let cluster = cluster.start().await.expect("a cluster");
         let from = CliTestCluster { cluster };
-        // The migration logs in as a person without a role.
+        // The migration logs in as a user without a role.
         from.succeed(&["cluster", "settings", "--set", "visible_attributes=all"]);
         let to = CliTestCluster::start().await;
         Self {
@@ -78,8 +78,8 @@ impl MigrationTestClusters {
 async fn a_repeated_migration_copies_later_changes() {
     let migration = MigrationTestClusters::start().await;
     let MigrationTestClusters { from, to, .. } = &migration;
-    let people = from.write_file("people.csv", PEOPLE);
-    from.succeed(&["import", &people]);
+    let users_file = from.write_file("people.csv", USERS_CSV);
+    from.succeed(&["import", &users_file]);
     from.succeed(&["group", "create", "staff", "--set", "description=All"]);
     from.succeed(&["group", "create", "dev"]);
     from.succeed(&["group", "add", "staff", "ana", "--group", "dev"]);
@@ -126,7 +126,7 @@ async fn a_repeated_migration_copies_later_changes() {
 async fn missing_users_are_disabled_within_the_deletion_threshold() {
     let migration = MigrationTestClusters::start().await;
     let MigrationTestClusters { from, to, .. } = &migration;
-    let users = format!("{PEOPLE}cy,Cy,,,,\ndi,Di,,,,\ned,Ed,,,,\n");
+    let users = format!("{USERS_CSV}cy,Cy,,,,\ndi,Di,,,,\ned,Ed,,,,\n");
     from.succeed(&["import", &from.write_file("people.csv", &users)]);
     to.succeed(&["create", "local", "Local"]);
     migration.counts(&[]);
@@ -155,7 +155,7 @@ async fn missing_users_are_disabled_within_the_deletion_threshold() {
 async fn an_account_follows_its_entry_and_not_its_name() {
     let migration = MigrationTestClusters::start().await;
     let MigrationTestClusters { from, to, .. } = &migration;
-    from.succeed(&["import", &from.write_file("people.csv", PEOPLE)]);
+    from.succeed(&["import", &from.write_file("people.csv", USERS_CSV)]);
     from.succeed(&["create", "cy", "Cy Leaver"]);
     assert_eq!(migration.counts(&[]).0, [4, 0, 0, 0]);
     let ben = to.lookup("ben");
@@ -226,8 +226,8 @@ async fn an_error_of_the_ldap_server_is_reported_with_a_hint() {
 #[tokio::test(flavor = "multi_thread")]
 async fn second_factors_are_not_migrated() {
     let migration = MigrationTestClusters::start().await;
-    let people = migration.from.write_file("people.csv", PEOPLE);
-    migration.from.succeed(&["import", &people]);
+    let users_file = migration.from.write_file("people.csv", USERS_CSV);
+    migration.from.succeed(&["import", &users_file]);
     // With a role, the account that the migration binds as sees the attribute `second-factors`.
     let readers = [
         "group",
@@ -240,7 +240,7 @@ async fn second_factors_are_not_migrated() {
     ];
     migration.from.succeed(&readers);
     migration.from.set_up_sso();
-    migration.from.add_person_with_totp("eve").await;
+    migration.from.add_user_with_totp("eve").await;
 
     assert_eq!(migration.counts(&[]).0, [4, 0, 0, 0]);
 

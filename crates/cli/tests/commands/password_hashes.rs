@@ -209,8 +209,8 @@ async fn a_replaced_hash_is_replicated_and_survives_the_leader() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_managers_first_login_may_change_accounts_and_only_operators_set_hashes() {
     let directory = CliTestCluster::start().await;
-    let people = directory.write_file("people.csv", &csv());
-    directory.succeed(&["import", &people]);
+    let users = directory.write_file("people.csv", &csv());
+    directory.succeed(&["import", &users]);
     for (role, name) in [("user_manager", "ssha"), ("operator", "sha512")] {
         directory.succeed(&["group", "create", role, "--set", &format!("role={role}")]);
         directory.succeed(&["group", "add", role, name]);

@@ -39,13 +39,13 @@ impl CliTestCluster {
         mail
     }
 
-    fn add_person(&self, name: &str) {
+    fn add_user(&self, name: &str) {
         let password = self.write_file("password", PASSWORD);
         self.succeed(&["create", name, "Somebody", "--password-file", &password]);
     }
 
     async fn operator_in_browser(&self) -> Browser {
-        self.add_person("olga");
+        self.add_user("olga");
         self.succeed(&words("group create operators --set role=operator"));
         self.succeed(&words("group add operators olga"));
         let mut browser = Browser::default();
@@ -88,7 +88,7 @@ async fn mail_is_set_for_all_servers_once_it_works_and_its_password_stays_secret
         refusal.contains("the password for the mail server is missing"),
         "{refusal}"
     );
-    directory.add_person("mona");
+    directory.add_user("mona");
     directory.succeed(&words("group create managers --set role=user_manager"));
     directory.succeed(&words("group add managers mona"));
     for line in ["email show", "email remove", "backup show"] {

@@ -5,17 +5,17 @@ use serde_json::json;
 use crate::{directory::CliTestCluster, import::counts};
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_import_does_not_merge_people_whose_names_or_addresses_differ_in_spelling() {
+async fn an_import_does_not_merge_users_whose_names_or_addresses_differ_in_spelling() {
     const PASSWORD: &str = "quiet harbour 41";
     let directory = CliTestCluster::start().await;
-    let person = |name, more: &str| {
+    let user = |name, more: &str| {
         format!("dn: uid={name},dc=x\nobjectClass: person\ncn: Kaya\n{more}\n\n")
     };
     let text = [
-        person("İsmail", &format!("userPassword: {PASSWORD}")),
-        person("ismail", "mail: other@example.org"),
-        person("ana.lima", "uidNumber: 5001\nmail: ana@münchen.example"),
-        person("ben", "mail: ana@xn--mnchen-3ya.example"),
+        user("İsmail", &format!("userPassword: {PASSWORD}")),
+        user("ismail", "mail: other@example.org"),
+        user("ana.lima", "uidNumber: 5001\nmail: ana@münchen.example"),
+        user("ben", "mail: ana@xn--mnchen-3ya.example"),
         "dn: cn=admins,dc=x\nobjectClass: groupOfNames\nmember: uid=ismail,dc=x\n".to_owned(),
     ];
     for (options, expected) in [

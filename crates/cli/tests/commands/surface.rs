@@ -284,9 +284,9 @@ async fn start() -> CliTestCluster {
     CliTestCluster { cluster }
 }
 
-/// Creates a person with a value for every claim, who logs in with a second factor and has the device remembered.
+/// Creates a user with a value for every claim, who logs in with a second factor and has the device remembered.
 async fn log_in(directory: &CliTestCluster) -> Browser {
-    let code = directory.add_person_with_totp("ana").await.next_code();
+    let code = directory.add_user_with_totp("ana").await.next_code();
     for command in [
         "modify ana --set given_name=Ana --set family_name=Lima --set mail=ana@example.org --set phone=112 \
          --set locale=en-GB --set zone=Europe/Lisbon",

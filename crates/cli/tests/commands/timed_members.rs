@@ -131,10 +131,10 @@ async fn an_export_makes_no_membership_permanent() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_person_joins_in_the_console_only_with_a_confirmed_second_factor() {
+async fn a_user_joins_in_the_console_only_with_a_confirmed_second_factor() {
     let directory = CliTestCluster::start().await;
     directory.set_up_sso();
-    let totp = directory.add_person_with_totp("ana").await;
+    let totp = directory.add_user_with_totp("ana").await;
     run(&directory, "group create oncall --member ana");
     run(
         &directory,

@@ -22,7 +22,7 @@ const PROGRAMS: usize = 80;
 /// would need twice as much.
 const MORE_MIB: u64 = 30;
 
-/// Returns an LDIF file with many people and a group of which all are members.
+/// Returns an LDIF file with many users and a group of which all are members.
 fn ldif() -> String {
     let mut text = String::new();
     for number in 0..MEMBERS {

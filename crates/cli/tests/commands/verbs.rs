@@ -1,4 +1,4 @@
-//! Tests of the commands that people guess.
+//! Tests of the commands that users guess.
 
 use quorid_test_support::app::CALLBACK;
 use serde_json::Value;

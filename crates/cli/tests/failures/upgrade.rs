@@ -1,10 +1,10 @@
 //! Test of a cluster whose servers and clients have two versions: the released version and the one
 //! under test. One server after another is upgraded, then downgraded to the released version, and
-//! upgraded again, while people are logged in.
+//! upgraded again, while users are logged in.
 //!
 //! `make upgrade-test` builds the released version and runs this test.
 
-mod people;
+mod users;
 
 use std::{
     env,
@@ -19,7 +19,7 @@ use quorid_test_support::http::Server;
 use serde_json::{Value, json};
 use tokio::{sync::RwLockWriteGuard, time::sleep};
 
-use self::people::People;
+use self::users::Users;
 use super::{
     PATIENCE, check, clients,
     commands::{BackgroundCliTestClients, OperatorCliTestRunner},
@@ -52,7 +52,7 @@ enum UpgradeTestStep {
     /// Kills a server, and restarts it when the other servers have removed log entries that it
     /// lacks, so that it receives a snapshot.
     SendSnapshot(usize),
-    /// Makes a server the leader, and has people log in, log out and be disabled.
+    /// Makes a server the leader, and has users log in, log out and be disabled.
     LogIn(usize),
 }
 use UpgradeTestStep::{Exchange, KillLeader, LogIn, SendSnapshot};
@@ -95,7 +95,7 @@ struct ClusterUpgradeTest {
     released: PathBuf,
     workload: RunningTestWorkload,
     commands: BackgroundCliTestClients,
-    people: People,
+    users: Users,
 }
 
 /// Test of upgrades and downgrades. The environment variable `QUORID_RELEASED` has the path of the
@@ -126,14 +126,14 @@ async fn servers_are_upgraded_and_taken_back_without_an_error_at_any_client() {
     let enable_leases = ["cluster", "settings", "--set", "read_lease=2s"];
     let output = operator.output(&enable_leases).await;
     assert!(output.status.success(), "{output:?}");
-    let people = People::set_up(&cluster, operator, STEPS.len() + ROLLBACK_OF_ALL.len() + 2).await;
+    let users = Users::set_up(&cluster, operator, STEPS.len() + ROLLBACK_OF_ALL.len() + 2).await;
     let mut upgrade = ClusterUpgradeTest {
         workload: RunningTestWorkload::start(clients(&cluster, CLIENTS), 11),
         commands: BackgroundCliTestClients::start(commands),
         versions: [Released; 3],
         cluster,
         released,
-        people,
+        users,
     };
     upgrade.end_membership().await;
     let rollback = if env::var("QUORID_TEST_ROLLBACK").is_ok_and(|servers| servers == "one") {
@@ -159,13 +159,13 @@ async fn servers_are_upgraded_and_taken_back_without_an_error_at_any_client() {
     upgrade.work_and_verify().await;
     // Logins of the old feature level end by the rules of the new one.
     let paused = calm(&upgrade.workload, &upgrade.cluster).await;
-    upgrade.people.log_out(Server(&upgrade.cluster, 0)).await;
-    upgrade.people.disable().await;
+    upgrade.users.log_out(Server(&upgrade.cluster, 0)).await;
+    upgrade.users.disable().await;
     drop(paused);
     upgrade.take(LogIn(0)).await;
     upgrade.work_and_verify().await;
     let paused = upgrade.workload.pause().await;
-    upgrade.people.remove().await;
+    upgrade.users.remove().await;
     drop(paused);
 
     let accounts = upgrade.commands.finish().await;
@@ -225,11 +225,11 @@ impl ClusterUpgradeTest {
                 self.lead(leader).await;
                 let _calm = calm(&self.workload, &self.cluster).await;
                 let [first, second] = self.route(leader).map(|index| Server(&self.cluster, index));
-                self.people.log_in([first, second]).await;
-                self.people.log_in([second, first]).await;
-                self.people.log_out(second).await;
-                self.people.log_in([first, second]).await;
-                self.people.disable().await;
+                self.users.log_in([first, second]).await;
+                self.users.log_in([second, first]).await;
+                self.users.log_out(second).await;
+                self.users.log_in([first, second]).await;
+                self.users.disable().await;
             }
         }
     }
@@ -251,7 +251,7 @@ impl ClusterUpgradeTest {
         self.workload.more(100, PATIENCE).await;
         let _calm = calm(&self.workload, &self.cluster).await;
         let servers = route.map(|server| Server(&self.cluster, server));
-        tokio::join!(self.commands.more(PATIENCE), self.people.check(servers));
+        tokio::join!(self.commands.more(PATIENCE), self.users.check(servers));
         for program in [&*self.released, Path::new(program())] {
             let commands = OperatorCliTestRunner::new(program, &self.cluster, PATIENCE);
             let deadline = Instant::now() + PATIENCE;

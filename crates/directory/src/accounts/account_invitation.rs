@@ -1,8 +1,8 @@
-//! Invitations of persons who cannot log in yet. An invitation is a password link that the leader mails, and that holds
+//! Invitations of users who cannot log in yet. An invitation is a password link that the leader mails, and that holds
 //! for a week. `invitation.rs` is about the links for new operators instead.
 //!
 //! A client requests an invitation. The leader then issues a link, mails it, and reports the result. A new leader that
-//! finds no report issues another link. The earlier one stays valid, so it does not matter which mail a person opens.
+//! finds no report issues another link. The earlier one stays valid, so it does not matter which mail a user opens.
 //!
 //! **Invariant:** a link's secret exists only in the leader's memory and in the mail. A link counts as made by the
 //! inviter, whose right the rules check again when they store it.

@@ -10,7 +10,7 @@ use crate::{
 /// What an account is used for. All types but `User` are stored as [`ObjectKind::Service`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum AccountType {
-    /// A person.
+    /// A user.
     User,
     /// An account with which a program logs in to Quorid, for example via LDAP or the API.
     ServiceAccount,
@@ -25,7 +25,7 @@ impl AccountType {
     pub fn from_object(object: &DirectoryObject) -> Option<Self> {
         Some(match object.kind {
             ObjectKind::Group => return None,
-            ObjectKind::Person => Self::User,
+            ObjectKind::User => Self::User,
             ObjectKind::Service if is_provider(object) => Self::Provider,
             ObjectKind::Service if is_oauth_client(object) || has_receiver(object) => Self::App,
             ObjectKind::Service => Self::ServiceAccount,

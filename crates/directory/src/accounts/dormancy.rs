@@ -1,4 +1,4 @@
-//! Dormant accounts: persons who have not logged in for the time in the setting `dormant_after`.
+//! Dormant accounts: users who have not logged in for the time in the setting `dormant_after`.
 //!
 //! A warning stores `dormancy_deadline`, and the account is disabled then. Each step removes or sets that attribute, so an
 //! account that somebody enables again gets a new warning.
@@ -97,7 +97,7 @@ fn is_unused<V: StateView>(
     now: Time,
 ) -> Result<bool, V::Error> {
     if after_ms == 0
-        || account.kind != ObjectKind::Person
+        || account.kind != ObjectKind::User
         || !account.may_log_in(now)
         || account.is_set(NEVER_DORMANT)
     {

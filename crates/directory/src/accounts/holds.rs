@@ -181,7 +181,7 @@ impl DirectoryObject {
     fn is_provisioned_by(&self, client: &Self) -> bool {
         let prefix = format!("{}:", client.login_name());
         client.kind == ObjectKind::Service
-            && self.kind == ObjectKind::Person
+            && self.kind == ObjectKind::User
             && (self.created.actor == ChangeAuthor::Account(client.id)
                 || self.texts(EXTERNAL_ID).any(|id| id.starts_with(&prefix)))
     }

@@ -1,5 +1,5 @@
 //! Accounts that wait for a new operator. The client library creates one with each link for a new operator, with a random
-//! password and names that the invited person replaces. If nobody uses the link, the account is deleted.
+//! password and names that the invited user replaces. If nobody uses the link, the account is deleted.
 
 use crate::{
     authentication::token::TokenPurpose,

@@ -53,7 +53,7 @@ pub enum Target<'a> {
         app: &'a DirectoryObject,
         /// The flow of the login. SAML and proxies count as an authorization code.
         flow: Flow,
-        /// The proof that the person has given.
+        /// The proof that the user has given.
         login: LoginMethod,
     },
     /// A token for an API.
@@ -64,7 +64,7 @@ pub enum Target<'a> {
         client: &'a DirectoryObject,
         /// The flow by which it gets the token.
         flow: Flow,
-        /// The proof that the person has given; `None` for a machine.
+        /// The proof that the user has given; `None` for a machine.
         login: Option<LoginMethod>,
         /// The scopes that the token may have at most.
         scopes: &'a [String],
@@ -117,15 +117,15 @@ pub enum Refusal {
     /// The target is open to its groups, and the account is in none of them.
     #[error("the account is not in any group that has access to the app or API")]
     NotInGroup,
-    /// The target knows people by their mail address, and the account has none.
+    /// The target knows users by their mail address, and the account has none.
     #[error("the account has no email address, which the app uses to identify users")]
     NoSubject,
-    /// The target trusts login names, and the person has chosen theirs.
+    /// The target trusts login names, and the user has chosen theirs.
     #[error("the username was chosen by the user and has not been confirmed by a user manager")]
     UnconfirmedName,
     /// A service has logged in with a password, which the help desk can set.
     #[error("a service account can get API tokens only with its client secret or key")]
-    NoPerson,
+    NoUser,
     /// The login had no second factor.
     #[error("the app or API requires a login with MFA")]
     SecondFactor,
@@ -208,8 +208,8 @@ impl Case<'_> {
                 let mut admission = self.admit()?;
                 if let Some(login) = login {
                     require(
-                        self.applicant.account.kind == ObjectKind::Person,
-                        Refusal::NoPerson,
+                        self.applicant.account.kind == ObjectKind::User,
+                        Refusal::NoUser,
                     )?;
                     self.check_login(login)?;
                 }

@@ -53,13 +53,13 @@ impl Subject {
     }
 
     /// The value for an account; `None` if it lacks the attribute. A service has no name or address here, so that it cannot pass for
-    /// a person (RFC 9700, section 4.15).
+    /// a user (RFC 9700, section 4.15).
     pub fn value_for(self, account: &DirectoryObject) -> Option<String> {
         match self {
-            Self::Mail if account.kind == ObjectKind::Person => {
+            Self::Mail if account.kind == ObjectKind::User => {
                 account.texts(MAIL).next().map(str::to_owned)
             }
-            Self::LoginName if account.kind == ObjectKind::Person => {
+            Self::LoginName if account.kind == ObjectKind::User => {
                 Some(account.login_name().to_owned())
             }
             Self::Former if !account.values(FORMER_SUBJECT).is_empty() => {
@@ -88,7 +88,7 @@ pub(crate) fn check_former_subject<O: ObjectView>(
     account: &DirectoryObject,
     edits: &[AttributeEdit],
 ) -> Result<(), ExecutionError<O::Error>> {
-    let (own, other) = if account.kind == ObjectKind::Person {
+    let (own, other) = if account.kind == ObjectKind::User {
         (FORMER_SUBJECT, MACHINE_SUBJECT)
     } else {
         (MACHINE_SUBJECT, FORMER_SUBJECT)

@@ -32,11 +32,11 @@ pub const KEYCLOAK: &str = "keycloak";
 #[derive(Debug, Clone, Copy, PartialEq, Eq, IntoStaticStr)]
 #[strum(serialize_all = "snake_case")]
 pub enum Flow {
-    /// A person logs in with a browser.
+    /// A user logs in with a browser.
     AuthorizationCode,
     /// The client renews the tokens of a login.
     RefreshToken,
-    /// A person approves the login of a device.
+    /// A user approves the login of a device.
     DeviceCode,
     /// The client acts in its own name.
     ClientCredentials,
@@ -47,7 +47,7 @@ pub enum Flow {
 /// Reason why a client may not use a flow.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum FlowRefusal {
-    /// The flow needs a client that people log in to.
+    /// The flow needs a client that users log in to.
     #[error("users cannot log in to the client, because it has no redirect URI")]
     NoApp,
     /// Only its redirect URIs identify an agent, and the login of a device has none.
@@ -81,7 +81,7 @@ impl Flow {
         self.into()
     }
 
-    /// The flow by which people log in to an app: that of a browser, unless it has only that of devices.
+    /// The flow by which users log in to an app: that of a browser, unless it has only that of devices.
     pub fn for_login(app: &DirectoryObject) -> Self {
         [Self::AuthorizationCode, Self::DeviceCode]
             .into_iter()
@@ -213,7 +213,7 @@ pub fn usual_id(client: &DirectoryObject) -> &str {
         .unwrap_or(client.login_name())
 }
 
-/// Whether an app stands for other people's programs: it has a metadata document, or allows registration.
+/// Whether an app stands for other users's programs: it has a metadata document, or allows registration.
 pub fn is_agent(app: &DirectoryObject) -> bool {
     let has_document = app
         .texts(CLIENT_ALIAS)

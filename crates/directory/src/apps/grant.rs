@@ -1,4 +1,4 @@
-//! Grants: the access that an app gets by a login. A grant is a token of the person.
+//! Grants: the access that an app gets by a login. A grant is a token of the user.
 //!
 //! ```text
 //! Approved ──> Redeemed ──> Rotated ─┐      each of the three ──> Revoked, Expired or Evicted
@@ -37,17 +37,17 @@ const RETRY_MS: u64 = 10_000;
 /// State of a grant.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum GrantState {
-    /// A person has allowed the login of a device, which has not fetched its tokens yet.
+    /// A user has allowed the login of a device, which has not fetched its tokens yet.
     Approved,
     /// The app has its first refresh token.
     Redeemed,
     /// The app has replaced its refresh token.
     Rotated,
-    /// Somebody has ended the grant, or the person may no longer open the app.
+    /// Somebody has ended the grant, or the user may no longer open the app.
     Revoked,
     /// The session has timed out, or the grant was not used in time.
     Expired,
-    /// Newer grants of the same app and person have taken its place.
+    /// Newer grants of the same app and user have taken its place.
     Evicted,
 }
 
@@ -61,17 +61,17 @@ impl GrantState {
     }
 }
 
-/// An OAuth grant: the access to a person's data that an app received when the person logged in to
+/// An OAuth grant: the access to a user's data that an app received when the user logged in to
 /// it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct OauthAppGrant {
     /// Id of the app, which is a service account.
     pub app: ObjectId,
-    /// Id of the browser session in which the person logged in to the app.
+    /// Id of the browser session in which the user logged in to the app.
     pub session: TokenId,
     /// Names of the OAuth scopes that the app was granted, separated by spaces.
     pub scopes: String,
-    /// Time at which the person logged in, for the claim `auth_time`.
+    /// Time at which the user logged in, for the claim `auth_time`.
     pub logged_in: Time,
     /// Digest of the app's previous refresh token. The app presents that token again if the
     /// response with the current token was lost.
@@ -98,9 +98,9 @@ pub struct OauthAppGrant {
 impl OauthAppGrant {
     /// Maximum length in bytes of the list of OAuth scopes in a grant.
     pub const SCOPES_BYTES_MAX: usize = 256;
-    /// Scope with which an app keeps its access after the person's session has ended (OpenID Connect Core, section 11).
+    /// Scope with which an app keeps its access after the user's session has ended (OpenID Connect Core, section 11).
     const OFFLINE: &str = "offline_access";
-    /// Time in which a person can approve the login of a device, and then the device can fetch its tokens, in ms.
+    /// Time in which a user can approve the login of a device, and then the device can fetch its tokens, in ms.
     pub const DEVICE_CODE_MS: u64 = 10 * 60 * 1_000;
 
     /// Creates the grant for an authorization code.
@@ -140,7 +140,7 @@ impl OauthAppGrant {
         }
     }
 
-    /// Whether the app keeps its access after the person's session has ended.
+    /// Whether the app keeps its access after the user's session has ended.
     pub fn outlives_session(&self) -> bool {
         self.scopes.split(' ').any(|scope| scope == Self::OFFLINE)
     }

@@ -62,7 +62,7 @@ pub struct SsoSigningKey {
     pub replaced: Option<Time>,
 }
 
-/// Name, colour and logo that the login page shows, so that people recognise their organisation.
+/// Name, colour and logo that the login page shows, so that users recognise their organisation.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct LoginPageAppearance {
     /// Name of the organisation; empty for the name of this program.
@@ -108,7 +108,7 @@ impl LoginPageAppearance {
     }
 }
 
-/// Notice that tells an app that a person's single sign-on session has ended. Servers store the
+/// Notice that tells an app that a user's single sign-on session has ended. Servers store the
 /// notice until the app has received it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LogoutNotice {
@@ -120,7 +120,7 @@ pub struct LogoutNotice {
     pub account: ObjectId,
     /// Time at which the single sign-on session ended.
     pub since: Time,
-    /// The person, as the app knows them.
+    /// The user, as the app knows them.
     pub subject: NoticeSubject,
 }
 
@@ -310,7 +310,7 @@ impl<V: StateView> OperationExecution<'_, V> {
 }
 
 /// The logout notices to send to apps when tokens of an account end: one for each app and session
-/// in which the person logged in to it.
+/// in which the user logged in to it.
 pub(crate) fn logout_notices<V: StateView>(
     view: &V,
     now: Time,

@@ -1,4 +1,4 @@
-//! Second factors of persons: passkeys, authenticator apps (TOTP) and recovery codes.
+//! Second factors of users: passkeys, authenticator apps (TOTP) and recovery codes.
 //!
 //! A factor is stored as a token of its account. The server that receives a code or a passkey's signature verifies it.
 //! The rules here decide everything on which servers must agree: that each code and signature is accepted once, how
@@ -73,14 +73,14 @@ impl FactorCredential {
     }
 }
 
-/// Second factor that a person adds to their account.
+/// Second factor that a user adds to their account.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct NewSecondFactor {
     /// Random id of the token that stores the factor.
     pub id: TokenId,
     /// Whether the factor is a passkey, an authenticator app or a recovery code.
     pub kind: SecondFactorKind,
-    /// Name that the person gave the factor.
+    /// Name that the user gave the factor.
     pub label: TokenLabel,
     /// Digest of a recovery code, of a passkey's credential id, or of an encrypted seed.
     pub digest: TokenSecretDigest,
@@ -88,10 +88,10 @@ pub struct NewSecondFactor {
     pub credential: FactorCredential,
 }
 
-/// Passkey that a person chooses at a password link, instead of a first password.
+/// Passkey that a user chooses at a password link, instead of a first password.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct FirstPasskey {
-    /// Changes of attributes that the person makes with it, such as the names of a new operator.
+    /// Changes of attributes that the user makes with it, such as the names of a new operator.
     pub edits: Vec<AttributeEdit>,
     /// The passkey, which a server has verified.
     pub passkey: NewSecondFactor,
@@ -114,13 +114,13 @@ pub struct SecondFactorProof {
 /// Login in a browser with a second factor, or with a passkey alone.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SecondFactorLogin {
-    /// Id of the person who logs in.
+    /// Id of the user who logs in.
     pub account: ObjectId,
     /// The factor that a server has verified for this login.
     pub proof: SecondFactorProof,
     /// The session that the login begins.
     pub session: NewTokenSpec,
-    /// Token by which the browser skips the second factor at later logins; `None` if the person did not ask for that.
+    /// Token by which the browser skips the second factor at later logins; `None` if the user did not ask for that.
     pub device: Option<NewTokenSpec>,
     /// Whether the browser has also used a password link, which confirms the account's factors.
     pub confirms: bool,
@@ -128,32 +128,32 @@ pub struct SecondFactorLogin {
     pub link: Option<Link>,
 }
 
-/// How a person proved their identity at the login that began a session.
+/// How a user proved their identity at the login that began a session.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub enum LoginMethod {
-    /// The person gave only a password.
+    /// The user gave only a password.
     #[default]
     Password,
-    /// The person gave a password, in a browser in which they had used a second factor earlier.
+    /// The user gave a password, in a browser in which they had used a second factor earlier.
     RememberedDevice,
-    /// The person gave a password and this second factor.
+    /// The user gave a password and this second factor.
     PasswordAnd(SecondFactorKind),
-    /// The person used only a passkey, which verified them by a PIN or a fingerprint.
+    /// The user used only a passkey, which verified them by a PIN or a fingerprint.
     Passkey,
-    /// The person only logged in at a provider.
+    /// The user only logged in at a provider.
     Provider(ProviderLogin),
-    /// The person logged in at a provider, in a browser in which they had used a second factor earlier.
+    /// The user logged in at a provider, in a browser in which they had used a second factor earlier.
     ProviderOnRememberedDevice,
-    /// The person logged in at a provider, and gave this second factor.
+    /// The user logged in at a provider, and gave this second factor.
     ProviderAnd(SecondFactorKind),
 }
 
 /// The facts that a provider has reported about a login.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct ProviderLogin {
-    /// Whether the person has just proved their identity there. Otherwise an old session may have sufficed.
+    /// Whether the user has just proved their identity there. Otherwise an old session may have sufficed.
     pub is_fresh: bool,
-    /// Whether the person used a second factor there that is in the provider's `provider_trusted_amr`.
+    /// Whether the user used a second factor there that is in the provider's `provider_trusted_amr`.
     pub is_trusted: bool,
 }
 
@@ -168,13 +168,13 @@ impl LoginMethod {
         matches!(self, Self::Provider(login) if login.is_trusted)
     }
 
-    /// Whether the person may have proved nothing at this login, because a provider remembered them. It is never fresh.
+    /// Whether the user may have proved nothing at this login, because a provider remembered them. It is never fresh.
     pub fn is_silent(self) -> bool {
         self == Self::ProviderOnRememberedDevice
             || matches!(self, Self::Provider(login) if !login.is_fresh)
     }
 
-    /// Whether the person used a second factor of this directory at this very login.
+    /// Whether the user used a second factor of this directory at this very login.
     pub fn used_factor(self) -> bool {
         matches!(
             self,

@@ -191,7 +191,7 @@ static COMMON: LazyLock<Vec<&str>> =
 const CONTAINED_NAME_CHARS_MIN: usize = 4;
 /// Minimum length of a text that a password may consist of by repetition, in characters.
 const REPEATED_UNIT_CHARS_MIN: usize = 8;
-/// Orders of characters that people type to reach a minimum password length.
+/// Orders of characters that users type to reach a minimum password length.
 const SEQUENCES: [&str; 4] = [
     "0123456789",
     "abcdefghijklmnopqrstuvwxyz",

@@ -278,7 +278,7 @@ impl Remedy {
         let level = view.level()?;
         let is_user = view
             .object(account)?
-            .is_some_and(|account| account.kind == ObjectKind::Person);
+            .is_some_and(|account| account.kind == ObjectKind::User);
         end_tokens(view, now, account, |token| {
             let session = token.grant.as_ref().map_or(token.id, |grant| grant.session);
             Some(session) != kept

@@ -1,6 +1,6 @@
 //! Tokens. A token is a secret with which a client acts for an account without the account's password. Programs use
 //! tokens to log in, sessions of the web console are tokens, and password reset links contain one. Apps that use single
-//! sign-on prove their identity with a token, and get one for each login of a person.
+//! sign-on prove their identity with a token, and get one for each login of a user.
 //!
 //! The secret has 256 random bits. The directory stores only its digest. A fast hash is enough for the digest, because
 //! the secret cannot be guessed. A client with a token has the rights of the token's account, as far as the token's
@@ -110,11 +110,11 @@ pub enum TokenPurpose {
     /// An app received the token when the account's owner logged in to it. The app uses it as its
     /// OAuth refresh token.
     Grant,
-    /// The token is a pending OAuth device login: a device without a browser waits for a person to
+    /// The token is a pending OAuth device login: a device without a browser waits for a user to
     /// approve it elsewhere. The token belongs to the device's app, and its label has the requested
-    /// scopes. A recorded use of the token means that the person has refused.
+    /// scopes. A recorded use of the token means that the user has refused.
     DeviceLogin,
-    /// The token stores a second factor of a person. It is used only for logins in a browser.
+    /// The token stores a second factor of a user. It is used only for logins in a browser.
     #[strum(transparent)]
     SecondFactor(SecondFactorKind),
     /// A browser sends the token as a cookie, so that a login with the password needs no second factor.
@@ -124,7 +124,7 @@ pub enum TokenPurpose {
 }
 
 impl TokenPurpose {
-    /// Whether the token stands for a person's login: in a browser, or to an app.
+    /// Whether the token stands for a user's login: in a browser, or to an app.
     pub(crate) const fn is_login(self) -> bool {
         matches!(self, Self::Session | Self::Grant)
     }
@@ -230,7 +230,7 @@ pub struct AccountToken {
     pub grant: Option<OauthAppGrant>,
     /// The API of a grant or of a device's pending login; `None` if it has none.
     pub api: Option<ApiAccess>,
-    /// How the person logged in, for a session and for the access that an app got in it. `Password` for other tokens.
+    /// How the user logged in, for a session and for the access that an app got in it. `Password` for other tokens.
     pub login: LoginMethod,
     /// Data with which servers verify a second factor, or the encrypted secret of a provider. Other tokens have none.
     pub credential: Option<FactorCredential>,
@@ -246,7 +246,7 @@ pub struct AccountToken {
 impl AccountToken {
     /// Idle time-out in ms for browser sessions whose token stores none.
     pub const IDLE_MAX_MS: u64 = 60 * 60 * 1_000;
-    /// Time without use after which an app loses its access to a person's data, in ms.
+    /// Time without use after which an app loses its access to a user's data, in ms.
     const GRANT_IDLE_MAX_MS: u64 = 30 * 24 * 60 * 60 * 1_000;
     /// Resolution with which the last use of a web console session is stored, in ms.
     const IDLE_STEP_MS: u64 = 5 * 60 * 1_000;
@@ -272,7 +272,7 @@ impl AccountToken {
         self.epoch != epoch || self.expires.is_some_and(|end| end <= now)
     }
 
-    /// Whether the token is the login of a device that waits for a person's answer.
+    /// Whether the token is the login of a device that waits for a user's answer.
     pub fn is_pending_login(&self, now: Time) -> bool {
         self.purpose == TokenPurpose::DeviceLogin && self.used.is_none() && !self.is_expired(now)
     }

@@ -64,7 +64,7 @@ pub enum Operation {
     Create {
         /// Id of the new object. A server generated it at random.
         id: ObjectId,
-        /// Kind of the new object: person, service or group. The kind of an object never changes.
+        /// Kind of the new object: user, service or group. The kind of an object never changes.
         kind: ObjectKind,
         /// Attributes of the new object.
         edits: Vec<AttributeEdit>,
@@ -101,9 +101,9 @@ pub enum Operation {
     ControlReceiver(ControlRequest),
     /// Stores the progress of the deliveries to an app. Only servers propose this operation; clients cannot.
     ReportDeliveries(Box<Report>),
-    /// Lets the leader ask apps whether a person is out. Only servers propose this operation; clients cannot.
+    /// Lets the leader ask apps whether a user is out. Only servers propose this operation; clients cannot.
     AskReceivers(Question),
-    /// States that a person who has left is out of an app, or takes that back.
+    /// States that a user who has left is out of an app, or takes that back.
     TickOff(Tick),
     /// Stores accounts that a group will get and lose when their staged change is committed.
     StageMembers {
@@ -204,7 +204,7 @@ pub enum Operation {
     /// Rotates the OAuth refresh token of an app. Only servers propose this operation; clients
     /// cannot.
     ReplaceRefreshToken {
-        /// Id of the grant: the stored token that the app received when a person logged in to it.
+        /// Id of the grant: the stored token that the app received when a user logged in to it.
         grant: TokenId,
         /// Digest of the refresh token that the app has presented.
         presented: TokenSecretDigest,
@@ -263,7 +263,7 @@ pub enum Operation {
         /// Id of the token that stores the factor to remove. `None` removes all factors and ends the account's sessions.
         factor: Option<TokenId>,
     },
-    /// Gives a person the credentials of another identity server.
+    /// Gives a user the credentials of another identity server.
     Import(Box<Import>),
     /// Changes a provider's secret or a link, or acts on a login by a provider.
     Provider(Box<providers::Step>),
@@ -358,7 +358,7 @@ impl ObjectSelector {
     /// Selects an object by its id.
     pub fn from_id(kind: ObjectKind, id: ObjectId) -> Self {
         match kind {
-            ObjectKind::Person | ObjectKind::Service => Self::AccountId(id),
+            ObjectKind::User | ObjectKind::Service => Self::AccountId(id),
             ObjectKind::Group => Self::GroupId(id),
         }
     }
@@ -371,11 +371,11 @@ impl ObjectSelector {
         }
     }
 
-    /// Kind of object that this selector names. For account selectors it is `Person`, although the account may be a
+    /// Kind of object that this selector names. For account selectors it is `User`, although the account may be a
     /// service.
     pub fn kind(&self) -> ObjectKind {
         match self {
-            Self::AccountId(_) | Self::LoginName(_) => ObjectKind::Person,
+            Self::AccountId(_) | Self::LoginName(_) => ObjectKind::User,
             Self::GroupId(_) | Self::GroupName(_) => ObjectKind::Group,
         }
     }

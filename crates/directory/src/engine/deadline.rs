@@ -62,7 +62,7 @@ pub enum DueTask {
     ExpireRequest(RequestKey),
     /// Reminds the owners of this group of its review.
     RemindOwners(ObjectId),
-    /// Compares the next persons with the rule of a group.
+    /// Compares the next users with the rule of a group.
     ApplyRule(RulePass),
 }
 

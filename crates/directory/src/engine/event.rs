@@ -52,7 +52,7 @@ pub enum Effect {
 pub struct ObjectChangeSummary {
     /// Whether the object was created, changed, deleted, restored or purged.
     pub change_kind: ObjectChangeKind,
-    /// Whether the object is a person, a service or a group.
+    /// Whether the object is a user, a service or a group.
     pub kind: ObjectKind,
     /// Id of the account or group that the command changed.
     pub id: ObjectId,
@@ -284,14 +284,14 @@ pub enum StateChangeEvent {
     CopySet {
         /// Revision that added the receiver.
         since: Revision,
-        /// The person, group or membership.
+        /// The user, group or membership.
         item: Item,
         /// `None` removes the stored copy, if there is one.
         copy: Option<RemoteCopy>,
     },
-    /// Stores or removes the checklist of a person.
+    /// Stores or removes the checklist of a user.
     ChecklistSet {
-        /// Id of the person, who may be deleted.
+        /// Id of the user, who may be deleted.
         account: ObjectId,
         /// `None` removes the stored list.
         checklist: Option<Checklist>,

@@ -38,11 +38,11 @@ impl FeatureLevel {
     pub(crate) const LOCKS: Self = Self(4);
     /// A new hash of the same password changes neither the object nor the password's version.
     pub(crate) const REHASH_KEEPS_VERSION: Self = Self(7);
-    /// People can log in to apps by single sign-on, and sessions have a configurable length.
+    /// Users can log in to apps by single sign-on, and sessions have a configurable length.
     pub(crate) const SSO: Self = Self(8);
     /// Each app can have its own lifetime of ID tokens and its own signing algorithm.
     pub(crate) const APP_TOKEN_OPTIONS: Self = Self(9);
-    /// Persons can have second factors.
+    /// Users can have second factors.
     pub(crate) const SECOND_FACTORS: Self = Self(9);
     /// A second login of an account in one browser continues its session.
     pub(crate) const CONTINUED_SESSIONS: Self = Self(9);
@@ -78,18 +78,18 @@ impl FeatureLevel {
     pub(crate) const PUNCTUAL_EXPIRY: Self = Self(13);
     /// There are APIs, claims for each app, and client assertions.
     pub(crate) const APIS: Self = Self(13);
-    /// A setting requires a second factor of every person.
+    /// A setting requires a second factor of every user.
     pub(crate) const FACTOR_FOR_EVERYBODY: Self = Self(13);
-    /// A link can give a person a passkey instead of a password, and a recent login with it
+    /// A link can give a user a passkey instead of a password, and a recent login with it
     /// does what others confirm with their password.
     pub(crate) const PASSKEY_ACCOUNTS: Self = Self(13);
     /// Memberships can end, and the history records when an account's validity begins and ends.
     pub(crate) const DEADLINES: Self = Self(13);
     /// Apps can get changes by SCIM and webhooks.
     pub(crate) const DELIVERIES: Self = Self(13);
-    /// People and workloads can log in by other providers.
+    /// Users and workloads can log in by other providers.
     pub(crate) const PROVIDERS: Self = Self(13);
-    /// Accounts are bound to the provider that created them, and its refusal ends a person's logins.
+    /// Accounts are bound to the provider that created them, and its refusal ends a user's logins.
     pub(crate) const BOUND_ACCOUNTS: Self = Self(14);
     /// A login name that a stranger chose needs a confirmation before it gets SSH keys.
     pub(crate) const CONFIRMED_NAMES: Self = Self(14);

@@ -46,7 +46,7 @@ pub enum PlantedBug {
     /// Deliberate bug: the request id in an OAuth authorization code is ignored, so an app can
     /// redeem the same code several times.
     CodeRedeemedAgain,
-    /// Deliberate bug: a person's access to an app is checked when the OAuth authorization code is
+    /// Deliberate bug: a user's access to an app is checked when the OAuth authorization code is
     /// issued, but not when the app redeems the code.
     AppLoginUnchecked,
     /// Deliberate bug: a one-time code or a signature of a passkey is accepted again.

@@ -40,7 +40,7 @@ pub enum Rejection {
         attribute: AttributeLabel,
         /// The requested value, which another object has.
         value: AttributeValue,
-        /// Whether the object that has the requested unique value is a person, a service or a group.
+        /// Whether the object that has the requested unique value is a user, a service or a group.
         kind: ObjectKind,
         /// Id of the object that has the requested unique value.
         holder: ObjectId,
@@ -154,7 +154,7 @@ pub enum Rejection {
         revision: Revision,
         /// Id of the object that the change concerned.
         id: ObjectId,
-        /// Whether the object is a person, a service or a group.
+        /// Whether the object is a user, a service or a group.
         kind: ObjectKind,
         /// The attribute that a later change touched; `None` if the later change concerned members or the whole object.
         attribute: Option<AttributeLabel>,
@@ -265,7 +265,7 @@ pub enum Rejection {
         /// Id of the account that needs a second factor.
         account: ObjectId,
     },
-    /// A person tried to change their own second factors without a recent login in a browser.
+    /// A user tried to change their own second factors without a recent login in a browser.
     #[error(
         "users can change their own MFA methods only in the web console, shortly after logging in; log in there again"
     )]
@@ -487,7 +487,7 @@ impl Rejection {
 /// Name of an object kind with its indefinite article, for error messages.
 fn indefinite(kind: ObjectKind) -> &'static str {
     match kind {
-        ObjectKind::Person => "an account",
+        ObjectKind::User => "an account",
         ObjectKind::Group => "a group",
         ObjectKind::Service => "a service account",
     }

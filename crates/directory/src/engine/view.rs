@@ -83,7 +83,7 @@ pub trait ObjectView {
     /// Whether single sign-on is set up.
     fn has_sso(&self) -> Result<bool, Self::Error>;
 
-    /// What is recorded of a person's use of an app.
+    /// What is recorded of a user's use of an app.
     fn checklist_line(
         &self,
         account: &ObjectId,
@@ -143,7 +143,7 @@ pub trait StateView: DirectoryHistoryReader {
     /// Whether this direct membership is stored. Staged members do not count.
     fn is_member(&self, membership: &GroupMembership) -> Result<bool, Self::Error>;
 
-    /// Ids of a group's direct members of one kind (persons, services or groups), in ascending order, at most `limit`.
+    /// Ids of a group's direct members of one kind (users, services or groups), in ascending order, at most `limit`.
     /// Staged members do not count.
     fn members(
         &self,
@@ -207,10 +207,10 @@ pub trait StateView: DirectoryHistoryReader {
     /// The first items that have a copy at that receiver, in ascending order, at most `limit`.
     fn first_copies(&self, since: Revision, limit: usize) -> Result<Vec<Item>, Self::Error>;
 
-    /// The apps in which a person may have an account; `None` if none is recorded.
+    /// The apps in which a user may have an account; `None` if none is recorded.
     fn checklist(&self, account: &ObjectId) -> Result<Option<Checklist>, Self::Error>;
 
-    /// All requests for membership of a person, or the open ones for a group, in the order of their keys.
+    /// All requests for membership of a user, or the open ones for a group, in the order of their keys.
     fn membership_requests(&self, id: &ObjectId) -> Result<Vec<Request>, Self::Error>;
 
     /// The password hash of an account; `None` if the account has no password.

@@ -50,9 +50,9 @@ pub enum Step {
     Answer {
         /// The requested group.
         group: ObjectSelector,
-        /// The person who has asked.
+        /// The user who has asked.
         account: ObjectSelector,
-        /// Whether the person becomes a member.
+        /// Whether the user becomes a member.
         approves: bool,
     },
     /// Removes a notice from the queue. Only servers propose this step.
@@ -64,7 +64,7 @@ pub enum Step {
 pub enum Notice {
     /// Tells the owners about a request.
     Asked(RequestKey),
-    /// Tells a person the answer to their request.
+    /// Tells a user the answer to their request.
     Answered(RequestKey),
     /// Tells the owners of this group about memberships that end soon, if there are any.
     Review(ObjectId),
@@ -94,7 +94,7 @@ pub enum Refusal {
     /// The reason of a request is empty or too long.
     #[error("a request needs a reason: one line of up to 256 bytes")]
     ReasonNeeded,
-    /// The person is a direct member.
+    /// The user is a direct member.
     #[error("you are already a member of this group")]
     AlreadyMember,
     /// An earlier request for the group still counts.
@@ -103,7 +103,7 @@ pub enum Refusal {
          was denied or withdrawn"
     )]
     AlreadyAsked,
-    /// The person or the group has reached the limit of requests.
+    /// The user or the group has reached the limit of requests.
     #[error(
         "there are too many requests from you or for this group; try again once some have been \
          approved or denied, or try again tomorrow"

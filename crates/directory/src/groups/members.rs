@@ -36,7 +36,7 @@ use crate::{
 pub struct GroupMembership {
     /// Id of the group that has the member.
     pub group: ObjectId,
-    /// Whether the member is a person, a service or a group.
+    /// Whether the member is a user, a service or a group.
     pub kind: ObjectKind,
     /// Id of the member: an account or another group.
     pub member: ObjectId,
@@ -194,7 +194,7 @@ pub(crate) fn change_members<V: StateView>(
     for (membership, added) in requested_memberships(view, group.id, add, remove)? {
         let (member, is_member) = (membership.member, current.contains(&membership)?);
         let mut origins = Origins::read(view, membership, is_member)?;
-        let is_ruled = rule.is_some() && membership.kind == ObjectKind::Person;
+        let is_ruled = rule.is_some() && membership.kind == ObjectKind::User;
         origins.follow(writer, added, is_ruled);
         let added = origins.is_member();
         let origins_changed = origins.into_event();
@@ -242,7 +242,7 @@ pub(crate) fn change_members<V: StateView>(
 pub(crate) fn check_is_group<E>(object: &DirectoryObject) -> Result<(), ExecutionError<E>> {
     match object.kind {
         ObjectKind::Group => Ok(()),
-        actual @ (ObjectKind::Person | ObjectKind::Service) => reject(Rejection::WrongKind {
+        actual @ (ObjectKind::User | ObjectKind::Service) => reject(Rejection::WrongKind {
             id: object.id,
             expected: ObjectKind::Group,
             actual,

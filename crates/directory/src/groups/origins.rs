@@ -111,7 +111,7 @@ pub fn origins_of<V: StateView>(
     kind: ObjectKind,
     member: &ObjectId,
 ) -> Result<Vec<Origin>, V::Error> {
-    let has_rule = kind == ObjectKind::Person && !group.values(MEMBER_RULE).is_empty();
+    let has_rule = kind == ObjectKind::User && !group.values(MEMBER_RULE).is_empty();
     let stored = view.stored_origins(&group.id, member)?;
     // An admin who cleared a rule has kept its members.
     let is_kept = stored.contains(&Origin::Rule) && !has_rule;

@@ -1,4 +1,4 @@
-//! The parsed rules of all groups. Each new person needs them, so a view may keep them between commands.
+//! The parsed rules of all groups. Each new user needs them, so a view may keep them between commands.
 
 use std::{
     cell::OnceCell,
@@ -49,7 +49,7 @@ struct Entry {
     group: ObjectId,
     text: String,
     rule: MemberRule,
-    /// All groups that contain this one. They are read when the first person joins.
+    /// All groups that contain this one. They are read when the first user joins.
     outer: OnceLock<Vec<ObjectId>>,
 }
 
@@ -92,10 +92,10 @@ impl RuleSet {
         }
     }
 
-    /// The rules that one of the persons may match, in the order of their groups' ids.
+    /// The rules that one of the users may match, in the order of their groups' ids.
     pub(crate) fn candidates<'a>(
         &self,
-        persons: impl Iterator<Item = &'a DirectoryObject>,
+        users: impl Iterator<Item = &'a DirectoryObject>,
     ) -> impl Iterator<Item = (ObjectId, &MemberRule)> {
         let Rules {
             entries,
@@ -103,9 +103,9 @@ impl RuleSet {
             others,
         } = &*self.0;
         let mut indexes = others.clone();
-        for person in persons {
+        for user in users {
             for (attribute, by_text) in by_value {
-                let texts = person.texts(*attribute);
+                let texts = user.texts(*attribute);
                 indexes.extend(
                     texts
                         .filter_map(|text| by_text.get(&text.to_ascii_lowercase()))

@@ -1,10 +1,10 @@
-//! Groups whose persons follow from a [`MemberRule`]. The members are stored, so no reader knows of rules.
+//! Groups whose users follow from a [`MemberRule`]. The members are stored, so no reader knows of rules.
 //!
-//! The command that changes a person also changes her memberships. A new rule is applied by a [`RulePass`].
+//! The command that changes a user also changes her memberships. A new rule is applied by a [`RulePass`].
 //!
-//! **Invariant:** a rule adds a person to a privileged group only by an operator's change of the person or of the rule.
+//! **Invariant:** a rule adds a user to a privileged group only by an operator's change of the user or of the rule.
 //!
-//! A person's history record names the groups. Her values select the rules, which the state keeps parsed (`rule_set.rs`).
+//! A user's history record names the groups. Her values select the rules, which the state keeps parsed (`rule_set.rs`).
 
 use crate::{
     engine::{
@@ -43,7 +43,7 @@ const REASON: &str = "the rule of the group";
 
 type Checked<T, V> = Result<T, ExecutionError<<V as ObjectView>::Error>>;
 
-/// The rest of a comparison of all persons with the present rule of a group.
+/// The rest of a comparison of all users with the present rule of a group.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct RulePass {
     /// The group.
@@ -85,9 +85,7 @@ pub(crate) fn follow_rules<V: StateView>(
         && view.level()? >= FeatureLevel::LIFECYCLE
     {
         match object.kind {
-            ObjectKind::Person => {
-                follow_person(view, principal, object, record, &mut executed.events)?
-            }
+            ObjectKind::User => follow_user(view, principal, object, record, &mut executed.events)?,
             ObjectKind::Group => executed
                 .events
                 .extend(follow_group(view, principal, operation, object, record)?),
@@ -145,11 +143,11 @@ fn follow_group<V: StateView>(
     })))
 }
 
-/// Lets a new, changed or restored person join and leave groups.
-fn follow_person<V: StateView>(
+/// Lets a new, changed or restored user join and leave groups.
+fn follow_user<V: StateView>(
     view: &V,
     principal: &Principal,
-    person: &DirectoryObject,
+    user: &DirectoryObject,
     record: &mut ChangeRecord,
     events: &mut Vec<StateChangeEvent>,
 ) -> Checked<(), V> {
@@ -163,10 +161,10 @@ fn follow_person<V: StateView>(
         if !changed.any(MemberRule::may_name) {
             return Ok(());
         }
-        before = view.object(&person.id)?;
+        before = view.object(&user.id)?;
     }
-    for (id, rule) in view.rules()?.candidates(before.iter().chain([person])) {
-        let matches = rule.matches(&person.attributes);
+    for (id, rule) in view.rules()?.candidates(before.iter().chain([user])) {
+        let matches = rule.matches(&user.attributes);
         if matches
             == before
                 .as_ref()
@@ -177,7 +175,7 @@ fn follow_person<V: StateView>(
         let Some(mut group) = view.object(&id)? else {
             continue;
         };
-        let membership = membership(id, person.id);
+        let membership = membership(id, user.id);
         if matches && !is_operator(view, principal)? && is_privileged(view, &id)? {
             return refuse(view, SchemaViolation::RulePromotes);
         }
@@ -189,7 +187,7 @@ fn follow_person<V: StateView>(
             current.settle(&membership, events)?;
         }
         push_member(view, membership, matches, events)?;
-        if !matches && view.membership_end(&id, &person.id)?.is_some() {
+        if !matches && view.membership_end(&id, &user.id)?.is_some() {
             events.push(StateChangeEvent::MembershipEndSet {
                 membership,
                 end: None,
@@ -200,13 +198,13 @@ fn follow_person<V: StateView>(
             previous: group.version,
             joined_by_rule: matches,
         });
-        set_version(&mut group, person.version, record.stamp.clone());
+        set_version(&mut group, user.version, record.stamp.clone());
         events.push(StateChangeEvent::ObjectStored(group));
     }
     check_group_count(view, record)
 }
 
-/// Refuses a change by which rules would put a person into too many groups.
+/// Refuses a change by which rules would put a user into too many groups.
 fn check_group_count<V: StateView>(view: &V, record: &ChangeRecord) -> Checked<(), V> {
     if !record.groups.iter().any(|change| change.joined_by_rule) {
         return Ok(());
@@ -225,7 +223,7 @@ fn check_group_count<V: StateView>(view: &V, record: &ChangeRecord) -> Checked<(
     check_limit(DirectoryLimit::GroupsOfOne, groups.len())
 }
 
-/// Refuses to add or remove a person against the rule of her group, and to give her membership an end.
+/// Refuses to add or remove a user against the rule of her group, and to give her membership an end.
 pub(crate) fn check_agrees<V: StateView>(
     view: &V,
     rule: Option<&MemberRule>,
@@ -233,7 +231,7 @@ pub(crate) fn check_agrees<V: StateView>(
     is_added: bool,
     gets_end: bool,
 ) -> Checked<(), V> {
-    let (Some(rule), ObjectKind::Person) = (rule, membership.kind) else {
+    let (Some(rule), ObjectKind::User) = (rule, membership.kind) else {
         return Ok(());
     };
     // An end from before the rule must be able to pass, or it would hold up all deadlines.
@@ -246,7 +244,7 @@ pub(crate) fn check_agrees<V: StateView>(
     }
     let matches = view
         .object(&membership.member)?
-        .is_some_and(|person| rule.matches(&person.attributes));
+        .is_some_and(|user| rule.matches(&user.attributes));
     if gets_end || matches != is_added {
         return refuse(view, SchemaViolation::AgainstRule);
     }
@@ -254,7 +252,7 @@ pub(crate) fn check_agrees<V: StateView>(
 }
 
 impl<V: StateView> OperationExecution<'_, V> {
-    /// Does one step of a pass. It is never refused: a person who is in too many groups is left out.
+    /// Does one step of a pass. It is never refused: a user who is in too many groups is left out.
     pub(crate) fn apply_rule(
         self,
         pass: RulePass,
@@ -288,14 +286,14 @@ impl<V: StateView> OperationExecution<'_, V> {
         let may_add = pass.kind == RulePassKind::Promoting || !is_privileged(view, &group.id)?;
         let current = CurrentGroupMembers::read(view, &group.id)?;
         let mut validator = NewGroupMemberValidator::new(view, group.id);
-        for person in objects
+        for user in objects
             .iter()
-            .filter(|object| object.kind == ObjectKind::Person)
+            .filter(|object| object.kind == ObjectKind::User)
         {
-            let membership = membership(group.id, person.id);
+            let membership = membership(group.id, user.id);
             let is_member = current.contains(&membership)?;
             let matches = if let Some(rule) = &rule {
-                rule.matches(&person.attributes)
+                rule.matches(&user.attributes)
             } else {
                 let mut origins = Origins::read(view, membership, is_member)?;
                 origins.remove(&Origin::Rule);
@@ -311,9 +309,9 @@ impl<V: StateView> OperationExecution<'_, V> {
             if matches && !may_add {
                 continue;
             }
-            if is_member && let Some(end) = view.membership_end(&group.id, &person.id)? {
+            if is_member && let Some(end) = view.membership_end(&group.id, &user.id)? {
                 record.ends.push(EndChange {
-                    member: person.id,
+                    member: user.id,
                     before: Some(end),
                     after: None,
                 });
@@ -334,8 +332,8 @@ impl<V: StateView> OperationExecution<'_, V> {
             current.settle(&membership, &mut events)?;
             push_member(view, membership, matches, &mut events)?;
             record.members.push(GroupMemberChange {
-                kind: person.kind,
-                member: person.id,
+                kind: user.kind,
+                member: user.id,
                 added: matches,
             });
         }
@@ -355,7 +353,7 @@ fn is_operator<V: StateView>(view: &V, principal: &Principal) -> Result<bool, V:
 fn membership(group: ObjectId, member: ObjectId) -> GroupMembership {
     GroupMembership {
         group,
-        kind: ObjectKind::Person,
+        kind: ObjectKind::User,
         member,
     }
 }

@@ -170,7 +170,7 @@ impl<V: StateView> OperationExecution<'_, V> {
             if !kind.is_account() {
                 return reject(Rejection::WrongKind {
                     id: member,
-                    expected: ObjectKind::Person,
+                    expected: ObjectKind::User,
                     actual: kind,
                 });
             }

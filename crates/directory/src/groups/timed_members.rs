@@ -1,4 +1,4 @@
-//! Memberships that end, and groups that people may join for a while.
+//! Memberships that end, and groups that users may join for a while.
 //!
 //! **Invariant:** only [`TimedMembers`] without a duration makes a membership with an end permanent. Adding the member
 //! again keeps the end. So does a deletion of either side: at that time, the membership that a restore would add is removed.
@@ -40,7 +40,7 @@ use crate::{
 
 /// Maximum length of the reason for a membership, in bytes.
 pub(crate) const REASON_BYTES_MAX: usize = 256;
-/// Longest membership that people can give themselves in a group without `longest_membership`, in ms.
+/// Longest membership that users can give themselves in a group without `longest_membership`, in ms.
 const DEFAULT_LONGEST_MS: u64 = 60 * 60 * 1_000;
 
 /// Members that a group gets for a time. Those that it has already get the new end.
@@ -58,12 +58,12 @@ pub struct TimedMembers {
     pub reason: String,
 }
 
-/// A person's request to be a member of a group for a while.
+/// A user's request to be a member of a group for a while.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Joining {
-    /// A group whose `may_join` names one of the person's groups.
+    /// A group whose `may_join` names one of the user's groups.
     pub group: ObjectId,
-    /// Time from the command to the end, in ms. It is shortened to [`latest_end`]. With 0, the person leaves early.
+    /// Time from the command to the end, in ms. It is shortened to [`latest_end`]. With 0, the user leaves early.
     pub duration_ms: u64,
     /// Text for the history.
     pub reason: String,
@@ -148,12 +148,12 @@ pub(crate) fn reached_groups<V: Memberships>(
     Ok(order.iter().map(|group| best[group]).collect())
 }
 
-/// The latest end of a membership that a person may give themselves now; `None` if they may not join the group. It is no
+/// The latest end of a membership that a user may give themselves now; `None` if they may not join the group. It is no
 /// later than the end of the membership that lets them join.
 pub fn latest_end<V: StateView>(
     view: &V,
     group: &DirectoryObject,
-    person: &ObjectId,
+    user: &ObjectId,
     now: Time,
 ) -> Result<Option<Time>, V::Error> {
     let eligible: Vec<_> = group
@@ -161,7 +161,7 @@ pub fn latest_end<V: StateView>(
         .iter()
         .filter_map(referenced)
         .collect();
-    let mut groups = reached_groups(view, person, now)?;
+    let mut groups = reached_groups(view, user, now)?;
     groups.retain(|reach| eligible.contains(&reach.group));
     let until = groups.iter().map(|reach| reach.until).max();
     let longest_ms =

@@ -40,7 +40,7 @@ pub struct ChangeRecord {
     pub done: ObjectChangeKind,
     /// Id of the changed object.
     pub id: ObjectId,
-    /// Whether the changed object is a person, a service or a group.
+    /// Whether the changed object is a user, a service or a group.
     pub kind: ObjectKind,
     /// Login name or group name after the change; for a deletion, the name before it. Empty if the object was erased.
     pub name: String,
@@ -106,7 +106,7 @@ pub enum PasswordEffect {
 /// A member that was added to a group or removed from it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct GroupMemberChange {
-    /// Whether the member is a person, a service or a group.
+    /// Whether the member is a user, a service or a group.
     pub kind: ObjectKind,
     /// Id of the member that was added or removed.
     pub member: ObjectId,

@@ -351,8 +351,8 @@ fn restore_memberships<V: StateView>(
             membership,
         });
         if let Some(mut other) = view.object(&other)? {
-            // The group's present rule decides whether a restored person joins.
-            if membership.kind == ObjectKind::Person && !other.values(MEMBER_RULE).is_empty() {
+            // The group's present rule decides whether a restored user joins.
+            if membership.kind == ObjectKind::User && !other.values(MEMBER_RULE).is_empty() {
                 events.push(StateChangeEvent::MembershipEndSet {
                     membership,
                     end: None,
@@ -489,7 +489,7 @@ pub(crate) enum Ownership {
     Other {
         /// Id of the object that has the unique value.
         id: ObjectId,
-        /// Whether the object that has the unique value is a person, a service or a group.
+        /// Whether the object that has the unique value is a user, a service or a group.
         kind: ObjectKind,
         /// Whether the value's owner exists, was deleted, or only has the value reserved.
         held: OwnershipReason,

@@ -220,7 +220,7 @@ impl DirectoryObject {
     /// Login name of an account, or name of a group.
     pub fn name(&self) -> &str {
         match self.kind {
-            ObjectKind::Person | ObjectKind::Service => self.login_name(),
+            ObjectKind::User | ObjectKind::Service => self.login_name(),
             ObjectKind::Group => self.group_name(),
         }
     }

@@ -117,7 +117,7 @@ impl AttributeProperties {
     pub fn from_attribute(row: &SchemaAttribute) -> Self {
         Self {
             name: row.name.to_string(),
-            accounts: row.kinds.contains(&ObjectKind::Person),
+            accounts: row.kinds.contains(&ObjectKind::User),
             groups: row.kinds.contains(&ObjectKind::Group),
             syntax: row.syntax.name().to_owned(),
             values_max: row.values_max,

@@ -73,7 +73,7 @@ pub enum SearchFilter {
         /// The attribute that must have a value.
         attribute: AttributeNumber,
     },
-    /// Matches objects of these kinds: persons, services or groups.
+    /// Matches objects of these kinds: users, services or groups.
     Kinds(&'static [ObjectKind]),
     /// Matches objects that were created within this time range.
     Created(RangeInclusive<Time>),
@@ -292,7 +292,7 @@ impl SearchFilter {
     }
 
     /// Conditions for the other spellings of a value. For a unique value they match no second object, because programs
-    /// search for a name or an address and log the person in as the result.
+    /// search for a name or an address and log the user in as the result.
     fn other_spellings<O: StateView>(
         objects: &O,
         attribute: AttributeNumber,

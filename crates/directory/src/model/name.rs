@@ -60,7 +60,7 @@ impl fmt::Display for LoginName {
     }
 }
 
-/// Display name of a person. Several persons may have the same one.
+/// Display name of a user. Several users may have the same one.
 ///
 /// It has 1 to 128 characters of the profile Nickname (RFC 8266): any visible characters, with single spaces between
 /// them. It is in Unicode form C, so upper and lower case and compatibility forms (`ª`) are kept.

@@ -23,11 +23,11 @@ use crate::{
     },
 };
 
-/// Kind of an object: the account of a person, the account of a program, or a group.
+/// Kind of an object: the account of a user, the account of a program, or a group.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum ObjectKind {
-    /// An account of a person.
-    Person,
+    /// An account of a user.
+    User,
     /// A group of accounts and other groups.
     Group,
     /// An account of a program.
@@ -35,18 +35,18 @@ pub enum ObjectKind {
 }
 
 impl ObjectKind {
-    /// All kinds of objects: person, group and service.
-    pub const ALL: &[Self] = &[Self::Person, Self::Group, Self::Service];
-    /// The kinds of objects that can log in: persons and services.
-    pub const ACCOUNTS: &[Self] = &[Self::Person, Self::Service];
-    /// List of object kinds that contains only `Person`.
-    pub const PERSONS: &[Self] = &[Self::Person];
+    /// All kinds of objects: user, group and service.
+    pub const ALL: &[Self] = &[Self::User, Self::Group, Self::Service];
+    /// The kinds of objects that can log in: users and services.
+    pub const ACCOUNTS: &[Self] = &[Self::User, Self::Service];
+    /// List of object kinds that contains only `User`.
+    pub const USERS: &[Self] = &[Self::User];
     /// List of object kinds that contains only `Group`.
     pub const GROUPS: &[Self] = &[Self::Group];
     /// List of object kinds that contains only `Service`.
     pub const SERVICES: &[Self] = &[Self::Service];
 
-    /// Whether objects of this kind can log in. Persons and services share one set of login names.
+    /// Whether objects of this kind can log in. Users and services share one set of login names.
     pub fn is_account(self) -> bool {
         Self::ACCOUNTS.contains(&self)
     }
@@ -54,7 +54,7 @@ impl ObjectKind {
     /// Code of this object kind in stored keys and in fingerprints. A code is never reused for another kind.
     pub fn byte(self) -> u8 {
         match self {
-            Self::Person => 1,
+            Self::User => 1,
             Self::Group => 2,
             Self::Service => 3,
         }
@@ -69,7 +69,7 @@ impl ObjectKind {
 impl fmt::Display for ObjectKind {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
-            Self::Person => "account",
+            Self::User => "account",
             Self::Group => "group",
             Self::Service => "service account",
         })
@@ -81,7 +81,7 @@ impl fmt::Display for ObjectKind {
 pub struct DirectoryObject {
     /// Id of the object. It never changes.
     pub id: ObjectId,
-    /// Kind of the object: person, service or group. It never changes.
+    /// Kind of the object: user, service or group. It never changes.
     pub kind: ObjectKind,
     /// Time, author and client address of the object's creation.
     pub created: ChangeMetadata,
@@ -258,7 +258,7 @@ pub enum SchemaViolation {
          group for exceptions"
     )]
     AgainstRule,
-    /// Somebody other than an operator would make a person match the rule of a privileged group.
+    /// Somebody other than an operator would make a user match the rule of a privileged group.
     #[error(
         "the user would match the rule of a group that grants a role, directly or indirectly; only an admin can make \
          this change"
@@ -514,7 +514,7 @@ impl DirectoryObject {
 
     fn has_no_posix_name(&self, level: FeatureLevel) -> Option<(AttributeNumber, SchemaViolation)> {
         let attribute = match self.kind {
-            ObjectKind::Person | ObjectKind::Service => LOGIN_NAME,
+            ObjectKind::User | ObjectKind::Service => LOGIN_NAME,
             ObjectKind::Group => GROUP_NAME,
         };
         let fits =

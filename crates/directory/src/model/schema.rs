@@ -279,8 +279,8 @@ impl SchemaAttribute {
         self.changed_by == WriteAccess::Server
     }
 
-    /// Whether the attribute only describes a person. An invalid value of it is left out of an import or of a new
-    /// account, instead of keeping the person out. No attribute that identifies an account or limits its logins is
+    /// Whether the attribute only describes a user. An invalid value of it is left out of an import or of a new
+    /// account, instead of keeping the user out. No attribute that identifies an account or limits its logins is
     /// descriptive, and neither is a custom one with free text or a flag, whose meaning is unknown.
     pub fn is_descriptive(&self) -> bool {
         use AttributeSyntax::{Gecos, Language, Mail, Phone, SshKey, Zone};

@@ -45,7 +45,7 @@ impl AttributeSyntax {
         }
     }
 
-    /// The spellings of a value that people type, other than `text`: the folded one, and the one in ASCII.
+    /// The spellings of a value that users type, other than `text`: the folded one, and the one in ASCII.
     pub(crate) fn respell(self, text: &str) -> Vec<String> {
         if text.is_ascii() && !text.contains(ACE_PREFIX) {
             return Vec::new();

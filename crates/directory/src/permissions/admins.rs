@@ -27,7 +27,7 @@ pub(crate) fn has_permanent_admin<V: StateView>(
     let mut groups = view.indexed(&SearchKey::new(ROLE, &role))?;
     let mut known = BTreeSet::new();
     while let Some(group) = groups.pop() {
-        for id in view.members(&group, ObjectKind::Person, MEMBERS_MAX)? {
+        for id in view.members(&group, ObjectKind::User, MEMBERS_MAX)? {
             if let Some(user) = view.object(&id)?
                 && view.membership_end(&group, &id)?.is_none()
                 && user.may_log_in(now)

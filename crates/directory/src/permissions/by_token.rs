@@ -53,7 +53,7 @@ pub(super) fn check_token<O: ObjectView>(
     }
 }
 
-/// Checks an operation in a session. A person who needs a second factor but logged in without one can only add a factor
+/// Checks an operation in a session. A user who needs a second factor but logged in without one can only add a factor
 /// and log out.
 fn check_session<O: ObjectView>(
     objects: &O,

@@ -1,4 +1,4 @@
-//! The value of the setting `visible_attributes`: the data of other persons that a person without a role sees.
+//! The value of the setting `visible_attributes`: the data of other users that a user without a role sees.
 
 use std::fmt;
 use std::str::FromStr;
@@ -27,7 +27,7 @@ const CATEGORIES: [(&str, &[&str]); 14] = [
     ("groups", &[]),
 ];
 
-/// The categories of other persons' data that a person without a role sees. Names are always visible.
+/// The categories of other users' data that a user without a role sees. Names are always visible.
 ///
 /// The text form is `none`, `all`, or a list such as `mail,title`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -39,7 +39,7 @@ impl VisibleAttributes {
     /// All groups, and every attribute that is not restricted to staff.
     pub const ALL: Self = Self((1 << CATEGORIES.len()) - 1);
 
-    /// Whether this attribute of other persons is visible.
+    /// Whether this attribute of other users is visible.
     pub fn includes(self, attribute: &SchemaAttribute) -> bool {
         if self == Self::ALL
             || [LOGIN_NAME, REAL_NAME, GIVEN_NAME, FAMILY_NAME].contains(&attribute.number)
@@ -47,7 +47,7 @@ impl VisibleAttributes {
             return true;
         }
         match category(attribute) {
-            // A machine that lets people in by their keys or POSIX data must also learn who may not log in.
+            // A machine that lets users in by their keys or POSIX data must also learn who may not log in.
             Some("state") => ["state", "ssh_public_key", "posix"]
                 .iter()
                 .any(|category| self.has(category)),
@@ -136,7 +136,7 @@ mod tests {
         let setting: VisibleAttributes = setting.parse().expect("valid");
         let rows = Schema::builtin().rows().iter();
         let rows =
-            rows.filter(|row| row.kinds.contains(&ObjectKind::Person) && setting.includes(row));
+            rows.filter(|row| row.kinds.contains(&ObjectKind::User) && setting.includes(row));
         rows.map(|row| &*row.name).skip(4).collect()
     }
 
@@ -155,7 +155,7 @@ mod tests {
     fn every_attribute_that_others_may_read_has_a_category() {
         let all_but_groups = VisibleAttributes(VisibleAttributes::ALL.0 >> 1);
         for row in Schema::builtin().rows() {
-            if row.kinds.contains(&ObjectKind::Person) && row.read_by == ReadAccess::Everyone {
+            if row.kinds.contains(&ObjectKind::User) && row.read_by == ReadAccess::Everyone {
                 assert!(all_but_groups.includes(row), "{}", row.name);
             }
         }

@@ -37,7 +37,7 @@ pub fn bound_to<O: ObjectView>(
     Ok((!is_released).then_some(id))
 }
 
-/// Id of the provider that has created a person. Once that is purged, only a link shows that it was a provider.
+/// Id of the provider that has created a user. Once that is purged, only a link shows that it was a provider.
 pub(crate) fn creating_provider<O: ObjectView>(
     objects: &O,
     account: &DirectoryObject,
@@ -45,7 +45,7 @@ pub(crate) fn creating_provider<O: ObjectView>(
     let ChangeAuthor::Account(id) = account.created.actor else {
         return Ok(None);
     };
-    if account.kind != ObjectKind::Person {
+    if account.kind != ObjectKind::User {
         return Ok(None);
     }
     if links(account).any(|link| link.provider == id) {

@@ -1,7 +1,7 @@
-//! Links between persons and their accounts at providers.
+//! Links between users and their accounts at providers.
 //!
 //! A link is a value of the unique attribute `provider_link`, and no token. So the index of unique values finds it, the
-//! history records it, and a deleted person keeps it, instead of getting a new account at the next login.
+//! history records it, and a deleted user keeps it, instead of getting a new account at the next login.
 
 use std::fmt;
 
@@ -26,7 +26,7 @@ const LABEL_BYTES_MAX: usize = 128;
 pub struct Link {
     /// Id of the provider's service account.
     pub provider: ObjectId,
-    /// Digest of the issuer. Another issuer may have the same subjects for other people.
+    /// Digest of the issuer. Another issuer may have the same subjects for other users.
     issuer: u64,
     /// Digest of provider, issuer and subject.
     subject: [u128; 2],
@@ -83,7 +83,7 @@ impl Link {
         self.provider == provider.id && self.issuer == issuer_digest(provider)
     }
 
-    /// Id of the person who has this link. They may be deleted.
+    /// Id of the user who has this link. They may be deleted.
     pub fn owner<O: ObjectView>(&self, objects: &O) -> Result<Option<ObjectId>, O::Error> {
         let key = self.key().into_bytes();
         objects.unique_value_owner(&UniqueValueKey {

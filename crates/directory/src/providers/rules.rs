@@ -149,7 +149,7 @@ impl<V: StateView> OperationExecution<'_, V> {
         // The index ignores case, and subjects do not.
         let is_exact = account.texts(EXTERNAL_ID).any(|id| id == external_id);
         require(
-            is_exact && account.kind == ObjectKind::Person,
+            is_exact && account.kind == ObjectKind::User,
             Refusal::NotLinked,
         )?;
         require(account.may_log_in(self.stamp.time), Refusal::AccountOff)?;
@@ -190,13 +190,13 @@ impl<V: StateView> OperationExecution<'_, V> {
         if Permission::Names.is_set_on(&provider) {
             edits.extend(confirmation(&edits));
         }
-        let person = self.new_object(id, ObjectKind::Person);
-        create(self.view, person, &edits, None, &[])
+        let user = self.new_object(id, ObjectKind::User);
+        create(self.view, user, &edits, None, &[])
     }
 
     fn follow_claim(self, link: &Link, group: ObjectId, is_member: bool) -> RuleResult<V> {
         let view = self.view;
-        // A person who may not log in leaves the group too, or enabling the account would bring the membership back.
+        // A user who may not log in leaves the group too, or enabling the account would bring the membership back.
         let (provider, account) = if is_member || view.level()? < FeatureLevel::BOUND_ACCOUNTS {
             check_linked(view, self.stamp.time, self.principal, link)?
         } else {
@@ -337,7 +337,7 @@ fn check_provider<V: ObjectView>(
     }
 }
 
-/// Returns the provider that vouches for a link, and the person who has the link and may log in.
+/// Returns the provider that vouches for a link, and the user who has the link and may log in.
 pub(crate) fn check_linked<V: ObjectView>(
     view: &V,
     now: Time,
@@ -350,7 +350,7 @@ pub(crate) fn check_linked<V: ObjectView>(
     Ok((provider, account))
 }
 
-/// Like [`check_linked`], also for a person who may not log in.
+/// Like [`check_linked`], also for a user who may not log in.
 fn find_linked<V: ObjectView>(
     view: &V,
     now: Time,

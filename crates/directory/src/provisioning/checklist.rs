@@ -1,4 +1,4 @@
-//! The apps in which a person may have an account or a session. When she leaves, each must confirm, or be ticked off.
+//! The apps in which a user may have an account or a session. When she leaves, each must confirm, or be ticked off.
 //!
 //! The list is stored, because what it follows from does not last: logins expire, and leavers are taken out of their groups.
 
@@ -26,7 +26,7 @@ use crate::{
 /// Maximum number of lines. The oldest line gives way to a new one.
 const LINES_MAX: usize = 1_000;
 
-/// The stored list of one person.
+/// The stored list of one user.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Checklist {
     /// The change by which she has left; `None` while she may log in.
@@ -35,7 +35,7 @@ pub struct Checklist {
     pub lines: Vec<Line>,
 }
 
-/// The change that has disabled or deleted a person, or has recorded her expiry.
+/// The change that has disabled or deleted a user, or has recorded her expiry.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Departure {
     /// Its revision. An answer of an app is evidence only if it is newer.
@@ -49,7 +49,7 @@ pub struct Departure {
 pub struct Line {
     /// The app's service account.
     pub app: ObjectId,
-    /// Whether a login of the person to the app is known.
+    /// Whether a login of the user to the app is known.
     pub has_login: bool,
     /// Whether the first login, or the present username, dates from feature level 16 or later.
     /// Otherwise the user keeps this app even with an unconfirmed username.
@@ -60,10 +60,10 @@ pub struct Line {
     pub tick: Option<ChangeMetadata>,
 }
 
-/// A request to tick off a line of a person who has left. It changes nothing for any other account.
+/// A request to tick off a line of a user who has left. It changes nothing for any other account.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Tick {
-    /// The person, who may be deleted.
+    /// The user, who may be deleted.
     pub account: ObjectId,
     /// The app.
     pub app: ObjectId,
@@ -94,19 +94,19 @@ impl Checklist {
         })
     }
 
-    /// Adds the apps of the person's stored logins, and those that her groups open.
+    /// Adds the apps of the user's stored logins, and those that her groups open.
     pub fn add_present<V: StateView>(
         &mut self,
         view: &V,
-        person: &ObjectId,
+        user: &ObjectId,
         now: Time,
     ) -> Result<(), V::Error> {
-        for token in view.tokens_of(person)? {
+        for token in view.tokens_of(user)? {
             if let Some(app) = token.app() {
                 self.add(*app).has_login = true;
             }
         }
-        for reach in reached_groups(view, person, now)? {
+        for reach in reached_groups(view, user, now)? {
             if let Some(group) = view.object(&reach.group)? {
                 for app in group.values(OPENS_APP).iter().filter_map(referenced) {
                     self.add(app);
@@ -124,23 +124,23 @@ impl Checklist {
     }
 }
 
-/// Whether an account that is not deleted is a person who has left.
+/// Whether an account that is not deleted is a user who has left.
 pub fn has_left(account: &DirectoryObject, now: Time) -> bool {
-    account.kind == ObjectKind::Person
+    account.kind == ObjectKind::User
         && matches!(
             account.bar(now),
             Some(AccountBar::Disabled | AccountBar::Expired)
         )
 }
 
-/// The event that notes an app in a person's list, at her first use of it on a day.
+/// The event that notes an app in a user's list, at her first use of it on a day.
 pub(crate) fn note_login<V: StateView>(
     view: &V,
     account: &DirectoryObject,
     app: ObjectId,
     now: Time,
 ) -> Result<Option<StateChangeEvent>, V::Error> {
-    if account.kind != ObjectKind::Person || view.level()? < FeatureLevel::EVIDENCE {
+    if account.kind != ObjectKind::User || view.level()? < FeatureLevel::EVIDENCE {
         return Ok(None);
     }
     let mut checklist = view.checklist(&account.id)?.unwrap_or_default();
@@ -166,7 +166,7 @@ pub(crate) fn forget<V: StateView>(
         }))
 }
 
-/// The event that completes the list of a person who leaves, or removes the ticks of one who returns. `events` are those of
+/// The event that completes the list of a user who leaves, or removes the ticks of one who returns. `events` are those of
 /// the change.
 pub(crate) fn follow_departure<V: StateView>(
     view: &V,
@@ -175,7 +175,7 @@ pub(crate) fn follow_departure<V: StateView>(
     account: &DirectoryObject,
     events: &[StateChangeEvent],
 ) -> Result<Option<StateChangeEvent>, V::Error> {
-    if account.kind != ObjectKind::Person || view.level()? < FeatureLevel::EVIDENCE {
+    if account.kind != ObjectKind::User || view.level()? < FeatureLevel::EVIDENCE {
         return Ok(None);
     }
     let time = record.stamp.time;
@@ -206,7 +206,7 @@ pub(crate) fn follow_rename<V: StateView>(
     record: &ChangeRecord,
     events: &[StateChangeEvent],
 ) -> Result<Option<StateChangeEvent>, V::Error> {
-    let is_renamed = record.kind == ObjectKind::Person
+    let is_renamed = record.kind == ObjectKind::User
         && record.done == ObjectChangeKind::Changed
         && [LOGIN_NAME, CONFIRMED_LOGIN_NAME]
             .iter()
@@ -231,12 +231,12 @@ pub(crate) fn follow_rename<V: StateView>(
 }
 
 impl<V: StateView> OperationExecution<'_, V> {
-    /// Sets or removes a tick. It needs the right to delete or restore the person.
+    /// Sets or removes a tick. It needs the right to delete or restore the user.
     pub(crate) fn tick_off(self, tick: &Tick) -> RuleResult<V> {
         let is_out = match self.view.tombstone(&tick.account)? {
             Some(tombstone) => {
                 self.check_rights(Action::Restore(&tombstone.object))?;
-                tombstone.object.kind == ObjectKind::Person
+                tombstone.object.kind == ObjectKind::User
             }
             None => {
                 let account = find(self.view, &ObjectSelector::AccountId(tick.account))?;

@@ -25,13 +25,13 @@ const FEW: usize = 10;
 pub struct Consequences {
     /// Objects that may differ now.
     pub changed: Vec<ObjectId>,
-    /// Persons who may have come or gone, and pass the brake: they are few, or their time is over.
+    /// Users who may have come or gone, and pass the brake: they are few, or their time is over.
     pub exempt: Vec<ObjectId>,
-    /// Groups whose membership has ended. The persons in them, at any depth, pass the brake too.
+    /// Groups whose membership has ended. The users in them, at any depth, pass the brake too.
     pub ended_groups: Vec<ObjectId>,
     /// Whether any number of other objects may differ.
     pub needs_comparison: bool,
-    /// Whether members have changed, so that the brake may hold other persons now.
+    /// Whether members have changed, so that the brake may hold other users now.
     pub has_members: bool,
 }
 
@@ -40,11 +40,11 @@ pub fn brakes(count: u64, accounts: u64) -> bool {
     count > FEW as u64 && count * 5 > accounts
 }
 
-/// Whether a change may have taken access away from a few persons. Such a change overtakes other deliveries.
+/// Whether a change may have taken access away from a few users. Such a change overtakes other deliveries.
 pub fn is_urgent(record: &ChangeRecord) -> bool {
     let removed = record.members.iter().filter(|member| !member.added).count();
     record.kind.is_account() && may_bar(record)
-        || record.kind == ObjectKind::Person && record.own_memberships().any(|(_, joined)| !joined)
+        || record.kind == ObjectKind::User && record.own_memberships().any(|(_, joined)| !joined)
         || (1..=FEW).contains(&removed) && !record.is_rule_step()
         || ended_members(record).next().is_some()
 }
@@ -97,7 +97,7 @@ impl<V: StateView> Scope<'_, V> {
     pub fn consequences(&self, groups: &BTreeSet<ObjectId>, record: &ChangeRecord) -> Consequences {
         let mut found = Consequences::default();
         match record.kind {
-            ObjectKind::Person => {
+            ObjectKind::User => {
                 let mail = record.attributes.get(&MAIL);
                 let is_exempt = record.done != ObjectChangeKind::Changed
                     || may_bar(record)
@@ -148,9 +148,9 @@ impl Consequences {
         for member in &record.members {
             let id = member.member;
             match member.kind {
-                ObjectKind::Person if ended.contains(&id) => self.exempt.push(id),
-                ObjectKind::Person if member.added => added.push(id),
-                ObjectKind::Person => removed.push(id),
+                ObjectKind::User if ended.contains(&id) => self.exempt.push(id),
+                ObjectKind::User if member.added => added.push(id),
+                ObjectKind::User => removed.push(id),
                 ObjectKind::Group if ended.contains(&id) => self.ended_groups.push(id),
                 ObjectKind::Group => self.needs_comparison = true,
                 ObjectKind::Service => {}

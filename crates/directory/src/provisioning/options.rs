@@ -103,7 +103,7 @@ impl Options {
 
     /// Reads the options of an app.
     pub fn for_app(app: &DirectoryObject) -> Self {
-        // An app that knows people by their mail address gets it as user name too.
+        // An app that knows users by their mail address gets it as user name too.
         let usual_name = match Subject::chosen_by(app) {
             Subject::Mail => UserName::Mail,
             Subject::Id | Subject::LoginName | Subject::Former => UserName::LoginName,

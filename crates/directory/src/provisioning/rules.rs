@@ -52,7 +52,7 @@ pub(crate) fn follow_addresses<V: StateView>(
                 revision,
                 ..stored
             },
-            // Ids of one SCIM server may be those of other people at the next.
+            // Ids of one SCIM server may be those of other users at the next.
             (
                 Protocol::Scim,
                 Some(Receiver {
@@ -201,7 +201,7 @@ impl<V: StateView> OperationExecution<'_, V> {
         Ok(self.directory_result(None, events))
     }
 
-    /// Makes the copies of a person who must be out due now, and discards their evidence. The receivers keep their `revision`,
+    /// Makes the copies of a user who must be out due now, and discards their evidence. The receivers keep their `revision`,
     /// so their senders go on.
     pub(crate) fn ask_receivers(self, question: &Question) -> RuleResult<V> {
         let now = self.stamp.time;

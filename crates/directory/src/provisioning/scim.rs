@@ -1,7 +1,7 @@
 //! Decides what a SCIM receiver should have, and compares that with its copies.
 //!
 //! The receiver gets everybody who may open the app, and the groups that open it. Groups are flat there: their members are
-//! the active persons in them at any depth.
+//! the active users in them at any depth.
 
 use sha2::{Digest as _, Sha256};
 
@@ -17,7 +17,7 @@ use crate::{
     },
 };
 
-/// The persons and groups of one app, in one state of the directory.
+/// The users and groups of one app, in one state of the directory.
 pub struct Scope<'v, V> {
     pub(super) view: &'v V,
     pub(super) app: &'v DirectoryObject,
@@ -30,10 +30,10 @@ pub struct Scope<'v, V> {
     pub(super) opening_groups: Vec<ObjectId>,
 }
 
-/// The attributes of a person that a receiver gets. Missing ones are empty.
+/// The attributes of a user that a receiver gets. Missing ones are empty.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 #[allow(missing_docs, reason = "they have the meanings of RFC 7643")]
-pub struct Person {
+pub struct ScimUser {
     pub user_name: String,
     pub display_name: String,
     pub given_name: String,
@@ -48,10 +48,10 @@ pub struct Person {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Wanted {
     /// An active user.
-    Person(Box<Person>),
+    User(Box<ScimUser>),
     /// No active user.
     Inactive {
-        /// The names by which the receiver may know the person: her user name and her addresses.
+        /// The names by which the receiver may know the user: her user name and her addresses.
         names: Vec<String>,
         /// Whether she would get in if she could log in. Only then may a user with her name be adopted.
         is_admitted: bool,
@@ -71,7 +71,7 @@ pub enum Wanted {
 /// An item with its copy, and the state that it should have.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Step {
-    /// The person, group or membership.
+    /// The user, group or membership.
     pub item: Item,
     /// The stored copy.
     pub copy: Option<RemoteCopy>,
@@ -84,21 +84,21 @@ pub struct Step {
 pub struct Plan {
     /// The items, whether they differ or not.
     pub steps: Vec<Step>,
-    /// Whether the object is a person who can log in, but not to this app. One mistake can do that to many.
+    /// Whether the object is a user who can log in, but not to this app. One mistake can do that to many.
     pub is_outside: bool,
-    /// Whether the object is a person who has left, and whom the receiver never got. Only her receipt needs the step.
+    /// Whether the object is a user who has left, and whom the receiver never got. Only her receipt needs the step.
     pub is_for_receipt: bool,
-    /// Revision after which the receiver must have shown that a person is out; `None` if nothing has to be shown.
+    /// Revision after which the receiver must have shown that a user is out; `None` if nothing has to be shown.
     pub evidence_after: Option<Revision>,
 }
 
 impl Plan {
-    /// The step of the person or the group itself.
+    /// The step of the user or the group itself.
     pub fn own(&self) -> Option<&Step> {
         self.steps.first().filter(|step| step.item.group.is_none())
     }
 
-    /// Whether the person must be out, and no answer that is new enough shows it.
+    /// Whether the user must be out, and no answer that is new enough shows it.
     pub fn lacks_evidence(&self) -> bool {
         let copy = self.own().and_then(|step| step.copy.as_ref());
         let checked = copy.map_or(Revision(0), |copy| copy.checked);
@@ -109,7 +109,7 @@ impl Plan {
     pub fn activates(&self) -> bool {
         self.own().is_some_and(|step| {
             let is_out = |copy: &RemoteCopy| copy.state == CopyState::Inactive;
-            matches!(step.wanted, Wanted::Person(_)) && step.copy.as_ref().is_none_or(is_out)
+            matches!(step.wanted, Wanted::User(_)) && step.copy.as_ref().is_none_or(is_out)
         })
     }
 }
@@ -123,7 +123,7 @@ impl Wanted {
             }
             Self::Group(name) => vec![name],
             Self::Member(group, user) => vec![group, user],
-            Self::Person(user) => vec![
+            Self::User(user) => vec![
                 &user.user_name,
                 &user.display_name,
                 &user.given_name,
@@ -214,9 +214,9 @@ impl<'v, V: StateView> Scope<'v, V> {
             _ if !self.has_groups && own.as_ref().is_some_and(|copy| copy.is_group) => {
                 Some(Wanted::Unmanaged)
             }
-            Some(person) if person.kind == ObjectKind::Person => {
-                let applicant = Applicant::without_grants(self.view, person, self.now)?;
-                let person = &applicant.account;
+            Some(account) if account.kind == ObjectKind::User => {
+                let applicant = Applicant::without_grants(self.view, account, self.now)?;
+                let account = &applicant.account;
                 let was_sent = own.as_ref().is_some_and(|copy| !copy.is_only_noted());
                 let target = if self.adopts_by_name && !was_sent {
                     Target::Adoption(self.app)
@@ -228,21 +228,21 @@ impl<'v, V: StateView> Scope<'v, V> {
                         if self.has_groups {
                             groups.extend(admission.paths.iter().filter_map(|path| path.last()));
                         }
-                        Some(Wanted::Person(Box::new(Person::new(
-                            person,
-                            self.user_name(person),
+                        Some(Wanted::User(Box::new(ScimUser::new(
+                            account,
+                            self.user_name(account),
                         ))))
                     }
                     // Somebody who is barred before the first delivery may have an account there already.
-                    Err(Refusal::Barred(_)) => Some(self.inactive(person, true)),
-                    Err(_) if super::has_left(person, self.now) => {
+                    Err(Refusal::Barred(_)) => Some(self.inactive(account, true)),
+                    Err(_) if super::has_left(account, self.now) => {
                         plan.is_for_receipt = own.is_none();
-                        Some(self.inactive(person, false))
+                        Some(self.inactive(account, false))
                     }
                     Err(refusal) => {
                         plan.is_outside =
-                            refusal != Refusal::Stranger && person.may_log_in(self.now);
-                        was_sent.then(|| self.inactive(person, false))
+                            refusal != Refusal::Stranger && account.may_log_in(self.now);
+                        was_sent.then(|| self.inactive(account, false))
                     }
                 }
             }
@@ -251,9 +251,9 @@ impl<'v, V: StateView> Scope<'v, V> {
             }
             Some(_) => None,
             None => match self.view.tombstone(id)?.map(|tombstone| tombstone.object) {
-                Some(person) if person.kind == ObjectKind::Person => {
+                Some(account) if account.kind == ObjectKind::User => {
                     plan.is_for_receipt = own.is_none();
-                    Some(self.inactive(&person, false))
+                    Some(self.inactive(&account, false))
                 }
                 _ if own.is_none() => None,
                 Some(group) => Some(Wanted::Group(group.group_name().to_owned())),
@@ -303,28 +303,28 @@ impl<'v, V: StateView> Scope<'v, V> {
         Ok(plan)
     }
 
-    /// An answer counts if it has come after the person has left, and after the cluster was restored.
-    fn evidence_after(&self, person: &ObjectId) -> Result<Option<Revision>, V::Error> {
+    /// An answer counts if it has come after the user has left, and after the cluster was restored.
+    fn evidence_after(&self, user: &ObjectId) -> Result<Option<Revision>, V::Error> {
         if self.view.level()? < FeatureLevel::EVIDENCE {
             return Ok(None);
         }
-        let departure = self.view.checklist(person)?.and_then(|list| list.departure);
+        let departure = self.view.checklist(user)?.and_then(|list| list.departure);
         let left = departure.map_or(Revision(0), |departure| departure.revision);
         Ok(Some(left.max(self.receiver.progress.restored)))
     }
 
-    fn user_name(&self, person: &DirectoryObject) -> String {
+    fn user_name(&self, user: &DirectoryObject) -> String {
         match self.user_name {
-            UserName::LoginName => person.login_name().to_owned(),
-            UserName::Mail => person.text(MAIL).to_owned(),
+            UserName::LoginName => user.login_name().to_owned(),
+            UserName::Mail => user.text(MAIL).to_owned(),
         }
     }
 
-    fn inactive(&self, person: &DirectoryObject, is_admitted: bool) -> Wanted {
-        let login_name = (self.user_name == UserName::LoginName).then(|| person.login_name());
+    fn inactive(&self, user: &DirectoryObject, is_admitted: bool) -> Wanted {
+        let login_name = (self.user_name == UserName::LoginName).then(|| user.login_name());
         let mut names: Vec<_> = login_name
             .into_iter()
-            .chain(person.texts(MAIL))
+            .chain(user.texts(MAIL))
             .map(str::to_owned)
             .collect();
         names.dedup();
@@ -332,9 +332,9 @@ impl<'v, V: StateView> Scope<'v, V> {
     }
 }
 
-impl Person {
-    fn new(person: &DirectoryObject, user_name: String) -> Self {
-        let text = |attribute| person.text(attribute).to_owned();
+impl ScimUser {
+    fn new(user: &DirectoryObject, user_name: String) -> Self {
+        let text = |attribute| user.text(attribute).to_owned();
         Self {
             user_name,
             display_name: text(REAL_NAME),

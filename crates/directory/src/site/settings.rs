@@ -67,21 +67,21 @@ settings! {
     /// Time for which a login counts as fresh, in ms.
     FreshLogin: "fresh_login", "how long a login counts as recent, so that no re-authentication is required",
         unit: Milliseconds, default: 5 * MINUTE_MS, range: MINUTE_MS..=DAY_MS, level: SECOND_FACTORS;
-    /// 1 if every person with a role needs a second factor, otherwise 0. The default applies once
+    /// 1 if every user with a role needs a second factor, otherwise 0. The default applies once
     /// single sign-on is set up, because MFA needs it.
     RolesNeedSecondFactor: "roles_need_second_factor", "1: require MFA for users with a role",
         unit: Count, default: 1, range: 0..=1, level: SECOND_FACTORS;
-    /// 1 if every person with a role needs a fresh login to open an app, otherwise 0.
+    /// 1 if every user with a role needs a fresh login to open an app, otherwise 0.
     RolesNeedFreshLogin: "roles_need_fresh_login", "1: users with a role must re-authenticate for each app",
         unit: Count, default: 0, range: 0..=1, level: SECOND_FACTORS;
-    /// The [`VisibleAttributes`]: the data of other persons that a person without a role sees.
+    /// The [`VisibleAttributes`]: the data of other users that a user without a role sees.
     VisibleAttributes: "visible_attributes", "what users without a role can see about other users, besides names",
         unit: Categories, default: VisibleAttributes::NONE.0, range: 0..=VisibleAttributes::ALL.0, level: PRIVACY;
     /// Has no effect, and is not [offered](Self::offered). Stored rows, log entries and exports
     /// contain it.
     Confirmations: "confirmations", "no longer used",
         unit: Count, default: 0, range: 0..=1, level: PRIVACY;
-    /// 1 if every person needs a second factor, otherwise 0.
+    /// 1 if every user needs a second factor, otherwise 0.
     EverybodyNeedsSecondFactor: "everybody_needs_second_factor", "1: require MFA for all users",
         unit: Count, default: 0, range: 0..=1, level: FACTOR_FOR_EVERYBODY;
     /// Longest lifetime of an access token that a client or an API can have, in ms.
@@ -90,7 +90,7 @@ settings! {
     /// Longest time after a login for which its tokens can be refreshed, in ms; 0 sets no limit.
     RefreshTokenLimit: "refresh_token_limit", "how long after a login an app can keep refreshing its tokens",
         unit: Milliseconds, default: 90 * DAY_MS, range: 0..=3_650 * DAY_MS, level: APP_OPTIONS;
-    /// Time without a login after which a person is warned, in ms; 0 warns and disables nobody.
+    /// Time without a login after which a user is warned, in ms; 0 warns and disables nobody.
     DormantAfter: "dormant_after", "time without a login before a user is warned; the user is disabled 14 days later",
         unit: Milliseconds, default: 0, range: 0..=3_650 * DAY_MS, level: LIFECYCLE;
     /// Number of dormant accounts above which none is warned or disabled.

@@ -166,7 +166,7 @@ fn a_link_holds_for_a_week_and_the_first_password_answers_the_invitation() {
 }
 
 #[test]
-fn strangers_persons_without_a_role_and_read_tokens_neither_invite_nor_cancel() {
+fn strangers_users_without_a_role_and_read_tokens_neither_invite_nor_cancel() {
     let mut site = Site::invited_by(ben());
     site.send(1);
     site.run(create_token(

@@ -19,7 +19,7 @@ fn taken(name: &str, holder: u8) -> Result<TestCommandObjectChange, Rejection> {
     Err(Rejection::ValueTaken {
         attribute: LOGIN_NAME.into(),
         value: value("login_name", name),
-        kind: ObjectKind::Person,
+        kind: ObjectKind::User,
         holder: account_id(holder),
         held: OwnershipReason::Current,
     })
@@ -343,7 +343,7 @@ fn rejections_say_which_thing_and_why() {
             Rejection::ValueTaken {
                 attribute: LOGIN_NAME.into(),
                 value: AttributeValue::Text("ana".to_owned()),
-                kind: ObjectKind::Person,
+                kind: ObjectKind::User,
                 holder,
                 held: OwnershipReason::Current,
             },

@@ -189,7 +189,7 @@ fn no_two_accounts_have_the_same_unique_value() {
         let taken = Rejection::ValueTaken {
             attribute: number(name).into(),
             value: value(name, same),
-            kind: ObjectKind::Person,
+            kind: ObjectKind::User,
             holder: account_id(1),
             held: OwnershipReason::Current,
         };

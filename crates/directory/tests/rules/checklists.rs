@@ -1,4 +1,4 @@
-//! Tests of the list of apps in which a person may have an account.
+//! Tests of the list of apps in which a user may have an account.
 
 use quorid_directory::{
     FeatureLevel, MemoryState, Operation, Principal, StateView as _,

@@ -308,7 +308,7 @@ fn the_owners_of_a_privileged_group_are_protected_and_change_no_members() {
 }
 
 #[test]
-fn an_approval_adds_the_person_once_and_can_be_reverted() {
+fn an_approval_adds_the_user_once_and_can_be_reverted() {
     let mut site = Site::new();
     assert_eq!(site.run(ANA, ask("team")), Ok(()));
     assert!(matches!(site.take_notices()[..], [Notice::Asked(_)]));
@@ -389,7 +389,7 @@ fn a_request_that_has_lost_its_basis_cannot_be_approved() {
 }
 
 #[test]
-fn a_person_cannot_flood_the_owners() {
+fn a_user_cannot_flood_the_owners() {
     let mut site = Site::new();
     for group in ["leads", "missing"] {
         assert_eq!(site.run(ANA, ask(group)), refused(Refusal::NotRequestable));
@@ -420,7 +420,7 @@ fn a_group_has_at_most_500_open_requests() {
         let id = ObjectId::from_bytes(number.to_be_bytes());
         site.operate(Operation::Create {
             id,
-            kind: ObjectKind::Person,
+            kind: ObjectKind::User,
             edits: names(&format!("p{number}"), "P"),
             verifier: Some(verifier("x")),
             members: Vec::new(),

@@ -144,7 +144,7 @@ fn unique_values_of_a_deleted_object_stay_taken_until_its_tombstone_ends() {
         let taken = Rejection::ValueTaken {
             attribute: number(name).into(),
             value: value(name, text),
-            kind: ObjectKind::Person,
+            kind: ObjectKind::User,
             holder: account_id(1),
             held: OwnershipReason::Deleted,
         };
@@ -374,7 +374,7 @@ fn a_restored_group_has_no_purged_members() {
     log.directory.assert_invariants();
     let left: Vec<_> = log.directory.memberships().iter().copied().collect();
     let staff = [
-        member(3, ObjectKind::Person, 2),
+        member(3, ObjectKind::User, 2),
         member(3, ObjectKind::Group, 4),
     ];
     assert_eq!(left, staff);

@@ -26,7 +26,7 @@ const RECOVERY: u8 = 22;
 const DEVICE: u8 = 23;
 const MINUTE_MS: u64 = 60_000;
 
-/// Directory with the person `ana`, and a clock that the test sets.
+/// Directory with the user `ana`, and a clock that the test sets.
 struct FactorTestDirectory {
     log: CommandExecutingTestDirectory,
     now_ms: u64,
@@ -349,7 +349,7 @@ fn a_remembered_device_ends_with_a_new_password_a_removed_factor_and_a_reset() {
 }
 
 #[test]
-fn people_change_their_factors_only_shortly_after_a_login_with_one() {
+fn users_change_their_factors_only_shortly_after_a_login_with_one() {
     let mut directory = FactorTestDirectory::enrolled();
     directory.remember_device();
     let by_device = directory.log_in(DEVICE, 0).expect("logged in");
@@ -468,7 +468,7 @@ fn the_list_of_factors_is_neither_edited_nor_undone_and_returns_with_its_user() 
 }
 
 #[test]
-fn groups_and_roles_require_a_second_factor_of_persons_only() {
+fn groups_and_roles_require_a_second_factor_of_users_only() {
     let mut directory = FactorTestDirectory::new();
     directory.operate(create_app());
     directory.group((3, "readers"), ("role", "reader"), "ana");

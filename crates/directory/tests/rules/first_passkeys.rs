@@ -1,4 +1,4 @@
-//! Tests of persons who have a passkey instead of a password.
+//! Tests of users who have a passkey instead of a password.
 
 use quorid_directory::{
     AttributeEdit, FirstPasskey, HashChange, Irreversible, ObjectView as _, Operation, Principal,
@@ -20,7 +20,7 @@ const PASSKEY: u8 = 11;
 pub(crate) const SESSION: u8 = 12;
 const HOUR_MS: u64 = 3_600_000;
 
-/// Creates a person with a link.
+/// Creates a user with a link.
 fn invited(name: &str, real_name: &str, password: Option<&str>) -> CommandExecutingTestDirectory {
     let mut log = CommandExecutingTestDirectory::new();
     let create = create_with(ANA, names(name, real_name), password.map(verifier));

@@ -17,7 +17,7 @@ use crate::support::{
     value,
 };
 
-const PEOPLE: [u8; 2] = [1, 2];
+const USERS: [u8; 2] = [1, 2];
 /// Only members of the group `staff` may open this app.
 const WIKI: u8 = 3;
 const CLOUD: u8 = 4;
@@ -66,12 +66,12 @@ enum Step {
 }
 
 fn steps() -> impl Strategy<Value = Vec<Step>> {
-    let (person, app, recent) = (|| 1..=2_u8, || WIKI..=GITEA, || 0..3_usize);
+    let (user, app, recent) = (|| 1..=2_u8, || WIKI..=GITEA, || 0..3_usize);
     let times = prop_oneof![30 => Just(1), 1 => Just(65)];
     let age = prop_oneof![4 => Just(0), 3 => Just(1), 1 => Just(2)];
     let long = prop::sample::select(vec![11 * MINUTE, 40 * MINUTE, 13 * HOUR, 16 * DAY]);
     let step = prop_oneof![
-        6 => person().prop_map(Step::LogIn),
+        6 => user().prop_map(Step::LogIn),
         2 => recent().prop_map(Step::Use),
         1 => recent().prop_map(Step::LogOut),
         8 => (recent(), app(), any::<bool>(), times)
@@ -82,8 +82,8 @@ fn steps() -> impl Strategy<Value = Vec<Step>> {
         14 => (recent(), age).prop_map(|(grant, age)| Step::Refresh { grant, age }),
         1 => recent().prop_map(Step::Release),
         1 => recent().prop_map(Step::Revoke),
-        1 => person().prop_map(Step::Disable),
-        2 => (person(), any::<bool>()).prop_map(|(person, is)| Step::Member(person, is)),
+        1 => user().prop_map(Step::Disable),
+        2 => (user(), any::<bool>()).prop_map(|(user, is)| Step::Member(user, is)),
         1 => Just(Step::Rekey),
         6 => (SECOND..15 * SECOND).prop_map(Step::Wait),
         3 => long.prop_map(Step::Wait),
@@ -95,7 +95,7 @@ fn steps() -> impl Strategy<Value = Vec<Step>> {
 #[derive(Debug, Clone, Copy)]
 struct Session {
     id: TokenId,
-    person: u8,
+    user: u8,
     began: u64,
     used: u64,
     is_revoked: bool,
@@ -133,15 +133,15 @@ struct World {
 impl World {
     fn after(steps: &[Step]) -> Self {
         let mut log = CommandExecutingTestDirectory::new();
-        let people =
-            PEOPLE.map(|number| create_with_password(number, &format!("person{number}"), "x"));
+        let users =
+            USERS.map(|number| create_with_password(number, &format!("person{number}"), "x"));
         let apps = [WIKI, CLOUD, GITEA].map(create_app);
         let staff = [
             create_group(9, "staff"),
             change(by_group_name("staff"), vec![set("opens_app", "app3")]),
-            members("staff", PEOPLE.map(account).into(), Vec::new()),
+            members("staff", USERS.map(account).into(), Vec::new()),
         ];
-        for operation in people.into_iter().chain(apps).chain(staff) {
+        for operation in users.into_iter().chain(apps).chain(staff) {
             log.run(operation).expect("set up");
         }
         let mut world = Self {
@@ -149,7 +149,7 @@ impl World {
             now: START + SECOND,
             sessions: Vec::new(),
             grants: Vec::new(),
-            staff: PEOPLE.into(),
+            staff: USERS.into(),
             untold: BTreeSet::new(),
             told: BTreeSet::new(),
             seen: BTreeSet::new(),
@@ -173,7 +173,7 @@ impl World {
         let session_at = |back: usize| sessions.saturating_sub(back + 1);
         let grant_at = |back: usize| grants.saturating_sub(back + 1);
         match step {
-            Step::LogIn(person) => self.log_in(person),
+            Step::LogIn(user) => self.log_in(user),
             Step::Use(back) => {
                 let at = session_at(back);
                 let Session {
@@ -222,27 +222,27 @@ impl World {
                     self.expect_revocation(grant_at(back));
                 }
             }
-            Step::Disable(person) => {
+            Step::Disable(user) => {
                 for value in ["true", "false"] {
                     let edits = vec![set("disabled", value)];
-                    assert!(self.run(operator(), change(account(person), edits)));
+                    assert!(self.run(operator(), change(account(user), edits)));
                 }
-                self.end_logins_of(person);
-                self.assert_told(|session, _| self.sessions[session].person == person);
+                self.end_logins_of(user);
+                self.assert_told(|session, _| self.sessions[session].user == user);
             }
-            Step::Member(person, true) => {
+            Step::Member(user, true) => {
                 assert!(self.run(
                     operator(),
-                    members("staff", vec![account(person)], Vec::new())
+                    members("staff", vec![account(user)], Vec::new())
                 ));
-                self.staff.insert(person);
+                self.staff.insert(user);
             }
-            Step::Member(person, false) => {
+            Step::Member(user, false) => {
                 assert!(self.run(
                     operator(),
-                    members("staff", Vec::new(), vec![account(person)])
+                    members("staff", Vec::new(), vec![account(user)])
                 ));
-                self.staff.remove(&person);
+                self.staff.remove(&user);
             }
             Step::Rekey => self.rekey(),
             Step::Wait(ms) => self.now += ms,
@@ -255,9 +255,9 @@ impl World {
         let directory = &self.log.directory;
         for grant in &self.grants {
             let stored = directory.tokens().get(&grant.id);
-            let person = account_id(self.sessions[grant.session].person);
+            let user = account_id(self.sessions[grant.session].user);
             assert!(
-                stored.is_none_or(|token| token.account == person),
+                stored.is_none_or(|token| token.account == user),
                 "{grant:?}"
             );
             let is_valid = stored
@@ -283,26 +283,26 @@ impl World {
         }
     }
 
-    fn log_in(&mut self, person: u8) {
+    fn log_in(&mut self, user: u8) {
         let token = self.new_token(TokenPurpose::Session, Some(12 * HOUR));
         let (id, began) = (token.id, self.now);
         assert!(self.run(
-            logged_in(person, person.into()),
-            create_token(account(person), token)
+            logged_in(user, user.into()),
+            create_token(account(user), token)
         ));
         self.sessions.push(Session {
             id,
-            person,
+            user,
             began,
             used: began,
             is_revoked: false,
         });
-        self.assert_told(|at, _| self.sessions[at].person == person && self.is_over(at));
+        self.assert_told(|at, _| self.sessions[at].user == user && self.is_over(at));
     }
 
     fn open(&mut self, session: usize, app: u8, offline: bool, device: Option<TokenId>) {
         self.now += 1;
-        let Session { id, person, .. } = self.sessions[session];
+        let Session { id, user, .. } = self.sessions[session];
         let scopes = if offline { "offline_access" } else { "openid" };
         let mut grant = OauthAppGrant::new(account_id(app), id, scopes.to_owned(), Time(START));
         if let Some(pending) = device {
@@ -316,21 +316,14 @@ impl World {
         let is_used_up = device.is_some() && self.grants.iter().any(|grant| grant.device == device);
         let is_allowed = self.is_open(session) && self.may_open(session, app);
         self.note("a second approval", is_allowed && is_used_up);
-        let is_accepted = self.run(
-            self.principal(session),
-            create_token(account(person), token),
-        );
+        let is_accepted = self.run(self.principal(session), create_token(account(user), token));
         assert_eq!(is_accepted, is_allowed && !is_used_up);
         if !is_accepted {
             return;
         }
         let is_peer = |at: &usize| {
             let grant = &self.grants[*at];
-            (
-                self.sessions[grant.session].person,
-                grant.app,
-                grant.offline,
-            ) == (person, app, offline)
+            (self.sessions[grant.session].user, grant.app, grant.offline) == (user, app, offline)
                 && self.is_valid(grant)
         };
         let peers: Vec<_> = (0..self.grants.len()).filter(is_peer).collect();
@@ -415,13 +408,13 @@ impl World {
             version: stored.map_or(Revision(0), |token| token.version),
         };
         assert!(self.run(operator(), Operation::ConfigureSso(Box::new(sso))));
-        for person in PEOPLE {
-            self.end_logins_of(person);
+        for user in USERS {
+            self.end_logins_of(user);
         }
     }
 
     fn sweep(&mut self) {
-        for account in PEOPLE.map(account_id) {
+        for account in USERS.map(account_id) {
             let is_stale = |model: &Self| {
                 has_stale_logins(&model.log.directory, Time(model.now), &account) == Ok(true)
             };
@@ -447,12 +440,12 @@ impl World {
         assert_eq!(self.told.remove(&(session, app)), app != GITEA);
     }
 
-    fn end_logins_of(&mut self, person: u8) {
+    fn end_logins_of(&mut self, user: u8) {
         for session in &mut self.sessions {
-            session.is_revoked |= session.person == person;
+            session.is_revoked |= session.user == user;
         }
         for grant in &mut self.grants {
-            grant.is_revoked |= self.sessions[grant.session].person == person;
+            grant.is_revoked |= self.sessions[grant.session].user == user;
         }
     }
 
@@ -475,7 +468,7 @@ impl World {
     }
 
     fn may_open(&self, session: usize, app: u8) -> bool {
-        app != WIKI || self.staff.contains(&self.sessions[session].person)
+        app != WIKI || self.staff.contains(&self.sessions[session].user)
     }
 
     fn is_valid(&self, grant: &Grant) -> bool {
@@ -497,10 +490,10 @@ impl World {
     }
 
     fn principal(&self, session: usize) -> Principal {
-        let Session { id, person, .. } = self.sessions[session];
+        let Session { id, user, .. } = self.sessions[session];
         Principal::Token {
             id,
-            account: account_id(person),
+            account: account_id(user),
         }
     }
 
@@ -533,7 +526,7 @@ impl World {
                     .iter()
                     .position(|session| session.id == notice.session);
                 let login = (session.expect("a session"), number(notice.app));
-                assert_eq!(number(notice.account), self.sessions[login.0].person);
+                assert_eq!(number(notice.account), self.sessions[login.0].user);
                 self.untold.remove(&login);
                 self.told.insert(login);
             }

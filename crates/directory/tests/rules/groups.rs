@@ -104,7 +104,7 @@ fn a_group_is_created_with_all_its_members_or_not_at_all() {
 
     let of_account = Operation::Create {
         id: account_id(15),
-        kind: ObjectKind::Person,
+        kind: ObjectKind::User,
         edits: names("carl", "Carl"),
         verifier: None,
         members: vec![by_login("ana")],
@@ -349,25 +349,25 @@ fn a_group_is_no_account_and_an_account_no_group() {
         (
             delete(group_as_account.clone()),
             11,
-            ObjectKind::Person,
+            ObjectKind::User,
             ObjectKind::Group,
         ),
         (
             change(group_as_account.clone(), title()),
             11,
-            ObjectKind::Person,
+            ObjectKind::User,
             ObjectKind::Group,
         ),
         (
             delete(account_as_group),
             1,
             ObjectKind::Group,
-            ObjectKind::Person,
+            ObjectKind::User,
         ),
         (
             members("staff", vec![group_as_account], vec![]),
             11,
-            ObjectKind::Person,
+            ObjectKind::User,
             ObjectKind::Group,
         ),
     ] {

@@ -51,7 +51,7 @@ fn a_creation_records_attributes_and_author() {
     let record = record(&log, 1);
     assert_eq!(
         (record.done, record.kind),
-        (ObjectChangeKind::Created, ObjectKind::Person)
+        (ObjectChangeKind::Created, ObjectKind::User)
     );
     assert_eq!((record.id, record.name.as_str()), (account_id(1), "ana"));
     assert_eq!(record.stamp.actor.to_string(), "operator olga");
@@ -140,7 +140,7 @@ fn memberships_are_recorded_of_the_group_and_found_from_the_member() {
     log.run(members("staff", vec![], vec![by_login("ben")]))
         .expect("done");
     let member = |id, added| GroupMemberChange {
-        kind: ObjectKind::Person,
+        kind: ObjectKind::User,
         member: account_id(id),
         added,
     };

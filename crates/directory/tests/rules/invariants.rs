@@ -127,7 +127,7 @@ fn operations() -> impl Strategy<Value = Operation> {
     let create = (name, "[AB]", more(), prop::option::of("[xy]")).prop_map(
         |(login_name, real_name, more, salt)| Operation::Create {
             id: account_id(0),
-            kind: ObjectKind::Person,
+            kind: ObjectKind::User,
             edits: [names(login_name, &real_name), more].concat(),
             verifier: salt.map(|salt| verifier(&salt)),
             members: Vec::new(),

@@ -68,7 +68,7 @@ fn a_new_account_gets_its_number_at_once() {
     .concat();
     let new = Operation::Create {
         id: account_id(1),
-        kind: ObjectKind::Person,
+        kind: ObjectKind::User,
         edits,
         verifier: None,
         members: Vec::new(),
@@ -105,7 +105,7 @@ fn an_operator_gives_any_number_that_nobody_has() {
     let taken = Rejection::ValueTaken {
         attribute: POSIX_NUMBER.into(),
         value: value("posix_number", "500"),
-        kind: ObjectKind::Person,
+        kind: ObjectKind::User,
         holder: account_id(1),
         held: OwnershipReason::Current,
     };

@@ -54,7 +54,7 @@ fn origins(site: &Site, user: u8) -> BTreeSet<String> {
         return BTreeSet::new();
     }
     let group = &state.objects()[&account_id(PAYROLL)];
-    let Ok(origins) = origins_of(state, group, ObjectKind::Person, &account_id(user));
+    let Ok(origins) = origins_of(state, group, ObjectKind::User, &account_id(user));
     origins.iter().map(Origin::to_string).collect()
 }
 

@@ -23,7 +23,7 @@ use crate::{
 const SEEDS: u8 = 12;
 const STEPS: usize = 400;
 /// Their ids count from 1.
-const PERSONS: [&str; 8] = ["olga", "ana", "ben", "mona", "hedy", "rita", "carl", "dora"];
+const USERS: [&str; 8] = ["olga", "ana", "ben", "mona", "hedy", "rita", "carl", "dora"];
 /// Their ids count from 20.
 const GROUPS: [&str; 10] = [
     "team", "leads", "managers", "desk", "staff", "admins", "oncall", "inner", "spare", "ruled",
@@ -72,7 +72,7 @@ fn no_sequence_of_actions_without_an_operator_gives_anybody_a_role() {
 /// Rita has `role`.
 fn arranged(random: &mut TestRng, role: Role) -> Site {
     let mut site = Site::new();
-    for (id, name) in (5..).zip(&PERSONS[4..]) {
+    for (id, name) in (5..).zip(&USERS[4..]) {
         site.operate(create_with_password(id, name, "x"));
     }
     for (id, name) in (23..).zip(&GROUPS[3..]) {
@@ -110,7 +110,7 @@ fn arranged(random: &mut TestRng, role: Role) -> Site {
 }
 
 fn operations(kind: usize, random: &mut TestRng, site: &Site) -> Vec<Operation> {
-    let person = pick(random, &PERSONS);
+    let user = pick(random, &USERS);
     let group = pick(random, &GROUPS);
     let other = pick(random, &GROUPS);
     let department = pick(random, &["it", "sales"]);
@@ -119,17 +119,17 @@ fn operations(kind: usize, random: &mut TestRng, site: &Site) -> Vec<Operation> 
         &[by_login("carl"), by_login("dora"), by_group_name(group)],
     );
     vec![match kind {
-        0 => add(group, person),
-        1 => remove(group, person),
+        0 => add(group, user),
+        1 => remove(group, user),
         2 => nest(group, other),
         3 => renew(
             group,
-            by_login(person),
+            by_login(user),
             pick(random, &[None, Some(1), Some(30)]),
         ),
         4 | 5 => ask(group),
-        6 => return PERSONS.map(|person| answer(group, person, true)).to_vec(),
-        7 => configure(group, "owned_by", person),
+        6 => return USERS.map(|user| answer(group, user, true)).to_vec(),
+        7 => configure(group, "owned_by", user),
         8 => configure(group, "owned_by_group", other),
         9 => {
             let role = pick(random, &Role::ALL).as_str();
@@ -144,16 +144,16 @@ fn operations(kind: usize, random: &mut TestRng, site: &Site) -> Vec<Operation> 
             configure(group, attribute, value)
         }
         10 => change_verifier(
-            by_login(person),
+            by_login(user),
             HashChange::Set(verifier(&site.log.revision.to_string())),
         ),
-        11 => change(by_login(person), vec![set("department", department)]),
+        11 => change(by_login(user), vec![set("department", department)]),
         12 => delete(object),
         13 | 14 => restore(object),
         15 => {
             let id = random.random_range(20..30);
             let edits = GroupMemberEdits {
-                add: vec![by_login(person)],
+                add: vec![by_login(user)],
                 remove: Vec::new(),
             };
             let change = random.random();
@@ -182,18 +182,18 @@ fn pick<T: Clone>(random: &mut TestRng, choices: &[T]) -> T {
     choices[random.random_range(0..choices.len())].clone()
 }
 
-/// A person's hold on a role through one group.
+/// A user's hold on a role through one group.
 struct Holding {
     until: Time,
     /// Whoever sets the password gets the role too.
     password: Option<Revision>,
 }
 
-/// The roles that persons have or can take by joining, by person, group and role.
+/// The roles that users have or can take by joining, by user, group and role.
 fn holdings(site: &Site) -> BTreeMap<(ObjectId, ObjectId, Role), Holding> {
     let state = &site.log.directory;
     let Ok(now) = state.clock();
-    let (persons, groups): (Vec<_>, Vec<_>) = state
+    let (users, groups): (Vec<_>, Vec<_>) = state
         .objects()
         .values()
         .partition(|object| object.kind.is_account());
@@ -201,16 +201,16 @@ fn holdings(site: &Site) -> BTreeMap<(ObjectId, ObjectId, Role), Holding> {
     for group in groups {
         let Ok(roles) = roles_of(state, &group.id);
         for role in roles {
-            for person in &persons {
-                let Ok(own) = all_groups_of(&person.id, |id| state.groups_of(id));
-                let Ok(joinable) = latest_end(state, group, &person.id, now);
-                let Ok(end) = state.membership_end(&group.id, &person.id);
+            for user in &users {
+                let Ok(own) = all_groups_of(&user.id, |id| state.groups_of(id));
+                let Ok(joinable) = latest_end(state, group, &user.id, now);
+                let Ok(end) = state.membership_end(&group.id, &user.id);
                 if own.contains(&group.id) || joinable.is_some() {
                     let holding = Holding {
                         until: end.unwrap_or(Time(u64::MAX)),
-                        password: person.password_version,
+                        password: user.password_version,
                     };
-                    holdings.insert((person.id, group.id, role), holding);
+                    holdings.insert((user.id, group.id, role), holding);
                 }
             }
         }

@@ -11,7 +11,7 @@ use quorid_directory::{
 
 const NOBODY: &str = "63636363-6363-6363-6363-636363636363";
 
-/// Creates a directory with the persons `ana` and `ben`, a service and a group.
+/// Creates a directory with the users `ana` and `ben`, a service and a group.
 fn filled() -> CommandExecutingTestDirectory {
     let mut log = CommandExecutingTestDirectory::new();
     for (id, name) in [(1, "ana"), (2, "ben")] {

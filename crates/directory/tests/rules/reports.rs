@@ -27,7 +27,7 @@ use crate::{
     tokens::ask_at,
 };
 
-const PERSONS: [&str; 3] = ["ana", "ben", "cleo"];
+const USERS: [&str; 3] = ["ana", "ben", "cleo"];
 const GROUPS: [&str; 3] = ["team", "staff", "all"];
 const SERVICES: [&str; 3] = ["wiki", "crm", "billing"];
 const STEP_MS: u64 = 1_000;
@@ -46,7 +46,7 @@ impl Site {
     fn new(log: Log) -> Self {
         let mut site = Self { log, ms: 0 };
         let app = ("redirect_uri", "https://app.example.org/");
-        site.run((1..).zip(PERSONS).map(|(id, name)| create(id, name)));
+        site.run((1..).zip(USERS).map(|(id, name)| create(id, name)));
         site.run((11..).zip(GROUPS).map(|(id, name)| create_group(id, name)));
         site.run([
             service(
@@ -273,9 +273,9 @@ fn timed(group: &str, member: ObjectSelector, steps: Option<u64>) -> Operation {
 fn operation() -> impl Strategy<Value = Operation> {
     use proptest::sample::select;
     let group = || select(&GROUPS[..]);
-    let person = || select(&PERSONS[..]).prop_map(by_login);
-    let account = move || prop_oneof![3 => person(), 1 => select(&SERVICES[..]).prop_map(by_login)];
-    let member = move || prop_oneof![2 => person(), 1 => group().prop_map(by_group_name)];
+    let user = || select(&USERS[..]).prop_map(by_login);
+    let account = move || prop_oneof![3 => user(), 1 => select(&SERVICES[..]).prop_map(by_login)];
+    let member = move || prop_oneof![2 => user(), 1 => group().prop_map(by_group_name)];
     let object = move || prop_oneof![account(), group().prop_map(by_group_name)];
     let edit = |choices: &'static [(&str, &str)]| {
         (select(choices), any::<bool>()).prop_map(|((name, value), clears)| {
@@ -396,7 +396,7 @@ fn check_steps(operations: Vec<Operation>, suspends: bool, restorable_steps: u64
 }
 
 #[test]
-fn a_person_whom_a_rule_has_left_out_at_her_restoration_is_no_former_member() {
+fn a_user_whom_a_rule_has_left_out_at_her_restoration_is_no_former_member() {
     let rule = change(
         by_group_name("team"),
         vec![set("member_rule", "department=Sales")],
@@ -581,10 +581,7 @@ fn the_members_of_a_deleted_group_that_is_older_than_the_history_are_known_while
     assert!(
         matches!(site.entries(&wiki, then), Err(Obstacle::MembersUnknown { group, .. }) if group == "team")
     );
-    assert_eq!(
-        holders(&site.listed(&about(by_login("crm")), then)),
-        PERSONS
-    );
+    assert_eq!(holders(&site.listed(&about(by_login("crm")), then)), USERS);
 }
 
 #[test]

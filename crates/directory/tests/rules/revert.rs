@@ -89,7 +89,7 @@ fn a_later_change_of_the_same_values_prevents_a_revert_and_is_named() {
     log.run(phone("+351 22")).expect("7");
     let before = log.directory.objects().clone();
     let refused = log.run(revert(5)).expect_err("the phone is another one");
-    assert_eq!(refused, since(5, 1, ObjectKind::Person, Some("phone"), 7));
+    assert_eq!(refused, since(5, 1, ObjectKind::User, Some("phone"), 7));
     let message = refused.to_string();
     assert!(
         message.contains("revision 5") && message.contains("phone of account"),
@@ -132,7 +132,7 @@ fn a_revert_restores_the_members() {
 fn a_creation_is_reverted_only_if_the_object_did_not_change_since() {
     let mut log = log();
     let refused = log.run(revert(1)).expect_err("Ana is in a group");
-    assert_eq!(refused, since(1, 1, ObjectKind::Person, None, 4));
+    assert_eq!(refused, since(1, 1, ObjectKind::User, None, 4));
     let refused = log.run(revert(3)).expect_err("staff has a member");
     assert_eq!(refused, since(3, 11, ObjectKind::Group, None, 4));
     let gone = log.run(revert(2)).expect("Ben is as he was made");
@@ -141,7 +141,7 @@ fn a_creation_is_reverted_only_if_the_object_did_not_change_since() {
         (ObjectChangeKind::Deleted, "ben")
     );
     let refused = log.run(revert(2)).expect_err("he is gone");
-    assert_eq!(refused, since(2, 2, ObjectKind::Person, None, 7));
+    assert_eq!(refused, since(2, 2, ObjectKind::User, None, 7));
     log.directory.assert_invariants();
 }
 

@@ -106,10 +106,10 @@ fn principal(column: char, itself: Option<u8>) -> Option<Principal> {
     })
 }
 
-fn person(name: &str, more: &[(&str, &str)]) -> Operation {
+fn user(name: &str, more: &[(&str, &str)]) -> Operation {
     let more = more.iter().map(|(name, text)| set(name, text));
     let edits = names(name, "New").into_iter().chain(more).collect();
-    create_object(20, ObjectKind::Person, edits)
+    create_object(20, ObjectKind::User, edits)
 }
 
 fn group(more: &[(&str, &str)]) -> Operation {
@@ -139,17 +139,17 @@ fn edit(target: &ObjectSelector, name: &str, text: &str) -> Operation {
 
 fn rows_of_new_objects() -> Vec<AuthorizationTestCase> {
     vec![
-        ("make an account", None, person("new", &[]), "oOma"),
+        ("make an account", None, user("new", &[]), "oOma"),
         (
             "make one with a mail address",
             None,
-            person("new", &[("mail", "new@example.org")]),
+            user("new", &[("mail", "new@example.org")]),
             "oOm",
         ),
         (
             "make one with a number",
             None,
-            person("new", &[("posix_number", "70000")]),
+            user("new", &[("posix_number", "70000")]),
             "oO",
         ),
         ("make a group", None, group(&[]), "oOm"),
@@ -225,7 +225,7 @@ fn rows_of_accounts() -> Vec<AuthorizationTestCase> {
     table
 }
 
-/// Rows of the rights table for tokens of a service, of persons without a role and of a person with a role.
+/// Rows of the rights table for tokens of a service, of users without a role and of a user with a role.
 fn rows_of_tokens() -> Vec<AuthorizationTestCase> {
     let mut table = Vec::new();
     for (name, itself, creates, revokes) in [
@@ -658,7 +658,7 @@ fn objects_say_who_made_and_changed_them() {
     let changed = |change: TestCommandObjectChange| {
         (change.object.created.actor, change.object.changed.actor)
     };
-    let by_manager = log.run_as(&logged_in(2, 2), person("new", &[]));
+    let by_manager = log.run_as(&logged_in(2, 2), user("new", &[]));
     let mona = ChangeAuthor::Account(account_id(2));
     assert_eq!(
         changed(by_manager.expect("made")),

@@ -1,4 +1,4 @@
-//! Tests of groups whose persons follow from a rule.
+//! Tests of groups whose users follow from a rule.
 
 use proptest::prelude::*;
 use quorid_directory::{
@@ -75,11 +75,11 @@ impl Site {
         violation
     }
 
-    fn persons(&self, group: u8) -> Vec<u8> {
+    fn users(&self, group: u8) -> Vec<u8> {
         let Ok(ids) = self
             .0
             .directory
-            .members(&account_id(group), ObjectKind::Person, usize::MAX);
+            .members(&account_id(group), ObjectKind::User, usize::MAX);
         ids.iter().map(|id| id.as_bytes()[0]).collect()
     }
 }
@@ -117,14 +117,14 @@ fn a_mover_changes_groups_in_one_command_whose_record_outlives_a_purge() {
         .0
         .run_as(&logged_in(MONA, 1), transfer("ana", "Support"));
     let revision = moved.expect("moved").object.version;
-    assert!(site.persons(SALES).is_empty());
-    assert_eq!(site.persons(SUPPORT), [ANA, BEN]);
+    assert!(site.users(SALES).is_empty());
+    assert_eq!(site.users(SUPPORT), [ANA, BEN]);
 
     site.operate([
         Operation::Revert { revision },
         rename(by_login("ana"), "anna"),
     ]);
-    assert_eq!([site.persons(SALES), site.persons(SUPPORT)], [[ANA], [BEN]]);
+    assert_eq!([site.users(SALES), site.users(SUPPORT)], [[ANA], [BEN]]);
 
     site.operate([delete(by_login("anna")), purge(by_login("anna"))]);
     let record = site
@@ -215,10 +215,10 @@ fn only_an_operator_gives_a_role_through_a_rule() {
             restore(by_group_name("sales")),
             change(by_login("ben"), vec![set("title", "Clerk")]),
         ]);
-        assert!(site.persons(SALES).is_empty());
+        assert!(site.users(SALES).is_empty());
 
         site.operate([transfer("ana", "Sales")]);
-        assert_eq!(site.persons(SALES), [ANA]);
+        assert_eq!(site.users(SALES), [ANA]);
     }
 }
 
@@ -232,25 +232,25 @@ fn a_rule_of_a_user_manager_adds_nobody_once_the_group_has_a_role() {
         by_group_name("sales"),
         vec![set("role", "operator")],
     )]);
-    assert_eq!(site.persons(SALES), [ANA]);
+    assert_eq!(site.users(SALES), [ANA]);
 }
 
 #[test]
-fn an_end_from_before_the_rule_does_not_remove_a_person_who_matches() {
+fn an_end_from_before_the_rule_does_not_remove_a_user_who_matches() {
     for duration_ms in [1, 100] {
         let mut site = Site::new();
         site.operate([create_group(22, "crew")]);
         assert!(site.attempt(timed("crew", "ana", duration_ms)));
         site.operate([rule("crew", "department=Sales")]);
-        assert_eq!(site.persons(22), [ANA]);
+        assert_eq!(site.users(22), [ANA]);
     }
 }
 
 fn any_operation() -> impl Strategy<Value = Operation> {
     use proptest::sample::select;
-    let person = || select(vec!["ana", "ben"]);
+    let user = || select(vec!["ana", "ben"]);
     let group = || select(vec!["sales", "support"]);
-    let object = move || prop_oneof![person().prop_map(by_login), group().prop_map(by_group_name)];
+    let object = move || prop_oneof![user().prop_map(by_login), group().prop_map(by_group_name)];
     let rules = select(vec![
         "department=SALES",
         "department=s*",
@@ -260,12 +260,11 @@ fn any_operation() -> impl Strategy<Value = Operation> {
         "department=IT or department=Sa*",
     ]);
     prop_oneof![
-        (person(), select(vec!["Sales", "Support", "IT"]))
-            .prop_map(|(name, to)| transfer(name, to)),
-        (person(), select(vec!["true", "false"]))
+        (user(), select(vec!["Sales", "Support", "IT"])).prop_map(|(name, to)| transfer(name, to)),
+        (user(), select(vec!["true", "false"]))
             .prop_map(|(name, flag)| change(by_login(name), vec![set("description", flag)])),
         (group(), rules).prop_map(|(group, text)| rule(group, text)),
-        (group(), person()).prop_map(|(group, name)| members(group, vec![by_login(name)], vec![])),
+        (group(), user()).prop_map(|(group, name)| members(group, vec![by_login(name)], vec![])),
         object().prop_map(delete),
         object().prop_map(restore),
         (18..50_u64).prop_map(|revision| Operation::Revert {
@@ -287,9 +286,9 @@ proptest! {
         for id in [SALES, SUPPORT] {
             let Ok(Some(group)) = state.object(&account_id(id)) else { continue };
             let filter = SearchFilter::parse(Schema::builtin(), group.text(MEMBER_RULE)).expect("a filter");
-            let persons = state.objects().values().filter(|object| object.kind == ObjectKind::Person);
-            let found = persons.filter(|person| filter.matches(state, person) == Ok(true));
-            prop_assert_eq!(site.persons(id), found.map(|person| person.id.as_bytes()[0]).collect::<Vec<_>>());
+            let users = state.objects().values().filter(|object| object.kind == ObjectKind::User);
+            let found = users.filter(|user| filter.matches(state, user) == Ok(true));
+            prop_assert_eq!(site.users(id), found.map(|user| user.id.as_bytes()[0]).collect::<Vec<_>>());
         }
     }
 }

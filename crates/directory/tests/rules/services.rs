@@ -19,7 +19,7 @@ fn create_service(id: u8, name: &str) -> Operation {
 }
 
 #[test]
-fn a_service_logs_in_and_shares_the_names_of_persons() {
+fn a_service_logs_in_and_shares_the_names_of_users() {
     let mut log = CommandExecutingTestDirectory::new();
     log.run(create(1, "ana")).expect("created");
     log.run(create_service(2, "gitea")).expect("created");

@@ -19,7 +19,7 @@ const SESSION: u8 = 10;
 const GRANT: u8 = 20;
 const HOUR_MS: u64 = 3_600_000;
 
-/// Creates a directory with the app `gitea`, and with the person `ana`, who has a session in a browser.
+/// Creates a directory with the app `gitea`, and with the user `ana`, who has a session in a browser.
 pub(crate) fn log() -> CommandExecutingTestDirectory {
     let mut log = CommandExecutingTestDirectory::new();
     log.run(create_with_password(ANA, "ana", "x"))

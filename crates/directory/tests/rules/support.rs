@@ -106,14 +106,14 @@ pub(crate) fn create_with(
 ) -> Operation {
     Operation::Create {
         id: account_id(id),
-        kind: ObjectKind::Person,
+        kind: ObjectKind::User,
         edits,
         verifier,
         members: Vec::new(),
     }
 }
 
-/// Edits that set the required attributes of a person: login name and real name.
+/// Edits that set the required attributes of a user: login name and real name.
 pub(crate) fn names(login_name: &str, real_name: &str) -> Vec<AttributeEdit> {
     vec![
         AttributeEdit::set(LOGIN_NAME, value("login_name", login_name)),

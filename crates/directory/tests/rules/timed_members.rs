@@ -28,7 +28,7 @@ const SESSION: u8 = 12;
 const MINUTE_MS: u64 = 60_000;
 const HOUR_MS: u64 = 60 * MINUTE_MS;
 
-/// A directory with a clock. It has the persons `mona`, `ben` and `ana`, and the groups `admins` and `oncall`.
+/// A directory with a clock. It has the users `mona`, `ben` and `ana`, and the groups `admins` and `oncall`.
 struct Site {
     log: CommandExecutingTestDirectory,
     now_ms: u64,
@@ -283,7 +283,7 @@ proptest! {
 }
 
 #[test]
-fn people_join_for_no_longer_than_the_group_and_their_own_membership_allow() {
+fn users_join_for_no_longer_than_the_group_and_their_own_membership_allow() {
     let mut site = Site::with_joining();
     assert_eq!(
         (site.join(MINUTE_MS), site.end()),

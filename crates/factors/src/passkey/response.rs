@@ -55,7 +55,7 @@ impl PasskeyAssertion {
         self.user_handle.as_slice().try_into().ok()
     }
 
-    /// The user handle as text. For an imported passkey, it is the person's id at the earlier server.
+    /// The user handle as text. For an imported passkey, it is the user's id at the earlier server.
     pub fn former_user(&self) -> Option<&str> {
         str::from_utf8(&self.user_handle).ok()
     }

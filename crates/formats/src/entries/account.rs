@@ -44,7 +44,7 @@ impl<'s> LdifImportConverter<'s> {
         let own = said.own.iter().map(|(name, _)| name);
         let mut names = own.chain(said.values.iter().map(|(name, _)| name));
         names.any(|name| {
-            let fields = match self.names.meaning(name, ObjectKind::Person) {
+            let fields = match self.names.meaning(name, ObjectKind::User) {
                 ImportTarget::Fields(fields) => fields,
                 ImportTarget::GroupNumber
                 | ImportTarget::Password

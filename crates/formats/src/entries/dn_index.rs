@@ -90,7 +90,7 @@ impl LdifDnIndex {
         match self.dn_of(&named) {
             None => Some(named),
             Some(owner) if compared(&owner) == normal => named_by_uid(&owner),
-            // The file has this login name in another unit, which is another person.
+            // The file has this login name in another unit, which is another user.
             Some(_) => None,
         }
     }

@@ -213,7 +213,7 @@ impl<'s> AttributeMapping<'s> {
     /// Whether the import knows the LDAP attribute for accounts, by its name or by `--map`. It is then no error in a
     /// group either.
     pub(super) fn is_of_accounts(&self, name: &str) -> bool {
-        self.meaning(name, ObjectKind::Person) != ImportTarget::Unknown
+        self.meaning(name, ObjectKind::User) != ImportTarget::Unknown
     }
 
     pub(super) fn ignores_unknown(&self, name: &str) -> bool {

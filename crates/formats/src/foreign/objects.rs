@@ -146,7 +146,7 @@ fn from_okta(user: &mut Map<String, Value>, _: &mut ParsedAccount) -> Vec<(Strin
     ]
 }
 
-/// Takes only the password. A person with a second factor gets none, because it would then work alone.
+/// Takes only the password. A user with a second factor gets none, because it would then work alone.
 fn from_keycloak(
     members: &mut Vec<(String, Value)>,
     columns: &ImportColumnRules<'_>,
@@ -154,7 +154,7 @@ fn from_keycloak(
 ) -> Result<(), String> {
     let user = keycloak::User::deserialize(members.clone().into_iter().collect::<Value>())
         .map_err(|_| format!("{KEYCLOAK}this user is invalid"))?;
-    if !user.is_person() {
+    if !user.is_user() {
         return Err(format!("{KEYCLOAK}this user is a client's service account"));
     }
     if columns.ignores("credentials") {

@@ -154,7 +154,7 @@ impl Client {
         client
     }
 
-    /// Returns whether people log in to the client.
+    /// Returns whether users log in to the client.
     fn translate_oidc(&mut self, context: &Context<'_>, source: &realm::Client) -> bool {
         match AttributeSyntax::Oauth(OauthSyntax::ClientId).parse(&source.client_id) {
             Ok(id) if id.to_string() == source.client_id => {
@@ -305,7 +305,7 @@ impl Client {
 }
 
 fn put_service_account(context: &Context<'_>, user: &User, record: &mut Record) {
-    // Older versions have made up an address. Another one may be a person's.
+    // Older versions have made up an address. Another one may be a user's.
     let mail = user.email.as_deref().unwrap_or_default();
     if mail.ends_with("@placeholder.org") {
         record.put(MAIL, mail);

@@ -1,4 +1,4 @@
-//! Runs the browser flow of a client for imagined people, to learn what it demands of a login.
+//! Runs the browser flow of a client for imagined users, to learn what it demands of a login.
 
 use std::collections::BTreeMap;
 
@@ -38,7 +38,7 @@ const STEPS_MAX: usize = 256;
 /// The weakest login that a client accepts.
 #[derive(Debug, Default)]
 pub(super) struct Demand {
-    /// Whether a password is not enough, even if all unknown steps let the person pass.
+    /// Whether a password is not enough, even if all unknown steps let the user pass.
     pub(super) needs_factor: bool,
     /// Whether a session is not enough.
     pub(super) needs_fresh_login: bool,

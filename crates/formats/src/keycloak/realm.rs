@@ -145,7 +145,7 @@ pub struct User {
 
 impl User {
     /// Whether the user is no service account of a client.
-    pub fn is_person(&self) -> bool {
+    pub fn is_user(&self) -> bool {
         self.service_account_client_id.is_none()
     }
 }

@@ -18,7 +18,7 @@ pub(super) struct Roles<'a> {
     realm: &'a Realm,
     /// Each role, with its definition unless only a user names it.
     all: BTreeMap<Role, Option<&'a realm::Role>>,
-    /// Keycloak's own roles that every user has. They need no group, which would cost a membership for each person.
+    /// Keycloak's own roles that every user has. They need no group, which would cost a membership for each user.
     pub(super) common: BTreeSet<Role>,
 }
 

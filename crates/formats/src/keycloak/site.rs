@@ -1,4 +1,4 @@
-//! All that a realm becomes besides its persons, and a list of what it does not.
+//! All that a realm becomes besides its users, and a list of what it does not.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -8,12 +8,11 @@ use serde_json::{Value, json};
 use super::{
     Client, Group, Provider, Realm, Survey, clients, flows,
     groups::Groups,
-    keys,
-    person::ADDED_PREFIX,
-    providers,
+    keys, providers,
     realm::{User, list},
     record::digest,
     roles::Roles,
+    user::ADDED_PREFIX,
 };
 use crate::columns::{AccountField, ImportColumnRules};
 
@@ -102,7 +101,7 @@ impl Names<'_> {
             .chain(numbered);
         let is_free = |name: &String| {
             LoginName::parse(name).is_ok()
-                && !self.survey.has_person(name)
+                && !self.survey.has_user(name)
                 && self.given.insert(name.clone())
         };
         names.find(is_free).expect("the numbers do not end")

@@ -53,13 +53,13 @@ impl Survey {
         self.own_roles.extend(other.own_roles);
     }
 
-    /// Whether there is any person.
+    /// Whether there is any user.
     #[must_use]
-    pub fn has_persons(&self) -> bool {
+    pub fn has_users(&self) -> bool {
         !self.names.is_empty()
     }
 
-    pub(super) fn has_person(&self, login_name: &str) -> bool {
+    pub(super) fn has_user(&self, login_name: &str) -> bool {
         self.names.contains(&hash(login_name))
     }
 

@@ -1,5 +1,5 @@
 //! Statistics of the requests and elections of the last hour by minute, and recent leader changes.
-//! The web console shows the statistics to people who have no Prometheus.
+//! The web console shows the statistics to users who have no Prometheus.
 //!
 //! The statistics are computed from existing counters once a minute, so requests do no extra work.
 //! They use a few kilobytes.

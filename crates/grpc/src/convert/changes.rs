@@ -177,7 +177,7 @@ fn of_object(whole: proto::Change, shown: &VisibleChange, record: &ChangeRecord)
 
 fn name(kind: ObjectKind, id: &ObjectId) -> String {
     match kind {
-        ObjectKind::Person | ObjectKind::Service => format!("accounts/{id}"),
+        ObjectKind::User | ObjectKind::Service => format!("accounts/{id}"),
         ObjectKind::Group => format!("groups/{id}"),
     }
 }

@@ -12,7 +12,7 @@ pub(crate) fn deleted_object(deleted: &VisibleTombstone) -> proto::DeletedObject
     let stamp = &deleted.deleted;
     proto::DeletedObject {
         object: Some(match shown.object.kind {
-            ObjectKind::Person | ObjectKind::Service => {
+            ObjectKind::User | ObjectKind::Service => {
                 deleted_object::Object::Account(account(shown))
             }
             ObjectKind::Group => deleted_object::Object::Group(group(shown)),
@@ -30,7 +30,7 @@ pub(crate) fn deleted_object(deleted: &VisibleTombstone) -> proto::DeletedObject
 pub(crate) fn restored(shown: &VisibleObject) -> proto::RestoreResponse {
     proto::RestoreResponse {
         object: Some(match shown.object.kind {
-            ObjectKind::Person | ObjectKind::Service => {
+            ObjectKind::User | ObjectKind::Service => {
                 restore_response::Object::Account(account(shown))
             }
             ObjectKind::Group => restore_response::Object::Group(group(shown)),

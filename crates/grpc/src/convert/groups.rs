@@ -166,9 +166,7 @@ pub(crate) fn group(shown: &VisibleObject) -> proto::Group {
 /// Converts a member of a group to a gRPC message.
 pub(crate) fn member(member: &GroupMember) -> proto::Member {
     let (list, login_name, group_name) = match member.kind {
-        ObjectKind::Person | ObjectKind::Service => {
-            ("accounts", member.name.clone(), String::new())
-        }
+        ObjectKind::User | ObjectKind::Service => ("accounts", member.name.clone(), String::new()),
         ObjectKind::Group => ("groups", String::new(), member.name.clone()),
     };
     proto::Member {

@@ -170,7 +170,7 @@ pub(super) fn describe(rejection: &Rejection) -> GrpcErrorInfo {
 /// Key in the gRPC error metadata for the id of an account or group.
 fn id_of(kind: ObjectKind) -> &'static str {
     match kind {
-        ObjectKind::Person | ObjectKind::Service => "account_id",
+        ObjectKind::User | ObjectKind::Service => "account_id",
         ObjectKind::Group => "group_id",
     }
 }

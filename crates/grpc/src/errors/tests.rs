@@ -61,7 +61,7 @@ fn each_rejection_of_a_change_has_its_code_and_reason() {
             Rejection::ValueTaken {
                 attribute: LOGIN_NAME.into(),
                 value: AttributeValue::Text("ana".to_owned()),
-                kind: ObjectKind::Person,
+                kind: ObjectKind::User,
                 holder: id(),
                 held: OwnershipReason::Current,
             },
@@ -72,7 +72,7 @@ fn each_rejection_of_a_change_has_its_code_and_reason() {
             Rejection::ValueTaken {
                 attribute: mail.into(),
                 value: AttributeValue::Text("ana@example.org".to_owned()),
-                kind: ObjectKind::Person,
+                kind: ObjectKind::User,
                 holder: id(),
                 held: OwnershipReason::Current,
             },
@@ -294,7 +294,7 @@ fn errors_name_the_owner_of_a_value_and_both_etags() {
     let (_, _, metadata) = wire(error_of(Rejection::ValueTaken {
         attribute: LOGIN_NAME.into(),
         value: AttributeValue::Text("ana".to_owned()),
-        kind: ObjectKind::Person,
+        kind: ObjectKind::User,
         holder: id(),
         held: OwnershipReason::Deleted,
     }));

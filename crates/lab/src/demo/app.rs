@@ -1,4 +1,4 @@
-//! A small web application for `quorid demo`, which logs people in by single sign-on.
+//! A small web application for `quorid demo`, which logs users in by single sign-on.
 //!
 //! The issuer's address is a port that forwards each connection to a server that accepts it, as a load balancer does. So
 //! logins go on after a server was killed.
@@ -44,8 +44,8 @@ pub(super) struct DemoSsoWebApp {
     address: String,
     secret: String,
     tls: TlsConnector,
-    /// Names of the people who are logged in, by the value of their cookie.
-    people: Mutex<HashMap<String, String>>,
+    /// Names of the users who are logged in, by the value of their cookie.
+    users: Mutex<HashMap<String, String>>,
 }
 
 /// URLs that the demo offers to a browser.
@@ -114,7 +114,7 @@ impl DemoSsoWebApp {
             address: address.clone(),
             secret,
             tls: trusting(cluster)?,
-            people: Mutex::default(),
+            users: Mutex::default(),
         };
         tokio::spawn(Arc::new(app).serve(listener));
         Ok(DemoAddresses {
@@ -141,7 +141,7 @@ impl DemoSsoWebApp {
             "/" => page(&self.home(&request)),
             "/login" => self.begin(),
             "/callback" => match self.finish(&query).await {
-                Ok(person) => self.log_in(person),
+                Ok(user) => self.log_in(user),
                 Err(error) => page(&format!(
                     "<h1>The login failed</h1><p>{}</p>",
                     escape(&error.to_string())
@@ -159,9 +159,9 @@ impl DemoSsoWebApp {
         let cookies = cookie.unwrap_or_default().split(';');
         let mut ids =
             cookies.filter_map(|cookie| cookie.trim().strip_prefix(COOKIE)?.strip_prefix('='));
-        let people = self.people.lock().unwrap_or_else(PoisonError::into_inner);
-        match ids.find_map(|id| people.get(id)) {
-            Some(person) => format!("<h1>Hello, {}</h1><p>Quorid has told this app who you are.</p>", escape(person)),
+        let users = self.users.lock().unwrap_or_else(PoisonError::into_inner);
+        match ids.find_map(|id| users.get(id)) {
+            Some(user) => format!("<h1>Hello, {}</h1><p>Quorid has told this app who you are.</p>", escape(user)),
             None => "<h1>Demo app</h1><p>You are not logged in here.</p><p><a href=\"/login\">Log in with Quorid</a></p>".to_owned(),
         }
     }
@@ -176,7 +176,7 @@ impl DemoSsoWebApp {
     }
 
     /// Exchanges the OAuth authorization code in `query` for an ID token. Returns the name of the
-    /// person who logged in.
+    /// user who logged in.
     async fn finish(&self, query: &str) -> LabResult<String> {
         let mut code = query
             .split('&')
@@ -223,10 +223,10 @@ impl DemoSsoWebApp {
         Ok(serde_json::from_slice(&body.to_bytes())?)
     }
 
-    fn log_in(&self, person: String) -> Response<Full<Bytes>> {
+    fn log_in(&self, user: String) -> Response<Full<Bytes>> {
         let id = random_id();
-        let mut people = self.people.lock().unwrap_or_else(PoisonError::into_inner);
-        people.insert(id.clone(), person);
+        let mut users = self.users.lock().unwrap_or_else(PoisonError::into_inner);
+        users.insert(id.clone(), user);
         redirect("/", &format!("{COOKIE}={id}"))
     }
 }

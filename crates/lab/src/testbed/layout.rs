@@ -203,7 +203,7 @@ impl TestbedFolderLayout {
         Ok(())
     }
 
-    /// Writes the configuration of each server. The file of an earlier run keeps the settings that people have added, and
+    /// Writes the configuration of each server. The file of an earlier run keeps the settings that users have added, and
     /// is not written at all if nothing else differs, so that their comments stay too.
     fn write_configs(&self) -> TestbedResult {
         for place in &self.places {

@@ -59,7 +59,7 @@ pub struct PasswordAttemptAtFollower {
     pub client: ClientAddress,
     /// True if a client has logged in to this account from the same address before.
     pub familiar: bool,
-    /// True if many people share the client's address, as behind a proxy.
+    /// True if many users share the client's address, as behind a proxy.
     pub shared: bool,
     /// Result of checking the tried password.
     pub tried: AttemptOutcome,

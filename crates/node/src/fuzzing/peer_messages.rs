@@ -335,7 +335,7 @@ fn creation() -> Command {
     let real_name = RealName::parse("Ana").expect("a real name");
     let operation = Operation::Create {
         id: ObjectId::from_bytes([1; 16]),
-        kind: ObjectKind::Person,
+        kind: ObjectKind::User,
         edits: vec![
             AttributeEdit::login_name(&name),
             AttributeEdit::real_name(&real_name),

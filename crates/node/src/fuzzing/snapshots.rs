@@ -212,7 +212,7 @@ fn install(store: &Arc<DirectoryStore>, snapshot: RaftSnapshot) {
     send_on(store);
 
     let ids = accounts_and_groups().map(|object| match object.kind {
-        ObjectKind::Person | ObjectKind::Service => ObjectSelector::AccountId(object.id),
+        ObjectKind::User | ObjectKind::Service => ObjectSelector::AccountId(object.id),
         ObjectKind::Group => ObjectSelector::GroupId(object.id),
     });
     let names = ["ana", "ben"].map(|name| ObjectSelector::LoginName(login_name(name)));
@@ -255,7 +255,7 @@ fn group_name(text: &str) -> GroupName {
 fn create(id: u8, name: &str) -> Operation {
     Operation::Create {
         id: ObjectId::from_bytes([id; 16]),
-        kind: ObjectKind::Person,
+        kind: ObjectKind::User,
         edits: vec![
             AttributeEdit::login_name(&login_name(name)),
             AttributeEdit::real_name(&RealName::parse("Some One").expect("a real name")),

@@ -527,7 +527,7 @@ pub(super) fn create(number: u64) -> Command {
         principal: Principal::Unauthenticated,
         operation: Operation::Create {
             id: ObjectId::new(Uuid::now_v7()),
-            kind: ObjectKind::Person,
+            kind: ObjectKind::User,
             edits: vec![
                 AttributeEdit::login_name(
                     &LoginName::parse(&format!("name{number}")).expect("valid"),

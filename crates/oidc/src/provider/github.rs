@@ -55,7 +55,7 @@ pub fn claims(settings: &Settings, answers: &[Vec<u8>]) -> Result<Claims, Error>
     };
     let mut addresses = list(addresses)?;
     let is = |address: &Claims, flag| address.get(flag) == Some(&Value::Bool(true));
-    // People often have their address at work beside a private primary one.
+    // Users often have their address at work beside a private primary one.
     let is_admitted = |address: &Claims| {
         let domain = text(address, "email")
             .split_once('@')

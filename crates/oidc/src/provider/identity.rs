@@ -1,4 +1,4 @@
-//! The person whom a provider has logged in.
+//! The user whom a provider has logged in.
 
 use std::collections::BTreeMap;
 
@@ -11,10 +11,10 @@ const SUBJECT_BYTES_MAX: usize = 255;
 /// Longest name of an object whose members are read. Each member repeats it.
 const PATH_BYTES_MAX: usize = 128;
 
-/// The verified claims of a person, as lists of texts.
+/// The verified claims of a user, as lists of texts.
 #[derive(Debug, Clone)]
 pub struct Identity {
-    /// The provider's lasting id of the person.
+    /// The provider's lasting id of the user.
     pub subject: String,
     /// The mail address, if the provider has verified it.
     pub mail: Option<String>,
@@ -109,7 +109,7 @@ impl Identity {
         })
     }
 
-    /// The name by which the person knows the account at the provider; may be empty.
+    /// The name by which the user knows the account at the provider; may be empty.
     pub fn label(&self) -> &str {
         let names = [
             self.text("preferred_username"),
@@ -122,7 +122,7 @@ impl Identity {
             .unwrap_or_default()
     }
 
-    /// Checks that the person has one of the admitted values of each claim in `provider_admits`.
+    /// Checks that the user has one of the admitted values of each claim in `provider_admits`.
     pub fn check_admitted(&self, settings: &Settings) -> Result<(), Error> {
         let Some(claim) = self.unmet_claims(settings).next() else {
             return Ok(());
@@ -142,7 +142,7 @@ impl Identity {
         }))
     }
 
-    /// Whether the claims show that the person is not admitted. A withheld claim shows nothing.
+    /// Whether the claims show that the user is not admitted. A withheld claim shows nothing.
     pub fn is_excluded(&self, settings: &Settings) -> bool {
         self.unmet_claims(settings)
             .any(|claim| !self.withholds(claim))
@@ -163,7 +163,7 @@ impl Identity {
             })
     }
 
-    /// Whether the person is a guest in a tenant of Entra ID. Guests have the tenant's `tid`. The optional claim `acct` states
+    /// Whether the user is a guest in a tenant of Entra ID. Guests have the tenant's `tid`. The optional claim `acct` states
     /// their status; without it, `idp` shows that somebody else has authenticated them.
     pub fn is_guest(&self, settings: &Settings) -> bool {
         let tenant = self.text("tid");

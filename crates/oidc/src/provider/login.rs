@@ -17,9 +17,9 @@ pub struct Login {
     /// Random text from which state, nonce and PKCE verifier derive.
     seed: String,
     began_ms: u64,
-    /// Whether the provider must ask for the person's credentials again.
+    /// Whether the provider must ask for the user's credentials again.
     pub is_fresh: bool,
-    /// Whether the person wants another account than the one that is logged in there.
+    /// Whether the user wants another account than the one that is logged in there.
     #[serde(default)]
     pub chooses_account: bool,
 }
@@ -276,7 +276,7 @@ impl Tokens {
         } else if more.get("email") != claims.get("email") {
             more.remove("email_verified");
         }
-        // Some providers let people add claims to their profile. Only the ID token says how they have logged in.
+        // Some providers let users add claims to their profile. Only the ID token says how they have logged in.
         let is_nested = |name: &str| {
             name.split_once('.')
                 .is_some_and(|(outer, _)| claims.contains_key(outer))

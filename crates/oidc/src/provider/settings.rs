@@ -90,7 +90,7 @@ impl Preset {
         }
     }
 
-    /// Name that people know, or nothing for [`Oidc`](Self::Oidc).
+    /// Name that users know, or nothing for [`Oidc`](Self::Oidc).
     pub const fn label(self) -> &'static str {
         match self {
             Self::Oidc => "",
@@ -195,9 +195,9 @@ pub struct Settings {
     pub client_id: String,
     /// Scopes beside those for name and mail address.
     pub scopes: Vec<String>,
-    /// `CLAIM=VALUE`. A person needs one of the values of each claim.
+    /// `CLAIM=VALUE`. A user needs one of the values of each claim.
     pub admits: Vec<String>,
-    /// Whether an admitted person without an account gets one.
+    /// Whether an admitted user without an account gets one.
     pub creates: bool,
     /// `CLAIM=CLIENT`: the claim equals the external id that this SCIM client has set. May be empty.
     pub links_by: String,

@@ -99,7 +99,7 @@ fn id_token<'a>(user: &'a OidcUserClaims) -> IdTokenClaims<'a> {
 }
 
 #[test]
-fn an_id_token_has_the_claims_of_the_login_and_of_the_person() {
+fn an_id_token_has_the_claims_of_the_login_and_of_the_user() {
     let claims = json!({
         "iss": "https://id.example.org",
         "sub": "0198",
@@ -122,7 +122,7 @@ fn an_id_token_has_the_claims_of_the_login_and_of_the_person() {
 }
 
 #[test]
-fn an_expired_id_token_still_names_the_person() {
+fn an_expired_id_token_still_names_the_user() {
     let keys = [KEY.public().clone()];
     let text = KEY.sign(ID_TOKEN_TYPE, &id_token(&ana()).claims(&issuer()));
     let hint = IdTokenHintClaims::verify(&text, &issuer(), &keys).expect("valid");

@@ -1,4 +1,4 @@
-//! Tests of the user codes of a device login (RFC 8628), which a device shows and a person types into a browser.
+//! Tests of the user codes of a device login (RFC 8628), which a device shows and a user types into a browser.
 
 use quorid_oidc::{
     DeviceLoginUserCode, InvalidDeviceLoginUserCode, SecretFromOauthClient,

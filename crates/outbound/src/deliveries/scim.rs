@@ -44,7 +44,7 @@ const IDLE: Duration = Duration::from_secs(60);
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 struct Task {
     id: ObjectId,
-    /// Whether a person may be deactivated or created although the brake would hold that. Otherwise a comparison decides.
+    /// Whether a user may be deactivated or created although the brake would hold that. Otherwise a comparison decides.
     is_exempt: bool,
 }
 
@@ -74,7 +74,7 @@ struct Schedule<'a> {
     /// Objects of the changes after the cursor, up to the revision `read_until`.
     changes: Queue,
     read_until: Revision,
-    /// Whether those changes may alter the number of persons whom the brake holds.
+    /// Whether those changes may alter the number of users whom the brake holds.
     has_members: bool,
 }
 
@@ -146,7 +146,7 @@ impl Schedule<'_> {
         for consequences in view.consequences(records, after)? {
             tasks.extend(consequences.exempt.into_iter().map(Task::exempt));
             for group in consequences.ended_groups {
-                tasks.extend(view.persons_in(group)?.into_iter().map(Task::exempt));
+                tasks.extend(view.users_in(group)?.into_iter().map(Task::exempt));
             }
             // An urgent change may also add thousands of members, which wait for their turn.
             let most = after.map_or(1, |_| usize::MAX);

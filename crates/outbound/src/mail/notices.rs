@@ -1,4 +1,4 @@
-//! Mails that tell people that their password, a second factor or a mail address has changed, or that their account is dormant.
+//! Mails that tell users that their password, a second factor or a mail address has changed, or that their account is dormant.
 //!
 //! The leader finds these changes in the history. So no interface can forget one, a client cannot prevent a mail by
 //! closing its connection, and the changes of a large import wait on disk.
@@ -26,7 +26,7 @@ const INTERVAL: Duration = Duration::from_millis(250);
 const PACE: Duration = Duration::from_millis(100);
 /// Maximum number of mails that are being sent or wait for their next attempt.
 const SENDING_MAX: usize = 8;
-/// Maximum number of equal notices to one address in a [`WINDOW`]. More would flood the mailbox and delay other people's.
+/// Maximum number of equal notices to one address in a [`WINDOW`]. More would flood the mailbox and delay other users's.
 const REPEATS_MAX: u32 = 3;
 const WINDOW: Duration = Duration::from_secs(600);
 

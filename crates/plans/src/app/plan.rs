@@ -1,6 +1,6 @@
 //! Plans and sends the requests that register or change an app, an API or a machine.
 //!
-//! Their order ensures that an interruption never gives access to the wrong people. Repeating the
+//! Their order ensures that an interruption never gives access to the wrong users. Repeating the
 //! command sends only the requests that are still needed.
 
 mod access;
@@ -279,7 +279,7 @@ impl Plan {
         Ok(())
     }
 
-    /// Creates the account, which nobody can use yet, and changes the groups. After each request, a person has no
+    /// Creates the account, which nobody can use yet, and changes the groups. After each request, a user has no
     /// right that is neither an old nor a new one.
     pub async fn prepare(&self, client: &Client) -> Result<Prepared> {
         // Otherwise, the last request could be refused after the groups have changed.

@@ -88,9 +88,9 @@ pub async fn export(client: &Client) -> Result<String> {
             .find(|service| service.id == stored.id);
         if *kind == Kind::Group {
             let mut present = Present::read(client, &directory, &stored.id).await?;
-            let lists_persons =
+            let lists_users =
                 privileged.contains(key) && directory.values(stored, MEMBER_RULE).is_empty();
-            present.persons.retain(|_, _| lists_persons);
+            present.users.retain(|_, _| lists_users);
             let groups = lasting(&present.groups)
                 .filter_map(|name| directory.get(Kind::Group, name))
                 .map(|group| group.name.clone());
@@ -98,10 +98,10 @@ pub async fn export(client: &Client) -> Result<String> {
                 GroupEntry {
                     name,
                     former_names: Vec::new(),
-                    members: lists_persons.then(|| lasting(&present.persons).cloned().collect()),
+                    members: lists_users.then(|| lasting(&present.users).cloned().collect()),
                     member_services: Some(lasting(&present.services).cloned().collect()),
                     member_groups: Some(groups.collect()),
-                    temporary_members: [&present.persons, &present.services, &present.groups]
+                    temporary_members: [&present.users, &present.services, &present.groups]
                         .into_iter()
                         .flat_map(temporary)
                         .collect(),

@@ -339,7 +339,7 @@ impl Document {
 
     /// Parses TOML or JSON. `name` begins each message.
     ///
-    /// JSON begins with a brace or with one of the comments that people add to it. TOML never does.
+    /// JSON begins with a brace or with one of the comments that users add to it. TOML never does.
     pub fn parse(text: &str, name: &str) -> Result<Self> {
         let breaks: Vec<_> = text.match_indices('\n').map(|(at, _)| at).collect();
         let line = |offset: usize| {

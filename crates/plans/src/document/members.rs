@@ -18,7 +18,7 @@ use super::{
 };
 use crate::{Change, Error, Result, confirmation};
 
-/// Longest time for which people can join a group by themselves.
+/// Longest time for which users can join a group by themselves.
 const JOINED_MAX: Duration = Duration::from_hours(24);
 /// Number of new members that are looked up at the same time.
 const IN_FLIGHT: usize = 32;
@@ -26,7 +26,7 @@ const IN_FLIGHT: usize = 32;
 /// Names of members by their kind. `None` leaves those of a kind as they are.
 #[derive(Debug, Default)]
 pub(super) struct Members {
-    pub(super) persons: Option<BTreeSet<String>>,
+    pub(super) users: Option<BTreeSet<String>>,
     pub(super) services: Option<BTreeSet<String>>,
     pub(super) groups: Option<BTreeSet<String>>,
     /// `None` accepts all members with an end.
@@ -45,7 +45,7 @@ struct Temporary {
 /// The members that a group has, each with the end of the membership.
 #[derive(Default)]
 pub(super) struct Present {
-    pub(super) persons: Ends,
+    pub(super) users: Ends,
     pub(super) services: Ends,
     pub(super) groups: Ends,
 }
@@ -71,7 +71,7 @@ impl Members {
         }
         let none = || whole_at.map(|_| BTreeSet::new());
         Ok(Self {
-            persons: set(&entry.members, normal_name),
+            users: set(&entry.members, normal_name),
             services: set(&entry.member_services, normal_name).or_else(none),
             groups: set(&entry.member_groups, key).or_else(none),
             temporary: whole_at.map(|now| Temporary {
@@ -88,8 +88,7 @@ impl Members {
         directory: &Directory,
         group: &str,
     ) -> Result<(MemberChanges, usize)> {
-        let is_compared =
-            self.persons.is_some() || self.services.is_some() || self.groups.is_some();
+        let is_compared = self.users.is_some() || self.services.is_some() || self.groups.is_some();
         let stored = if is_compared {
             directory.get(Kind::Group, group)
         } else {
@@ -99,8 +98,8 @@ impl Members {
             Some(stored) => Present::read(client, directory, &stored.id).await?,
             None => Present::default(),
         };
-        let joining = self.persons.iter().flatten();
-        let joining = joining.filter(|name| present.persons.get(*name) != Some(&None));
+        let joining = self.users.iter().flatten();
+        let joining = joining.filter(|name| present.users.get(*name) != Some(&None));
         check_confirmed(client, directory, joining.cloned().collect())
             .await
             .map_err(|error| error.after(&format!("group `{group}`")))?;
@@ -112,7 +111,7 @@ impl Members {
         let mut changes = MemberChanges::default();
         let mut compared = 0;
         for (wanted, present, member, may_join) in [
-            (&self.persons, present.persons, account, is_joinable),
+            (&self.users, present.users, account, is_joinable),
             (&self.services, present.services, account, false),
             (&self.groups, present.groups, group, false),
         ] {
@@ -187,14 +186,14 @@ impl Present {
             } else if directory.get(Kind::Service, &member.login_name).is_some() {
                 present.services.insert(member.login_name, end);
             } else {
-                present.persons.insert(member.login_name, end);
+                present.users.insert(member.login_name, end);
             }
         }
         Ok(present)
     }
 
     pub(super) fn count(&self) -> usize {
-        self.persons.len() + self.services.len() + self.groups.len()
+        self.users.len() + self.services.len() + self.groups.len()
     }
 }
 

@@ -70,7 +70,7 @@ pub struct Migration<'a> {
     gone: Vec<(Kind, String)>,
 }
 
-/// The objects that the persons of a realm refer to.
+/// The objects that the users of a realm refer to.
 pub struct Targets {
     /// For each group of the site, its id or the name of a new one. `None` if it is left out.
     pub groups: Vec<Option<String>>,
@@ -203,7 +203,7 @@ impl<'a> Migration<'a> {
         self.refresh(client).await.map_err(Into::into)
     }
 
-    /// Makes the changes, or lets the servers validate them if the client is for a dry run. The people who leave a group
+    /// Makes the changes, or lets the servers validate them if the client is for a dry run. The users who leave a group
     /// must have left it. The group for second factors is created only with `needs_factor_group`.
     pub async fn execute<P: Progress>(
         &mut self,
@@ -426,7 +426,7 @@ impl<'a> Migration<'a> {
         self.options.deletes && held.any(|value| wants(source, value))
     }
 
-    /// Sends an object, and returns the changes that concern people.
+    /// Sends an object, and returns the changes that concern users.
     async fn send(
         &self,
         object: &Object,

@@ -82,7 +82,7 @@ pub struct Plan<'a> {
     /// Services before groups, which may open them.
     pruned: Vec<(Kind, Difference)>,
     leftovers: Leftovers,
-    /// Listed persons who do not exist.
+    /// Listed users who do not exist.
     absent: BTreeSet<String>,
     /// Number of stored memberships that the lists of the document decide.
     compared_members: usize,
@@ -277,8 +277,8 @@ impl<'a> Plan<'a> {
         &self.leftovers.remarks
     }
 
-    /// The persons whom a whole file lists, and who do not exist.
-    pub fn absent_persons(&self) -> impl Iterator<Item = &String> {
+    /// The users whom a whole file lists, and who do not exist.
+    pub fn absent_users(&self) -> impl Iterator<Item = &String> {
         self.absent.iter()
     }
 

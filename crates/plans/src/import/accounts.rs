@@ -376,7 +376,7 @@ impl AccountImporter {
         }
     }
 
-    /// Returns true if the existing account is a person and the import line describes a service account, or the
+    /// Returns true if the existing account is a user and the import line describes a service account, or the
     /// reverse. If the line of an update does not state a kind, it fits both.
     fn kind_differs(&self, account: &Account, line: &ParsedAccount) -> bool {
         let is_service = account.kind == SERVICE;

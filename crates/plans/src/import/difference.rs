@@ -28,7 +28,7 @@ pub(super) struct AccountDiff {
 impl AccountDiff {
     /// Compares an account with the line of the import file that updates it. Fields without a value in the line stay as
     /// they are. So does an existing password, because it cannot be compared and its owner may have chosen it since.
-    /// A person who has chosen a passkey instead gets none. With `replaces_password`, the line sets it.
+    /// A user who has chosen a passkey instead gets none. With `replaces_password`, the line sets it.
     pub(super) fn new(schema: &Schema, account: &Account, line: &ParsedAccount) -> Self {
         let is_same = |asked: &Attribute| has(schema, account, asked);
         Self::compare(schema, account, line, &line.cleared, is_same)
@@ -318,7 +318,7 @@ mod tests {
     }
 
     #[test]
-    fn a_person_with_only_a_passkey_gets_no_password() {
+    fn a_user_with_only_a_passkey_gets_no_password() {
         let account = Account {
             has_password: false,
             attributes: vec![Attribute {

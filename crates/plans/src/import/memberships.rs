@@ -25,7 +25,7 @@ use crate::Result;
 pub(super) struct Memberships {
     /// Groups with their new members, by the group's name in lower case.
     groups: BTreeMap<String, LdifGroup>,
-    /// Positions of the rejected lines. Their login names may belong to other people.
+    /// Positions of the rejected lines. Their login names may belong to other users.
     pub(super) rejected: HashSet<FilePosition>,
 }
 

@@ -1,7 +1,7 @@
 //! Limits the number of passwords that an import has a server hash at the same time.
 //!
 //! A small machine needs half a second for a hash. With many passwords under way, the last ones would time out in its
-//! queue, and people who log in would wait behind them.
+//! queue, and users who log in would wait behind them.
 
 use std::time::Duration;
 

@@ -52,7 +52,7 @@ pub trait Report {
     /// The account of a line exists. Its result may follow later.
     fn accepted(&mut self, _login_name: &str) {}
 
-    /// A person whom the source does not have was deleted.
+    /// A user whom the source does not have was deleted.
     fn deleted(&mut self, _login_name: &str) -> Result<(), Self::Error> {
         Ok(())
     }

@@ -1,6 +1,6 @@
 //! Keys for encrypting and decrypting backup files, in the format of the program `age`.
 
-// The age library deprecates its X25519 keys in favour of newer ones, but people still have such
+// The age library deprecates its X25519 keys in favour of newer ones, but users still have such
 // keys.
 #![allow(
     deprecated,

@@ -100,7 +100,7 @@ pub fn seeds() -> Vec<Vec<u8>> {
     for (index, name) in (1..).zip(["ana", "ben"]) {
         let create = Operation::Create {
             id: ObjectId::from_bytes([index; 16]),
-            kind: ObjectKind::Person,
+            kind: ObjectKind::User,
             edits: vec![
                 AttributeEdit::login_name(&LoginName::parse(name).expect("a login name")),
                 AttributeEdit::real_name(&RealName::parse("Some One").expect("a real name")),

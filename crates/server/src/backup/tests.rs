@@ -54,7 +54,7 @@ pub(crate) fn creation(number: u64) -> Vec<u8> {
         principal: Principal::Operator(CommonName::of_certificate("olga")),
         operation: Operation::Create {
             id: ObjectId::new(uuid::Uuid::from_u128(number.into())),
-            kind: ObjectKind::Person,
+            kind: ObjectKind::User,
             edits: vec![
                 AttributeEdit::login_name(&login_name),
                 AttributeEdit::real_name(&RealName::parse("Some One").expect("valid")),

@@ -240,7 +240,7 @@ fn account(key: &[u8], row: &[u8]) -> Result<(DirectoryObject, Option<StoredHash
     };
     let object = DirectoryObject {
         id,
-        kind: ObjectKind::Person,
+        kind: ObjectKind::User,
         created: stamp(row.created).or_fault(reading())?,
         changed: stamp(row.changed).or_fault(reading())?,
         version: Revision(row.version),

@@ -63,7 +63,7 @@ impl LaterRevocations {
             for token in tokens {
                 if later.token(&token.id)?.is_none()
                     && let Some(account) = restored.object(&token.account)?
-                    && (account.kind == ObjectKind::Person
+                    && (account.kind == ObjectKind::User
                         || revoked.contains(&token.id)
                         || later.object(&token.account)?.is_some())
                 {

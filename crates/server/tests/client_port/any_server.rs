@@ -158,14 +158,14 @@ async fn accounts_are_changed_and_read_at_servers_that_do_not_lead() {
 async fn groups_schema_history_and_settings_are_changed_and_read_at_a_server_that_does_not_lead() {
     let [_leader, follower, _other] = TestServer::start_three(AccessMode::Closed).await;
     let channel = follower.connect_as_operator().await;
-    let mut people = accounts(&channel);
+    let mut users = accounts(&channel);
     let mut groups = GroupsClient::new(channel.clone());
     let mut changes = ChangesClient::new(channel.clone());
     let mut deleted = DeletedClient::new(channel.clone());
     let mut schema = SchemaClient::new(channel.clone());
     let mut servers = cluster(&channel);
 
-    people
+    users
         .create_account(creation("ana"))
         .await
         .expect("created");
@@ -206,7 +206,7 @@ async fn groups_schema_history_and_settings_are_changed_and_read_at_a_server_tha
     let known = known.expect("listed").into_inner().attributes;
     assert!(known.iter().any(|attribute| attribute.name == "badge"));
 
-    let changed = people.update_account(titled("Chair")).await;
+    let changed = users.update_account(titled("Chair")).await;
     let revert = RevertChangeRequest {
         revision: revision(changed.expect("changed").metadata()),
         ..RevertChangeRequest::default()
@@ -223,16 +223,13 @@ async fn groups_schema_history_and_settings_are_changed_and_read_at_a_server_tha
         name: NAME.to_owned(),
         ..DeleteAccountRequest::default()
     };
-    people
-        .delete_account(delete.clone())
-        .await
-        .expect("deleted");
+    users.delete_account(delete.clone()).await.expect("deleted");
     let restore = RestoreRequest {
         name: NAME.to_owned(),
         ..RestoreRequest::default()
     };
     deleted.restore(restore).await.expect("restored");
-    people.delete_account(delete).await.expect("deleted");
+    users.delete_account(delete).await.expect("deleted");
     let purge = PurgeRequest {
         name: NAME.to_owned(),
         ..PurgeRequest::default()
@@ -240,7 +237,7 @@ async fn groups_schema_history_and_settings_are_changed_and_read_at_a_server_tha
     deleted.purge(purge).await.expect("erased");
     // After an account was renamed, its old login name stays reserved for some time. The request
     // `FreeName` ends the reservation.
-    let again = people.create_account(creation("ana")).await;
+    let again = users.create_account(creation("ana")).await;
     again.expect("created");
     let rename = UpdateAccountRequest {
         account: Some(Account {
@@ -250,7 +247,7 @@ async fn groups_schema_history_and_settings_are_changed_and_read_at_a_server_tha
         }),
         ..UpdateAccountRequest::default()
     };
-    people.update_account(rename).await.expect("renamed");
+    users.update_account(rename).await.expect("renamed");
     let free = FreeNameRequest {
         login_name: "ana".to_owned(),
         ..FreeNameRequest::default()

@@ -12,7 +12,7 @@ use tonic::{Code, Request};
 
 use crate::support::{AuditLogTestReader, TestServer, accounts, refusal, with_login};
 
-fn person(login_name: &str, password: &str) -> CreateAccountRequest {
+fn new_user(login_name: &str, password: &str) -> CreateAccountRequest {
     CreateAccountRequest {
         account: Some(Account {
             login_name: login_name.to_owned(),
@@ -81,7 +81,7 @@ async fn the_audit_log_has_the_actor_the_request_and_its_outcome() {
     let mut anyone = accounts(&stranger);
 
     let made = operator
-        .create_account(person("ana", "my own secret"))
+        .create_account(new_user("ana", "my own secret"))
         .await;
     made.expect("made");
     let expected = json!({
@@ -165,7 +165,7 @@ async fn a_change_whose_client_gave_up_is_in_the_audit_log() {
     // A fast disk can complete a change even before the shortest deadline, so the test tries up to 1,000 changes.
     for number in 0..1000 {
         let name = format!("ana{number}");
-        let mut create = Request::new(person(&name, ""));
+        let mut create = Request::new(new_user(&name, ""));
         create.set_timeout(Duration::from_nanos(1));
         if operator.create_account(create).await.is_ok() {
             continue;

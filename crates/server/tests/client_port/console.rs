@@ -391,7 +391,7 @@ async fn an_import_creates_new_groups_only_if_asked_to() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_import_ends_with_a_button_that_invites_the_new_persons() {
+async fn an_import_ends_with_a_button_that_invites_the_new_users() {
     let (server, mut mails) = mail::with_notices().await;
     create_ana(&server).await;
     let mut groups = GroupsClient::new(server.connect_as_operator().await);

@@ -8,7 +8,7 @@ use quorid_server::config::ServerSettings;
 use tokio::time::{sleep, timeout};
 
 use crate::{
-    rights::person,
+    rights::new_user,
     support::{TestServer, accounts, start_servers},
 };
 
@@ -26,7 +26,7 @@ async fn old_data_is_raised_before_the_server_serves_and_no_further() {
     let server = TestServer::start_at_level(FeatureLevel(5)).await;
     let mut admin = accounts(&server.connect_as_operator().await);
     admin
-        .create_account(person("ana", ""))
+        .create_account(new_user("ana", ""))
         .await
         .expect("created");
 
@@ -34,7 +34,7 @@ async fn old_data_is_raised_before_the_server_serves_and_no_further() {
 
     assert_eq!(level(&server), FeatureLevel::OLDEST_SERVED);
     let mut admin = accounts(&server.connect_as_operator().await);
-    let again = admin.create_account(person("ana", "")).await;
+    let again = admin.create_account(new_user("ana", "")).await;
     assert_eq!(again.expect_err("taken").code(), tonic::Code::AlreadyExists);
     let is_raise = |line: &serde_json::Value| line["action"] == "raise_level";
     let raise = server.audit().until(is_raise).await.pop().expect("a line");

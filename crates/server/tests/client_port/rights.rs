@@ -148,7 +148,7 @@ pub(crate) fn is_hidden(target: &str, caller: char, visible: &str) -> bool {
         && !target.contains("team")
 }
 
-pub(crate) fn person(login_name: &str, password: &str) -> CreateAccountRequest {
+pub(crate) fn new_user(login_name: &str, password: &str) -> CreateAccountRequest {
     CreateAccountRequest {
         account: Some(Account {
             login_name: login_name.to_owned(),
@@ -194,13 +194,13 @@ pub(crate) fn join(group: &str, member: &str) -> ChangeMembersRequest {
 /// Creates accounts with and without roles for the tests of authorization. Each caller gets
 /// separate objects to delete.
 pub(crate) async fn fill(operator: &Channel) {
-    let mut people = accounts(operator);
+    let mut users = accounts(operator);
     let mut groups = GroupsClient::new(operator.clone());
     for name in ["opal", "mona", "hedy", "rita", "otto", "xena"] {
-        let made = people.create_account(person(name, "secret")).await;
+        let made = users.create_account(new_user(name, "secret")).await;
         made.expect("made");
     }
-    let mut service = person("gitea", "");
+    let mut service = new_user("gitea", "");
     if let Some(account) = &mut service.account {
         account.kind = "service".to_owned();
         account.real_name.clear();
@@ -215,7 +215,7 @@ pub(crate) async fn fill(operator: &Channel) {
         }];
     }
     for service in [service, hook] {
-        people.create_account(service).await.expect("made");
+        users.create_account(service).await.expect("made");
     }
     for (name, role) in [
         ("operators", Some("operator")),
@@ -238,7 +238,7 @@ pub(crate) async fn fill(operator: &Channel) {
     }
     for number in 0..2 * CALLERS.len() {
         let doomed = format!("doomed{number}");
-        let made = people.create_account(person(&doomed, "secret")).await;
+        let made = users.create_account(new_user(&doomed, "secret")).await;
         made.expect("made");
         let made = groups.create_group(group(&doomed, None)).await;
         made.expect("made");
@@ -246,7 +246,7 @@ pub(crate) async fn fill(operator: &Channel) {
     }
 }
 
-/// Adds an app, and a person with an open line for it.
+/// Adds an app, and a user with an open line for it.
 async fn add_leaver(operator: &Channel) {
     let app = [
         ("redirect_uri", "https://forum.example.org/"),
@@ -256,7 +256,7 @@ async fn add_leaver(operator: &Channel) {
         ("forum", "service", &app[..]),
         ("left", "person", &[("disabled", "true")]),
     ] {
-        let mut request = person(name, "");
+        let mut request = new_user(name, "");
         if let Some(account) = &mut request.account {
             kind.clone_into(&mut account.kind);
             let attributes = attributes.iter().map(|&(name, value)| Attribute {
@@ -278,11 +278,11 @@ async fn add_leaver(operator: &Channel) {
 /// Creates deleted accounts, one of which had a role, and a reserved login name, for the tests of
 /// authorization.
 async fn fill_deleted(operator: &Channel, number: usize) {
-    let mut people = accounts(operator);
+    let mut users = accounts(operator);
     let mut groups = GroupsClient::new(operator.clone());
     for name in ["purged", "gone", "reader", "former"] {
         let name = format!("{name}{number}");
-        let made = people.create_account(person(&name, "secret")).await;
+        let made = users.create_account(new_user(&name, "secret")).await;
         made.expect("made");
     }
     let joined = groups.change_members(join("readers", &format!("reader{number}")));
@@ -292,7 +292,7 @@ async fn fill_deleted(operator: &Channel, number: usize) {
             name: format!("accounts/login:{name}{number}"),
             ..DeleteAccountRequest::default()
         };
-        people.delete_account(request).await.expect("deleted");
+        users.delete_account(request).await.expect("deleted");
     }
     let renamed = UpdateAccountRequest {
         account: Some(Account {
@@ -302,7 +302,7 @@ async fn fill_deleted(operator: &Channel, number: usize) {
         edits: edit("login_name", &format!("renamed{number}")),
         ..UpdateAccountRequest::default()
     };
-    people.update_account(renamed).await.expect("renamed");
+    users.update_account(renamed).await.expect("renamed");
 }
 
 #[tokio::test(flavor = "multi_thread")]

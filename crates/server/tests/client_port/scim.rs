@@ -236,12 +236,12 @@ async fn tell(story: &str) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn entra_id_provisions_people_and_groups_at_any_server() {
+async fn entra_id_provisions_users_and_groups_at_any_server() {
     tell(include_str!("scim/entra_id.txt")).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn okta_provisions_people_and_groups_at_any_server() {
+async fn okta_provisions_users_and_groups_at_any_server() {
     tell(include_str!("scim/okta.txt")).await;
 }
 

@@ -12,7 +12,7 @@ use tonic::transport::Channel;
 use crate::{
     changes::set,
     ldap::client::{LdapTestClient, search, values},
-    rights::person,
+    rights::new_user,
     scim::{ScimTestClient, filtered},
     support::{LDAP_BASE, TestServer, accounts, cluster},
 };
@@ -38,7 +38,7 @@ async fn an_attribute_keeps_its_values_when_an_upgrade_brings_a_built_in_one_of_
     let server = TestServer::start_at_level(FeatureLevel(5)).await;
     let operator = server.connect_as_operator().await;
     accounts(&operator)
-        .create_account(person("ana", ""))
+        .create_account(new_user("ana", ""))
         .await
         .expect("created");
     define(&operator, "app_name").await;
@@ -66,7 +66,7 @@ async fn in_ldap_and_scim_a_name_means_the_attribute_of_the_site() {
     let servers = [TestServer::start(AccessMode::Closed).await];
     let operator = servers[0].connect_as_operator().await;
     accounts(&operator)
-        .create_account(person("ana", ""))
+        .create_account(new_user("ana", ""))
         .await
         .expect("created");
     let mut ldap = LdapTestClient::operator(&servers[0]).await;

@@ -203,7 +203,7 @@ impl AccountInvitations<'_> {
         Ok(InvitationCounts::read(&self.service.node.read()?)?)
     }
 
-    /// Checks that the client may invite people, in the newest state of the directory.
+    /// Checks that the client may invite users, in the newest state of the directory.
     pub async fn inviter(self, caller: &Caller) -> Result<Principal, ServiceError> {
         self.service.read_barrier(caller).await?;
         let what = "inviting users";

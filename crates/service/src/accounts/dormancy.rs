@@ -19,7 +19,7 @@ const LISTED_MAX: usize = 10_000;
 /// misses few.
 const ROUND: usize = 64;
 
-/// A person who has not logged in for long.
+/// A user who has not logged in for long.
 #[derive(Debug)]
 pub struct DormantAccount {
     /// Id of the account.

@@ -94,7 +94,7 @@ fn notices_of(
         .attributes
         .get(&DORMANCY_DEADLINE)
         .is_some_and(|deadline| !deadline.after.is_empty());
-    let is_told = (record.kind, record.done) == (ObjectKind::Person, ObjectChangeKind::Changed)
+    let is_told = (record.kind, record.done) == (ObjectKind::User, ObjectChangeKind::Changed)
         && (change.is_some() || mail.is_some() || is_warning);
     if !is_told {
         return Ok(Vec::new());
@@ -144,7 +144,7 @@ fn notices_of(
     Ok(notices.collect())
 }
 
-/// Whether an invited person has chosen her first password or passkey herself, which the invitation has asked for.
+/// Whether an invited user has chosen her first password or passkey herself, which the invitation has asked for.
 fn answers_invitation(
     view: &ReadView,
     revision: Revision,

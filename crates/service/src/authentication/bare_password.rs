@@ -1,4 +1,4 @@
-//! Limits of a *bare password*: the password of a person with a second factor, given without that factor.
+//! Limits of a *bare password*: the password of a user with a second factor, given without that factor.
 //!
 //! It still logs in, because LDAP clients cannot ask for more. But it uses no role, and creates no other way in.
 //!
@@ -81,7 +81,7 @@ pub(crate) fn check_command(
     Ok(())
 }
 
-/// The person whose bare password the client has given; `None` for every other login.
+/// The user whose bare password the client has given; `None` for every other login.
 fn owner(
     caller: &Caller,
     view: &ReadView,
@@ -99,7 +99,7 @@ fn owner(
 }
 
 fn allows(schema: &Schema, own: ObjectId, action: Action<'_>) -> bool {
-    // Hosts admit people by their SSH keys, and some apps by their login names.
+    // Hosts admit users by their SSH keys, and some apps by their login names.
     let is_harmless = |edit: &AttributeEdit| {
         schema.by_number(edit.attribute).is_some_and(|row| {
             row.changed_by == WriteAccess::Owner

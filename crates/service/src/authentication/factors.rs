@@ -207,7 +207,7 @@ impl Factors<'_> {
             && now < token.created.time.after(remembered_ms)
     }
 
-    /// Removes one of the second factors of the person who is logged in.
+    /// Removes one of the second factors of the user who is logged in.
     pub async fn remove_own(self, caller: &Caller, factor: TokenId) -> Result<(), ServiceError> {
         let principal = self.service.authenticator().authenticate(caller).await?;
         let account = principal.account().ok_or(AccessDenied::LoginNeeded)?;
@@ -274,7 +274,7 @@ impl Factors<'_> {
         Ok(AtRevision { value, revision })
     }
 
-    /// Returns a requirement of the app or the person that the person's login does not meet.
+    /// Returns a requirement of the app or the user that the user's login does not meet.
     pub fn unmet_login_requirement(
         self,
         app: &SsoApp,
@@ -300,7 +300,7 @@ impl Factors<'_> {
         Ok(None)
     }
 
-    /// Refuses the correct password of a person who needs a second factor, unless the interface asks for one.
+    /// Refuses the correct password of a user who needs a second factor, unless the interface asks for one.
     pub(crate) fn check_password_is_enough(
         self,
         caller: &Caller,

@@ -27,7 +27,7 @@ use tokio::time::Instant;
 
 /// Number of wrong passwords for an account that cause no login delay, to allow for typing errors.
 const FREE_FOR_ACCOUNT: u32 = 2;
-/// Number of wrong passwords from a client address that cause no login delay. Several people may share the address.
+/// Number of wrong passwords from a client address that cause no login delay. Several users may share the address.
 const FREE_FROM_ADDRESS: u32 = 20;
 /// Login delay after the first wrong password beyond the number that causes no delay. Each further wrong password
 /// doubles the delay.
@@ -128,7 +128,7 @@ impl WrongPasswordDigest {
 pub(crate) struct AttemptOrigin {
     pub(crate) target: LoginTarget,
     pub(crate) source: Option<SourceAddress>,
-    /// Whether many people share the client address. Then the address has no counter for wrong passwords.
+    /// Whether many users share the client address. Then the address has no counter for wrong passwords.
     pub(crate) shared: bool,
 }
 
@@ -334,7 +334,7 @@ impl WrongPasswordCounterTable {
 }
 
 /// Returns the key of the counter for the client address. `None` if the account has logged in from this address before,
-/// so that other people at the address cannot delay the account's owner. Also `None` for addresses that many people
+/// so that other users at the address cannot delay the account's owner. Also `None` for addresses that many users
 /// share.
 fn by_source(origin: AttemptOrigin, own: CounterKey) -> Option<CounterKey> {
     match own {

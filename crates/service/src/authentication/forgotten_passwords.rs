@@ -73,7 +73,7 @@ impl Passwords<'_> {
         named: &str,
     ) -> Result<Option<PasswordResetLinkMail>, ServiceError> {
         let source = caller.source();
-        // For client addresses that many people share, only the limit of password links for each
+        // For client addresses that many users share, only the limit of password links for each
         // account applies.
         let source = source.filter(|source| !self.state.passwords.shares(*source));
         if source.is_some_and(|source| !self.state.asked_for_mail.try_admit(source, Instant::now()))

@@ -328,7 +328,7 @@ impl VerifiedLoginCacheEntry {
 
     fn note(&mut self, connection: &ClientAddress) {
         // A reverse proxy that does not report its client's port leaves it 0. Then the address does
-        // not identify a connection, because many people may share it.
+        // not identify a connection, because many users may share it.
         if self.connections.contains(connection) || connection.as_str().ends_with(":0") {
             return;
         }

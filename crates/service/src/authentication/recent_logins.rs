@@ -59,7 +59,7 @@ pub struct LoginEntry {
     pub way: LoginWay,
     /// Interface that the client used.
     pub interface: Interface,
-    /// Name of the app that the person opened or was refused at.
+    /// Name of the app that the user opened or was refused at.
     pub app: Option<String>,
     /// Reason for the refusal; `None` if the logins succeeded.
     pub failure: Option<LoginFailure>,

@@ -25,7 +25,7 @@ pub struct TokenCreationRequest {
     pub purpose: TokenPurpose,
     /// Scope of the token: the actions that a client may execute with it.
     pub scope: TokenScope,
-    /// Description of the token that people can read.
+    /// Description of the token that users can read.
     pub label: TokenLabel,
     /// Validity of the token in ms. None if the token is valid until it is revoked.
     pub lifetime_ms: Option<u64>,

@@ -550,7 +550,7 @@ fn operation_line(operation: &Operation, schema: &Schema, by: AuditLine) -> Audi
                 ImportedAccount::New {
                     edits, verifier, ..
                 } => {
-                    let mut line = adding(added, created(ObjectKind::Person, edits));
+                    let mut line = adding(added, created(ObjectKind::User, edits));
                     line.attributes = attributes(edits);
                     line.password = verifier.as_ref().map_or("", |_| "set");
                     ("create", line)
@@ -630,7 +630,7 @@ fn named_first(mut all: impl ExactSizeIterator<Item = impl ToString>) -> Vec<Str
 /// Describes a newly created object for the audit log.
 fn created(kind: ObjectKind, edits: &[AttributeEdit]) -> AuditLine {
     let name = match kind {
-        ObjectKind::Person | ObjectKind::Service => LOGIN_NAME,
+        ObjectKind::User | ObjectKind::Service => LOGIN_NAME,
         ObjectKind::Group => GROUP_NAME,
     };
     let mut edits = edits.iter().filter(|edit| edit.attribute == name);

@@ -142,7 +142,7 @@ impl DirectoryService {
             .await
     }
 
-    /// Waits for the turn of a change that programs send in bulk. Logins and people in a browser do not wait.
+    /// Waits for the turn of a change that programs send in bulk. Logins and users in a browser do not wait.
     async fn admit(
         &self,
         caller: &Caller,

@@ -24,16 +24,16 @@ use crate::{
 /// Maximum number of members on a page, besides as many that are up for review.
 const MEMBERS_MAX: usize = 250;
 
-/// A request with the names of its person and its group.
+/// A request with the names of its user and its group.
 #[derive(Debug)]
 pub struct ShownRequest {
     /// The stored request.
     pub request: Request,
     /// Name of the requested group.
     pub group_name: String,
-    /// Login name of the person.
+    /// Login name of the user.
     pub login_name: String,
-    /// Real name of the person.
+    /// Real name of the user.
     pub real_name: String,
     /// Whether the request is open and somebody else's, and the client may change the group's members.
     pub may_answer: bool,
@@ -94,11 +94,11 @@ pub struct Roster {
 pub struct RosterEntry {
     /// Id of the member.
     pub id: ObjectId,
-    /// Person, service or group.
+    /// User, service or group.
     pub kind: ObjectKind,
     /// Login name, or name of a group.
     pub name: String,
-    /// Real name of a person.
+    /// Real name of a user.
     pub real_name: String,
     /// `None` if the membership is permanent.
     pub end: Option<Time>,
@@ -144,7 +144,7 @@ impl Delegation<'_> {
             .await
     }
 
-    /// Approves or refuses a person's open request.
+    /// Approves or refuses a user's open request.
     pub async fn answer_request(
         self,
         caller: &Caller,
@@ -250,18 +250,18 @@ impl Delegation<'_> {
         Ok(summaries(&view, delegation::owned_groups(&view, account)?)?)
     }
 
-    /// The groups that a person can ask for, by name. With `app`, only those that name it in `opens_app`.
+    /// The groups that a user can ask for, by name. With `app`, only those that name it in `opens_app`.
     pub fn requestable_groups(
         self,
-        person: &DirectoryObject,
+        user: &DirectoryObject,
         app: Option<&ObjectId>,
     ) -> Result<Vec<GroupSummary>, ServiceError> {
         let view = self.service.node.read()?;
         let now = self.service.clock.now();
-        if !delegation::may_ask(&view, now, person)? {
+        if !delegation::may_ask(&view, now, user)? {
             return Ok(Vec::new());
         }
-        let own = view.groups_of(&person.id)?;
+        let own = view.groups_of(&user.id)?;
         let mut ids = delegation::requestable_groups(&view)?;
         ids.retain(|id| own.binary_search(id).is_err());
         if let Some(app) = app {
@@ -381,12 +381,12 @@ fn show(
     may_answer: bool,
 ) -> Result<Option<ShownRequest>, Fault> {
     let group = view.object(&request.key.group)?;
-    let person = view.object(&request.key.account)?;
-    Ok(group.zip(person).map(|(group, person)| ShownRequest {
+    let user = view.object(&request.key.account)?;
+    Ok(group.zip(user).map(|(group, user)| ShownRequest {
         request,
         group_name: group.group_name().to_owned(),
-        login_name: person.login_name().to_owned(),
-        real_name: person.text(REAL_NAME).to_owned(),
+        login_name: user.login_name().to_owned(),
+        real_name: user.text(REAL_NAME).to_owned(),
         may_answer,
     }))
 }

@@ -1,4 +1,4 @@
-//! Memberships that end: those that managers give, and those that people take for a while.
+//! Memberships that end: those that managers give, and those that users take for a while.
 
 use std::collections::BTreeSet;
 
@@ -9,23 +9,23 @@ use quorid_directory::{
 
 use crate::{AtRevision, Caller, Groups, ServiceError, SessionUser, VisibleObject};
 
-/// A group that a person may join.
+/// A group that a user may join.
 #[derive(Debug)]
 pub struct JoinableGroup {
     /// Id of the group.
     pub id: ObjectId,
     /// Name of the group.
     pub name: String,
-    /// Longest membership that the person can get now, in ms.
+    /// Longest membership that the user can get now, in ms.
     pub longest_ms: u64,
-    /// End of the person's present membership, if they have one.
+    /// End of the user's present membership, if they have one.
     pub end: Option<Time>,
 }
 
 /// Reason why a session may not join a group.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum JoinObstacle {
-    /// The person has no second factor that a thief of the password cannot have added.
+    /// The user has no second factor that a thief of the password cannot have added.
     NoConfirmedFactor,
     /// The login is too old, or used no second factor.
     StaleLogin,
@@ -44,7 +44,7 @@ impl Groups<'_> {
             .await
     }
 
-    /// Adds the person of a session to a group for a while, or ends that early.
+    /// Adds the user of a session to a group for a while, or ends that early.
     pub async fn join(self, caller: &Caller, joining: Joining) -> Result<(), ServiceError> {
         let principal = self.service.authenticator().authenticate(caller).await?;
         self.service
@@ -53,26 +53,26 @@ impl Groups<'_> {
             .map(drop)
     }
 
-    /// The groups that a person may join and is no permanent member of, in the order of their names.
+    /// The groups that a user may join and is no permanent member of, in the order of their names.
     pub fn joinable_groups(self, user: &SessionUser) -> Result<Vec<JoinableGroup>, ServiceError> {
-        let (view, now, person) = (
+        let (view, now, user_id) = (
             self.service.node.read()?,
             self.service.clock.now(),
             &user.account.id,
         );
         let (mut ids, mut found) = (BTreeSet::new(), Vec::new());
-        for group in view.all_groups_of(person)? {
+        for group in view.all_groups_of(user_id)? {
             ids.extend(view.indexed(&SearchKey::new(
                 MAY_JOIN,
                 &AttributeValue::Text(group.to_string()),
             ))?);
         }
-        let own = view.groups_of(person)?;
+        let own = view.groups_of(user_id)?;
         for id in ids {
-            let end = view.membership_end(&id, person)?;
+            let end = view.membership_end(&id, user_id)?;
             if let Some(group) = view.object(&id)?
                 && (end.is_some() || !own.contains(&id))
-                && let Some(latest) = latest_end(&view, &group, person, now)?
+                && let Some(latest) = latest_end(&view, &group, user_id, now)?
             {
                 let (name, longest_ms) = (group.group_name().to_owned(), latest.0 - now.0);
                 found.push(JoinableGroup {

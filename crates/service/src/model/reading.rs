@@ -253,10 +253,10 @@ impl Reader {
         self.visibility.shows_attribute(object, attribute)
     }
 
-    /// Whether the client may see this attribute of all persons.
+    /// Whether the client may see this attribute of all users.
     #[must_use]
-    pub fn shows_of_persons(&self, attribute: AttributeNumber) -> bool {
-        self.visibility.shows_of_kind(ObjectKind::Person, attribute)
+    pub fn shows_of_users(&self, attribute: AttributeNumber) -> bool {
+        self.visibility.shows_of_kind(ObjectKind::User, attribute)
     }
 
     /// Returns the day of an account's last login, if one is recorded and the client may see it.
@@ -492,7 +492,7 @@ impl Reader {
     /// Returns the login name of an account, or the group name of a group.
     pub fn name_of(&self, kind: ObjectKind, id: &ObjectId) -> Result<Option<String>, ServiceError> {
         let by = match kind {
-            ObjectKind::Person | ObjectKind::Service => LOGIN_NAME,
+            ObjectKind::User | ObjectKind::Service => LOGIN_NAME,
             ObjectKind::Group => GROUP_NAME,
         };
         Ok(self.view.text_of(id, by)?)
@@ -535,7 +535,7 @@ impl Reader {
     /// clients may read the directory.
     pub fn reader(&self) -> Result<Option<String>, ServiceError> {
         match self.visibility.own_id() {
-            Some(id) => self.name_of(ObjectKind::Person, &id),
+            Some(id) => self.name_of(ObjectKind::User, &id),
             None => Ok(None),
         }
     }

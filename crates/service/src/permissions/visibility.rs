@@ -24,8 +24,8 @@ pub(crate) struct Visibility {
     addresses: bool,
     /// Whether the client may see path and query of the addresses of webhooks.
     secret_paths: bool,
-    /// Attributes of other persons that the client may see.
-    of_persons: VisibleAttributes,
+    /// Attributes of other users that the client may see.
+    of_users: VisibleAttributes,
     /// The only groups that the client may see; `None` if it sees all.
     groups: Option<Arc<BTreeSet<ObjectId>>>,
     own: Option<ObjectId>,
@@ -39,7 +39,7 @@ impl Visibility {
             is_staff: true,
             addresses: true,
             secret_paths: false,
-            of_persons: VisibleAttributes::ALL,
+            of_users: VisibleAttributes::ALL,
             groups: None,
             own: None,
         }
@@ -53,7 +53,7 @@ impl Visibility {
         }
     }
 
-    /// The visibility of an account in a closed directory. The setting `visible_attributes` restricts only persons
+    /// The visibility of an account in a closed directory. The setting `visible_attributes` restricts only users
     /// without a role: a service reads the directory in order to log others in.
     pub(crate) fn of_account(
         view: &ReadView,
@@ -74,9 +74,9 @@ impl Visibility {
         if account.is_some_and(|account| account.kind == ObjectKind::Service) {
             return Ok(visibility);
         }
-        visibility.of_persons =
+        visibility.of_users =
             VisibleAttributes(view.setting_in_effect(DirectorySetting::VisibleAttributes)?);
-        if !visibility.of_persons.includes_all_groups() {
+        if !visibility.of_users.includes_all_groups() {
             let groups = own.map(|id| known_groups(view, &id)).transpose()?;
             visibility.groups = Some(Arc::new(groups.into_iter().flatten().collect()));
         }
@@ -111,7 +111,7 @@ impl Visibility {
         self.is_staff
             || self.schema.by_number(attribute).is_some_and(|row| {
                 row.read_by == ReadAccess::Everyone
-                    && (kind != ObjectKind::Person || self.of_persons.includes(row))
+                    && (kind != ObjectKind::User || self.of_users.includes(row))
             })
     }
 
@@ -251,36 +251,36 @@ impl Visibility {
                 | SearchFilter::Between { attribute, .. }
                 | SearchFilter::Present { attribute }),
                 _,
-            ) if self.hides_by_setting(attribute) => self.undefined_for_other_persons(filter),
+            ) if self.hides_by_setting(attribute) => self.undefined_for_other_users(filter),
             (filter, _) => filter,
         })
     }
 
     fn hides_by_setting(&self, attribute: AttributeNumber) -> bool {
         self.schema.by_number(attribute).is_some_and(|row| {
-            row.kinds.contains(&ObjectKind::Person) && !self.of_persons.includes(row)
+            row.kinds.contains(&ObjectKind::User) && !self.of_users.includes(row)
         })
     }
 
-    /// Makes a condition undefined for other persons. If a hidden attribute counted as absent, a search for persons who are
+    /// Makes a condition undefined for other users. If a hidden attribute counted as absent, a search for users who are
     /// not disabled would find the disabled ones too.
-    fn undefined_for_other_persons(&self, condition: SearchFilter) -> SearchFilter {
+    fn undefined_for_other_users(&self, condition: SearchFilter) -> SearchFilter {
         let not = |filter| SearchFilter::Not(Box::new(filter));
-        let other_persons = SearchFilter::And(vec![
-            SearchFilter::Kinds(ObjectKind::PERSONS),
+        let other_users = SearchFilter::And(vec![
+            SearchFilter::Kinds(ObjectKind::USERS),
             not(SearchFilter::Ids(self.own.into_iter().collect())),
         ]);
         SearchFilter::Or(vec![
             condition,
-            SearchFilter::And(vec![other_persons, SearchFilter::Undefined]),
+            SearchFilter::And(vec![other_users, SearchFilter::Undefined]),
         ])
     }
 }
 
-/// The groups that a person is in or owns, and the groups that are direct members of the owned ones.
-fn known_groups(view: &ReadView, person: &ObjectId) -> Result<Vec<ObjectId>, Fault> {
-    let mut groups = view.all_groups_of(person)?;
-    for owned in owned_groups(view, person)? {
+/// The groups that a user is in or owns, and the groups that are direct members of the owned ones.
+fn known_groups(view: &ReadView, user: &ObjectId) -> Result<Vec<ObjectId>, Fault> {
+    let mut groups = view.all_groups_of(user)?;
+    for owned in owned_groups(view, user)? {
         groups.push(owned);
         groups.extend(view.nested_groups(&owned)?);
     }

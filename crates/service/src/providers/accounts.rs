@@ -1,4 +1,4 @@
-//! Finds or creates the account of a person whom a provider has verified, and lets its groups follow the claims.
+//! Finds or creates the account of a user whom a provider has verified, and lets its groups follow the claims.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -28,7 +28,7 @@ const SYSTEM_NAMES: [&str; 8] = [
 ];
 
 impl Providers<'_> {
-    /// Refuses a guest, and a person who lacks a claim of `provider_admits`. One with a link loses the access that they have.
+    /// Refuses a guest, and a user who lacks a claim of `provider_admits`. One with a link loses the access that they have.
     pub(super) async fn admit(
         self,
         caller: &Caller,
@@ -74,7 +74,7 @@ impl Providers<'_> {
                 Err(Error::Refused(Refusal::NotLinked)) if provider.settings.creates => {
                     let (id, edits) = (
                         self.service.objects().new_object_id(),
-                        new_person(&provider.settings, identity)?,
+                        new_user(&provider.settings, identity)?,
                     );
                     self.propose_link(
                         caller,
@@ -190,18 +190,18 @@ impl Providers<'_> {
     }
 }
 
-/// The steps that end a person's logins, and their memberships in the groups that follow the provider.
+/// The steps that end a user's logins, and their memberships in the groups that follow the provider.
 fn revocation(
     view: &ReadView,
     provider: &DirectoryObject,
     link: &Link,
-    person: &ObjectId,
+    user: &ObjectId,
 ) -> Result<Vec<Step>, Fault> {
-    if view.object(person)?.is_none() {
+    if view.object(user)?.is_none() {
         return Ok(Vec::new());
     }
     let mut steps = vec![Step::Revoke(link.clone())];
-    for id in view.groups_of(person)? {
+    for id in view.groups_of(user)? {
         if let Some(group) = view.object(&id)?
             && followed_claims(&group, provider).next().is_some()
         {
@@ -215,14 +215,14 @@ fn revocation(
     Ok(steps)
 }
 
-/// The groups that a person must join or leave. A missing claim counts as empty, because Keycloak sends no empty one.
+/// The groups that a user must join or leave. A missing claim counts as empty, because Keycloak sends no empty one.
 fn membership_changes(
     view: &ReadView,
     provider: &DirectoryObject,
     identity: &Identity,
-    person: &ObjectId,
+    user: &ObjectId,
 ) -> Result<BTreeMap<ObjectId, bool>, Fault> {
-    let present: BTreeSet<_> = view.groups_of(person)?.into_iter().collect();
+    let present: BTreeSet<_> = view.groups_of(user)?.into_iter().collect();
     let mut candidates = present.clone();
     for (claim, value) in identity.pairs() {
         let followed = AttributeValue::Text(format!("{}:{claim}={value}", provider.login_name()));
@@ -249,12 +249,12 @@ fn membership_changes(
 }
 
 /// The attributes of a new account. Invalid values are left out, so that they keep nobody out.
-fn new_person(settings: &Settings, identity: &Identity) -> Result<Vec<AttributeEdit>, Error> {
+fn new_user(settings: &Settings, identity: &Identity) -> Result<Vec<AttributeEdit>, Error> {
     if identity.has_unverified_mail {
         return Err(Error::Unverified);
     }
     let mail = identity.mail.as_deref().unwrap_or_default();
-    // An organisation gives out the addresses of its domain, but people often choose their user names.
+    // An organisation gives out the addresses of its domain, but users often choose their user names.
     let has_domain = settings
         .admits
         .iter()

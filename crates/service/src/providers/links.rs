@@ -1,4 +1,4 @@
-//! Lists and removes the links of a person.
+//! Lists and removes the links of a user.
 
 use quorid_directory::{
     APP_NAME, Action, DirectoryObject, ObjectId, ObjectSelector, ObjectView as _,
@@ -8,7 +8,7 @@ use quorid_directory::{
 use super::Providers;
 use crate::{AtRevision, Caller, ReadConsistency, ServiceError};
 
-/// A link, with the names that people know.
+/// A link, with the names that users know.
 #[derive(Debug)]
 pub struct ShownLink {
     /// Id of the provider.

@@ -23,19 +23,19 @@ const ATTEMPT: &str = "provider login";
 /// Longest URL path within an attempt. Encryption would add a third to a longer one, and proxies limit cookies.
 const NEXT_BYTES_MAX: usize = 1_900;
 
-/// The reason why a person goes to a provider.
+/// The reason why a user goes to a provider.
 #[derive(Clone, Copy)]
 pub enum Intent<'a> {
     /// A login. If it must be fresh, the provider is told to ask again, and no earlier second factor counts.
     LogIn {
         /// Whether an earlier login must not count.
         is_fresh: bool,
-        /// Whether the person wants another account than the one that is logged in there.
+        /// Whether the user wants another account than the one that is logged in there.
         chooses_account: bool,
     },
-    /// The person links the account of this session.
+    /// The user links the account of this session.
     Link(&'a SessionUser),
-    /// The person links the account of this password link, and logs in.
+    /// The user links the account of this password link, and logs in.
     Accept(&'a PasswordResetLinkAccount),
 }
 
@@ -56,7 +56,7 @@ pub struct Attempt {
 }
 
 impl Attempt {
-    /// Time that a person has at the provider, in ms.
+    /// Time that a user has at the provider, in ms.
     pub const LIFETIME_MS: u64 = 30 * 60 * 1_000;
 
     /// Whether no earlier second factor counts.
@@ -106,7 +106,7 @@ impl Providers<'_> {
         let provider = self.active(caller, name).await?;
         let (linker, is_fresh) = match intent {
             Intent::LogIn { is_fresh, .. } => (None, is_fresh),
-            // People choose the account to link, instead of linking whichever one the browser has open.
+            // Users choose the account to link, instead of linking whichever one the browser has open.
             Intent::Link(user) => (Some((user.session, user.account.id)), true),
             Intent::Accept(link) => (Some((link.id, link.account.id)), false),
         };
@@ -320,7 +320,7 @@ impl Providers<'_> {
             .await?
         };
         if let Some(request) = tokens.userinfo_request(metadata) {
-            // Going on without these claims could take the person out of groups.
+            // Going on without these claims could take the user out of groups.
             let answer = remote.get(request).await.map_err(|why| {
                 Error::Unreachable(format!(
                     "{why}; if the ID token has all claims, an admin can set the no_userinfo quirk"

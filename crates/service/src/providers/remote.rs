@@ -14,7 +14,7 @@ use zeroize::Zeroizing;
 use super::{Error, Preset, ProtocolError, Provider, Providers, Settings, invalid};
 use crate::authentication::keyed_lock::KeyedLock;
 
-/// Time limit of each request. A person waits for it.
+/// Time limit of each request. A user waits for it.
 const TIMEOUT: Duration = Duration::from_secs(10);
 /// Age from which documents are fetched again, so that a withdrawn key stops working, in ms.
 const REFRESH_MS: u64 = 60 * 60 * 1_000;

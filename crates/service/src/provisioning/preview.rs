@@ -32,7 +32,7 @@ pub struct Intention {
     /// `create`, `update`, `deactivate`, `delete`, `create_group`, `update_group`, `add_member`, `remove_member`, and for
     /// webhooks `send` or `gap`. In the list of namesakes, it is `exists`.
     pub action: &'static str,
-    /// Name of the person or group.
+    /// Name of the user or group.
     pub name: String,
     /// Name of a membership's group, the revision of a webhook, or the receiver's id of a namesake.
     pub detail: String,
@@ -40,7 +40,7 @@ pub struct Intention {
 
 impl Deliveries<'_> {
     /// Returns a page of what a receiver would get. `after` is the end of the previous page, or empty. With
-    /// `lists_namesakes`, the page has the persons with an active user there that is not managed from here.
+    /// `lists_namesakes`, the page has the local users with an active user there that is not managed from here.
     pub async fn preview(
         self,
         caller: &Caller,
@@ -137,7 +137,7 @@ impl ReceiverView {
                 .map(|_| "deactivate")?,
             Wanted::Unmanaged => return None,
             _ if step.is_confirmed() => return None,
-            Wanted::Person(_) => copy.map_or("create", |_| "update"),
+            Wanted::User(_) => copy.map_or("create", |_| "update"),
             Wanted::Group(_) => copy.map_or("create_group", |_| "update_group"),
             Wanted::Inactive { .. } => "deactivate",
             Wanted::Member(..) => "add_member",

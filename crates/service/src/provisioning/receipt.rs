@@ -40,7 +40,7 @@ pub struct Receipt {
     pub login_name: String,
     /// Revision of the last change of the account or of its memberships.
     pub revision: Revision,
-    /// Whether the account is a person who is disabled, expired or deleted. Only then can lines be ticked off.
+    /// Whether the account is a user who is disabled, expired or deleted. Only then can lines be ticked off.
     pub has_left: bool,
     /// A line for each receiver, in the order of the apps' names.
     pub confirmations: Vec<Confirmation>,
@@ -59,7 +59,7 @@ pub struct Confirmation {
     pub protocol: Option<Protocol>,
     /// The app's answer.
     pub answer: Answer,
-    /// Somebody's statement that the person is out, where the app has not confirmed it.
+    /// Somebody's statement that the user is out, where the app has not confirmed it.
     pub tick: Option<TickedOff>,
 }
 
@@ -145,7 +145,7 @@ impl Deliveries<'_> {
     }
 
     /// Returns the receipt of an account, which may be deleted. Waits up to `wait` while an answer is pending. With `asks_anew`,
-    /// no earlier answer counts as evidence that a person is out.
+    /// no earlier answer counts as evidence that a user is out.
     pub async fn receipt(
         self,
         caller: &Caller,
@@ -190,7 +190,7 @@ impl Deliveries<'_> {
         Ok(receipt)
     }
 
-    /// States that a person who has left is out of an app, or takes that back.
+    /// States that a user who has left is out of an app, or takes that back.
     pub async fn tick_off(
         self,
         caller: &Caller,
@@ -213,7 +213,7 @@ impl Deliveries<'_> {
             .await?
             .value;
         let view = self.service.node.read()?;
-        let (person, _) = find_account(&view, account)?;
+        let (user, _) = find_account(&view, account)?;
         let app = view
             .find(app)?
             .map_err(|why| ServiceError::rejected(why, self.service.revision()))?;
@@ -221,19 +221,19 @@ impl Deliveries<'_> {
         if !receipt.has_left {
             return Err(Error::Invalid(format!(
                 "{} is not a disabled, expired or deleted user",
-                person.login_name()
+                user.login_name()
             )));
         }
         let mut lines = receipt.confirmations.iter().chain(&receipt.by_hand);
         if !lines.any(|line| line.app_id == app.id) {
             return Err(Error::Invalid(format!(
                 "the deprovisioning status of {} has no entry for {}",
-                person.login_name(),
+                user.login_name(),
                 app.login_name()
             )));
         }
         let tick = Tick {
-            account: person.id,
+            account: user.id,
             app: app.id,
             is_done,
         };
@@ -243,7 +243,7 @@ impl Deliveries<'_> {
         Ok(self.receipt(caller, account, Duration::ZERO, false).await?)
     }
 
-    /// Lets the leader ask these apps about a person.
+    /// Lets the leader ask these apps about a user.
     async fn ask(self, account: ObjectId, apps: Vec<ObjectId>) -> Result<(), ServiceError> {
         let service = self.service;
         if !apps.is_empty() {
@@ -265,7 +265,7 @@ impl Deliveries<'_> {
         let revision = of_groups
             .into_iter()
             .fold(deleted.unwrap_or(account.version), Revision::max);
-        let has_left = account.kind == ObjectKind::Person
+        let has_left = account.kind == ObjectKind::User
             && (deleted.is_some() || has_left(&account, self.service.clock.now()));
         let mut checklist = view.checklist(&account.id)?.unwrap_or_default();
         // The user may have left before there were checklists.
@@ -470,7 +470,7 @@ impl ReceiverView {
         let own = if is_needless { None } else { plan.own() };
         let Some(own) = own else {
             // Until its lists are read, the receiver may have anybody.
-            let is_unread = progress.read.is_none() && account.kind == ObjectKind::Person;
+            let is_unread = progress.read.is_none() && account.kind == ObjectKind::User;
             return is_unread.then(|| self.delay(None)).transpose();
         };
         // The former cluster may have sent more than the backup knows.

@@ -313,9 +313,9 @@ impl ReceiverView {
         Ok(ended)
     }
 
-    /// The persons in a group, at any depth.
-    pub fn persons_in(&self, group: ObjectId) -> Result<BTreeSet<ObjectId>, Fault> {
-        let mut persons = BTreeSet::new();
+    /// The users in a group, at any depth.
+    pub fn users_in(&self, group: ObjectId) -> Result<BTreeSet<ObjectId>, Fault> {
+        let mut users = BTreeSet::new();
         let mut groups = BTreeSet::from([group]);
         let mut next = vec![(group, None)];
         while let Some((group, after)) = next.pop() {
@@ -325,7 +325,7 @@ impl ReceiverView {
             next.extend(step.next.map(|last| (group, Some(last))));
             for membership in step.members {
                 match membership.kind {
-                    ObjectKind::Person => drop(persons.insert(membership.member)),
+                    ObjectKind::User => drop(users.insert(membership.member)),
                     ObjectKind::Group if groups.insert(membership.member) => {
                         next.push((membership.member, None))
                     }
@@ -333,17 +333,17 @@ impl ReceiverView {
                 }
             }
         }
-        Ok(persons)
+        Ok(users)
     }
 
-    /// The persons with this login name or mail address.
-    pub fn persons_called(&self, name: &str) -> Result<Vec<DirectoryObject>, Fault> {
-        let mut persons = Vec::new();
+    /// The users with this login name or mail address.
+    pub fn users_called(&self, name: &str) -> Result<Vec<DirectoryObject>, Fault> {
+        let mut users = Vec::new();
         for attribute in [LOGIN_NAME, MAIL] {
             let holder = self.view.holder_of(attribute, &name.to_lowercase())?;
-            persons.extend(holder.filter(|holder| holder.kind == ObjectKind::Person));
+            users.extend(holder.filter(|holder| holder.kind == ObjectKind::User));
         }
-        Ok(persons)
+        Ok(users)
     }
 
     /// Compares objects with their copies.
@@ -357,7 +357,7 @@ impl ReceiverView {
         Ok(self.scope()?.groups().to_vec())
     }
 
-    /// The copy of a person or a group.
+    /// The copy of a user or a group.
     pub fn copy(&self, id: &ObjectId) -> Result<Option<RemoteCopy>, Fault> {
         Ok(self
             .view
@@ -365,14 +365,14 @@ impl ReceiverView {
             .remove(&Item::from(*id)))
     }
 
-    /// Whether this is the id of a person, or of a deleted one that can be restored.
-    pub fn is_person(&self, id: &ObjectId) -> Result<bool, Fault> {
+    /// Whether this is the id of a user, or of a deleted one that can be restored.
+    pub fn is_user(&self, id: &ObjectId) -> Result<bool, Fault> {
         let deleted = self.view.tombstone(id)?.map(|tombstone| tombstone.object);
         Ok(self
             .view
             .object(id)?
             .or(deleted)
-            .is_some_and(|object| object.kind == ObjectKind::Person))
+            .is_some_and(|object| object.kind == ObjectKind::User))
     }
 
     /// Up to `limit` items that are sent again, the earliest first, each with its time.

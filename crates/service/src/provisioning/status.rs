@@ -32,7 +32,7 @@ pub struct Status {
     pub header_fingerprint: String,
     /// The features that the operator has stated as lacking, and those that were found to be.
     pub lacks: Features,
-    /// Number of persons who have an active user there that is not managed from here.
+    /// Number of local users who have an active user there that is not managed from here.
     pub namesakes: u64,
     /// The most important fact about it.
     pub state: State,
@@ -73,7 +73,7 @@ pub enum State {
 /// An item that a SCIM receiver has not confirmed.
 #[derive(Debug)]
 pub struct FailedItem {
-    /// Id of the person or group.
+    /// Id of the user or group.
     pub id: ObjectId,
     /// Its name, or its id after a purge.
     pub name: String,

@@ -91,7 +91,7 @@ impl ClusterCertificates<'_> {
             at_any_depth: true,
         });
         let filter = SearchFilter::And(vec![
-            SearchFilter::Kinds(ObjectKind::PERSONS),
+            SearchFilter::Kinds(ObjectKind::USERS),
             SearchFilter::Or(memberships.collect()),
         ]);
         let mut admins = reader.all(filter, ADMINS_MAX).await?;

@@ -72,7 +72,7 @@ fn users_with_roles(view: &ReadView) -> Result<Vec<DirectoryObject>, Fault> {
             continue;
         }
         groups.extend(view.nested_groups(&group)?);
-        for id in view.members(&group, ObjectKind::Person, usize::MAX)? {
+        for id in view.members(&group, ObjectKind::User, usize::MAX)? {
             users.extend(view.object(&id)?);
         }
     }

@@ -11,7 +11,7 @@ use super::{
     log_entries::{BEGINNING_MS, command},
 };
 
-const PERSON: ObjectId = ObjectId::from_bytes([1; 16]);
+const USER: ObjectId = ObjectId::from_bytes([1; 16]);
 const API: ObjectId = ObjectId::from_bytes([2; 16]);
 const APP: ObjectId = ObjectId::from_bytes([3; 16]);
 const GROUP: ObjectId = ObjectId::from_bytes([4; 16]);
@@ -19,10 +19,10 @@ const GROUP: ObjectId = ObjectId::from_bytes([4; 16]);
 const CLIENT_KEY: &str = "MFkwEwYHKoZIzj0CAQYIKoZIzj0DAQcDQgAEf83OJ3D2xF1Bg8vub9tLe1gHMzV7\
     6e8Tus9uPHvRVEXH8UTNG72bfocs3+257rn0s2ldbqkLJK2KRiMohYjlrQ==";
 
-/// Returns commands for an empty directory, from revision 1 on: an app gets a person's grant for an API, and uses client
+/// Returns commands for an empty directory, from revision 1 on: an app gets a user's grant for an API, and uses client
 /// assertions.
 pub(super) fn commands() -> Vec<Command> {
-    let person = [("login_name", "ana"), ("real_name", "Ana")];
+    let user = [("login_name", "ana"), ("real_name", "Ana")];
     let api = [
         ("login_name", "billing"),
         ("api_address", "https://billing.example.org"),
@@ -41,12 +41,12 @@ pub(super) fn commands() -> Vec<Command> {
     let group = [("group_name", "staff"), ("grants", "billing:read")];
     let session = token(1, TokenPurpose::Session);
     let by_password = Principal::Account {
-        id: PERSON,
+        id: USER,
         password: Revision(1),
     };
     let in_session = Principal::Token {
         id: session.id,
-        account: PERSON,
+        account: USER,
     };
     let scopes = "openid".to_owned();
     let grant = NewTokenSpec {
@@ -59,7 +59,7 @@ pub(super) fn commands() -> Vec<Command> {
         ..token(2, TokenPurpose::Grant)
     };
     let create_token = |number, principal, token| {
-        let account = ObjectSelector::AccountId(PERSON);
+        let account = ObjectSelector::AccountId(USER);
         Command {
             principal,
             ..command(number, Operation::CreateToken { account, token })
@@ -71,7 +71,7 @@ pub(super) fn commands() -> Vec<Command> {
         command(number, Operation::UseAssertion(assertion))
     };
     vec![
-        command(1, create(PERSON, ObjectKind::Person, &person)),
+        command(1, create(USER, ObjectKind::User, &user)),
         command(2, create(API, ObjectKind::Service, &api)),
         command(3, create(APP, ObjectKind::Service, &app)),
         command(4, create(GROUP, ObjectKind::Group, &group)),
@@ -97,7 +97,7 @@ fn create(id: ObjectId, kind: ObjectKind, attributes: &[(&str, &str)]) -> Operat
         id,
         kind,
         edits: edits.collect(),
-        verifier: (kind == ObjectKind::Person).then(|| hash.expect("a password hash")),
+        verifier: (kind == ObjectKind::User).then(|| hash.expect("a password hash")),
         members: Vec::new(),
     }
 }

@@ -10,7 +10,7 @@ use quorid_directory::{
 
 use super::log_entries::command;
 
-const PERSON: ObjectId = ObjectId::from_bytes([1; 16]);
+const USER: ObjectId = ObjectId::from_bytes([1; 16]);
 
 // Each token's id and digest repeat one of these bytes.
 const FIRST_SESSION: u8 = 1;
@@ -18,14 +18,14 @@ const TOTP: u8 = 2;
 const PASSKEY: u8 = 3;
 const RECOVERY_CODE: u8 = 4;
 
-/// Returns commands that an empty directory accepts from revision 1 on: a person adds a second factor of each kind,
+/// Returns commands that an empty directory accepts from revision 1 on: a user adds a second factor of each kind,
 /// enters a wrong code, logs in with each factor, and removes one. Then an operator resets the others.
 pub(super) fn commands() -> Vec<Command> {
-    let account = || ObjectSelector::AccountId(PERSON);
+    let account = || ObjectSelector::AccountId(USER);
     let hash = StoredHash::parse("$argon2id$v=19$m=8,t=1,p=1$c2FsdA$aGFzaA");
     let create = Operation::Create {
-        id: PERSON,
-        kind: ObjectKind::Person,
+        id: USER,
+        kind: ObjectKind::User,
         edits: vec![
             AttributeEdit::login_name(&LoginName::parse("ana").expect("a login name")),
             AttributeEdit::real_name(&RealName::parse("Ana").expect("a real name")),
@@ -35,7 +35,7 @@ pub(super) fn commands() -> Vec<Command> {
     };
     let by_password = |number, operation| Command {
         principal: Principal::Account {
-            id: PERSON,
+            id: USER,
             password: Revision(1),
         },
         ..command(number, operation)
@@ -43,7 +43,7 @@ pub(super) fn commands() -> Vec<Command> {
     let in_session = |number, operation| Command {
         principal: Principal::Token {
             id: id(FIRST_SESSION),
-            account: PERSON,
+            account: USER,
         },
         ..command(number, operation)
     };
@@ -83,7 +83,7 @@ pub(super) fn commands() -> Vec<Command> {
 
 fn log_in(factor: u8) -> Operation {
     Operation::LogIn(Box::new(SecondFactorLogin {
-        account: PERSON,
+        account: USER,
         proof: SecondFactorProof {
             token: id(factor),
             step: 1,

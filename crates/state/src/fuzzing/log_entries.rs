@@ -115,7 +115,7 @@ pub fn seeds() -> Vec<Vec<u8>> {
     };
     let create = |number: u8, text: &str, with_password: bool| Operation::Create {
         id: id(number),
-        kind: ObjectKind::Person,
+        kind: ObjectKind::User,
         edits: vec![
             AttributeEdit::login_name(&name(text)),
             AttributeEdit::real_name(&real_name()),

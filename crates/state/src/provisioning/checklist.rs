@@ -1,4 +1,4 @@
-//! Table with the checklist of each person: the apps in which she may have an account.
+//! Table with the checklist of each user: the apps in which she may have an account.
 
 use prost::Message as _;
 use quorid_directory::{
@@ -16,7 +16,7 @@ use crate::{
     table,
 };
 
-/// Checklists. Key: id of the person, who may be deleted (16 bytes). Value: `Checklist`.
+/// Checklists. Key: id of the user, who may be deleted (16 bytes). Value: `Checklist`.
 pub(crate) const TABLE: StateTable = table(41, "checklists", |_, key, value| {
     object_id(key)?;
     decode(value).map(drop)

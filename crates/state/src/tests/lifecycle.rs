@@ -7,7 +7,7 @@ use quorid_directory::{StateView as _, delegation::Step};
 
 use super::*;
 
-const PERSONS: u8 = 4;
+const USERS: u8 = 4;
 const OWNER: u8 = 0;
 const OWNED: u8 = 10;
 const RULED: u8 = 11;
@@ -24,8 +24,8 @@ fn group(number: u8) -> ObjectSelector {
     ObjectSelector::GroupId(object_id(number))
 }
 
-/// The first commands create the persons, in their order.
-fn person(number: u8) -> Principal {
+/// The first commands create the users, in their order.
+fn user(number: u8) -> Principal {
     Principal::Account {
         id: object_id(number),
         password: Revision(u64::from(number) + 1),
@@ -52,7 +52,7 @@ fn setup() -> impl Iterator<Item = Action> {
         (DirectorySetting::Tombstones, 365),
     ]
     .map(|(setting, days)| SettingChange::new(setting, Some(days * DAY_MS)).expect("valid"));
-    (0..PERSONS)
+    (0..USERS)
         .map(|number| create(number, number, true))
         .chain([
             create_group(OWNED, OWNED),
@@ -66,7 +66,7 @@ fn setup() -> impl Iterator<Item = Action> {
 }
 
 fn action() -> impl Strategy<Value = Action> {
-    (1..PERSONS, select(&[OWNED, RULED][..]), select(&["Sales", "Support"][..])).prop_flat_map(|(number, either, department)| {
+    (1..USERS, select(&[OWNED, RULED][..]), select(&["Sales", "Support"][..])).prop_flat_map(|(number, either, department)| {
         let ask = Step::Ask { group: group(OWNED), reason: "work".to_owned() };
         let answer = |approves| Operation::Delegation(Step::Answer { group: group(OWNED), account: account(number), approves });
         let delete = |target| Operation::Delete { target, expected_version: None };
@@ -77,10 +77,10 @@ fn action() -> impl Strategy<Value = Action> {
             ("rule", operator(), set(group(RULED), "member_rule", &format!("department={department}"))),
         ];
         let usual = vec![
-            ("ask", person(number), Operation::Delegation(ask)),
-            ("withdraw", person(number), Operation::Delegation(Step::Withdraw(group(OWNED)))),
-            ("approve", person(OWNER), answer(true)),
-            ("refuse", person(OWNER), answer(false)),
+            ("ask", user(number), Operation::Delegation(ask)),
+            ("withdraw", user(number), Operation::Delegation(Step::Withdraw(group(OWNED)))),
+            ("approve", user(OWNER), answer(true)),
+            ("refuse", user(OWNER), answer(false)),
             ("move", operator(), set(account(number), "department", department)),
             ("restore", operator(), Operation::Restore { target: account(number) }),
             ("restore", operator(), Operation::Restore { target: group(either) }),

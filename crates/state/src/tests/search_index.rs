@@ -96,7 +96,7 @@ impl Writer {
             )
         } else {
             (
-                ObjectKind::Person,
+                ObjectKind::User,
                 ObjectSelector::AccountId(id),
                 &SEARCHED[..5],
             )
@@ -168,7 +168,7 @@ impl Writer {
             .into_iter()
             .map(|object| match object.kind {
                 ObjectKind::Group => ObjectSelector::GroupId(object.id),
-                ObjectKind::Person | ObjectKind::Service => ObjectSelector::AccountId(object.id),
+                ObjectKind::User | ObjectKind::Service => ObjectSelector::AccountId(object.id),
             });
         self.existing = selectors.collect();
     }
@@ -410,7 +410,7 @@ fn ldap_finds_values_that_the_stored_indexes_have_under_another_key() {
             (DEPARTMENT, department),
         ];
         let edits = edits.map(|(attribute, text)| edit(attribute, text).expect(text));
-        create(id(number), ObjectKind::Person, edits)
+        create(id(number), ObjectKind::User, edits)
     });
     writer.write(&directory, users);
     let search = |like| {
@@ -511,7 +511,7 @@ fn the_index_follows_inserts_and_removals_at_any_place() {
             edit(LOGIN_NAME, &format!("user{number}")),
             edit(REAL_NAME, &format!("Ana {number}")),
         ];
-        create(id(number), ObjectKind::Person, edits.into_iter().flatten())
+        create(id(number), ObjectKind::User, edits.into_iter().flatten())
     };
     let check = || {
         let view = store.read().expect("a view");
@@ -550,7 +550,7 @@ fn write_users(writer: &mut Writer, store: &DirectoryStore) {
             edit(REAL_NAME, name),
             edit(MAIL, &format!("{mail}{number}@example.org")),
         ];
-        create(id(number), ObjectKind::Person, edits.into_iter().flatten())
+        create(id(number), ObjectKind::User, edits.into_iter().flatten())
     });
     writer.write(store, users);
 }
@@ -603,7 +603,7 @@ fn a_greek_name_is_found_in_any_case() {
                 edit(LOGIN_NAME, &format!("user{number}")),
                 edit(REAL_NAME, name),
             ];
-            create(id(number), ObjectKind::Person, edits.into_iter().flatten())
+            create(id(number), ObjectKind::User, edits.into_iter().flatten())
         });
     writer.write(&store, users);
     let view = store.read().expect("a view");

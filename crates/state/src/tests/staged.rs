@@ -18,7 +18,7 @@ fn create_account(number: u64) -> Operation {
     let name = LoginName::parse(&format!("name{number}")).expect("valid");
     Operation::Create {
         id: account_id(number),
-        kind: ObjectKind::Person,
+        kind: ObjectKind::User,
         edits: vec![
             AttributeEdit::login_name(&name),
             AttributeEdit::real_name(&RealName::parse("Some One").expect("valid")),

@@ -117,7 +117,7 @@ fn own_areas(visit: &Visit) -> Vec<Area> {
         area(
             visit,
             "frame-account",
-            Icon::Person,
+            Icon::User,
             &[("", Url::Profile, true)],
         ),
     ];

@@ -277,7 +277,7 @@ is_danger: true,
     page
 }
 
-/// Creates the section with the links of a person, if there are any.
+/// Creates the section with the links of a user, if there are any.
 pub(super) async fn links_section(
     visit: &Visit,
     subject: &Subject,
@@ -330,7 +330,7 @@ pub(super) async fn links_section(
     Ok((!links.is_empty()).then(|| section.table(table)))
 }
 
-/// Removes a link of another person.
+/// Removes a link of another user.
 pub(super) async fn unlink(visit: &Visit, named: &ObjectSelector) -> Result<Reply, ServiceError> {
     let account = Subject::read(visit, named).await?.object;
     let Ok(provider) = visit.form.get("provider").parse() else {
@@ -343,6 +343,6 @@ pub(super) async fn unlink(visit: &Visit, named: &ObjectSelector) -> Result<Repl
         .await?;
     Ok(Reply::To(format!(
         "{}?done=saved",
-        subject::path(ObjectKind::Person, account.id)
+        subject::path(ObjectKind::User, account.id)
     )))
 }

@@ -45,7 +45,7 @@ pub(super) async fn page(visit: &Visit) -> Result<Page, ServiceError> {
         }
     };
 
-    let users = by_text(&reading, ObjectKind::PERSONS, text, RESULTS_MAX + 1).await?;
+    let users = by_text(&reading, ObjectKind::USERS, text, RESULTS_MAX + 1).await?;
     let rows = users.iter().map(|user| {
         let [name, mail] =
             [REAL_NAME, MAIL].map(|attribute| HtmlTableCell::text(user.text(attribute)));

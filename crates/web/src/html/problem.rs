@@ -121,7 +121,7 @@ pub(crate) fn untranslated(language: Language, error: &impl Display) -> String {
     language.format("problem-other", &[("message", &message)])
 }
 
-/// Tells a person how long to wait after too many wrong passwords, in whole minutes.
+/// Tells a user how long to wait after too many wrong passwords, in whole minutes.
 pub(crate) fn throttled(language: Language, wait: Duration) -> String {
     let wait = language.duration(wait.as_secs().div_ceil(60) * 60_000);
     language.format("problem-throttled", &[("duration", &wait)])
@@ -313,7 +313,7 @@ mod tests {
     }
 
     #[test]
-    fn errors_that_people_meet_have_no_english_in_other_languages() {
+    fn errors_that_users_meet_have_no_english_in_other_languages() {
         let pseudo = Language::find("en-XA").unwrap();
         for error in [
             ServerUnavailable::NoQuorum.into(),

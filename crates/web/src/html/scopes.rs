@@ -1,4 +1,4 @@
-//! OAuth scopes, as pages explain them to people.
+//! OAuth scopes, as pages explain them to users.
 
 use quorid_languages::Language;
 use quorid_oidc::OauthScope;

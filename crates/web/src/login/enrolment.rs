@@ -1,4 +1,4 @@
-//! Leads a person whose login lacks a second factor to the pages that add or confirm one.
+//! Leads a user whose login lacks a second factor to the pages that add or confirm one.
 
 use quorid_directory::has_second_factor;
 use quorid_languages::Language;
@@ -11,7 +11,7 @@ use crate::{
     url::Url,
 };
 
-/// Returns the URL path at which a person adds a second factor, and then continues at `next`.
+/// Returns the URL path at which a user adds a second factor, and then continues at `next`.
 pub(crate) fn path(next: &str) -> String {
     with_next(Url::Factors, next)
 }
@@ -24,7 +24,7 @@ pub(crate) fn with_next(url: Url<'_>, next: &str) -> String {
     }
 }
 
-/// Tells a person how to get a confirmed second factor. After a mailed link, the browser continues at `next`.
+/// Tells a user how to get a confirmed second factor. After a mailed link, the browser continues at `next`.
 pub(crate) fn how_to_confirm(
     web: &Web,
     language: Language,

@@ -33,7 +33,7 @@ const PART_BYTES: usize = 3_900;
 const PARTS_MAX: usize = 4;
 /// The characters of a URL path that would end a cookie.
 const SEPARATORS: &AsciiSet = &CONTROLS.add(b';').add(b',').add(b'"').add(b'%');
-/// Parameter of a login for which the provider lets the person choose an account.
+/// Parameter of a login for which the provider lets the user choose an account.
 pub(crate) const OTHER_ACCOUNT: &str = "other";
 
 /// Creates the buttons of a login page. They lead to the issuer's host, because the provider's answer arrives there, and
@@ -171,7 +171,7 @@ pub(crate) fn attempt(
     Some((attempt, deletions))
 }
 
-/// Whether a failure concerns the person's account at the provider, so that another one may get in.
+/// Whether a failure concerns the user's account at the provider, so that another one may get in.
 pub(crate) fn concerns_account(error: &Error) -> bool {
     [StatusCode::FORBIDDEN, StatusCode::CONFLICT].contains(&status(error))
         && !matches!(error, Error::SecondFactor(_) | Error::Service(_))
@@ -195,7 +195,7 @@ pub(crate) fn report(web: &Web, caller: &Caller, provider: &str, error: &Error) 
     }
 }
 
-/// Creates the page for a failure. It tells the person what to do, and quotes the cause for an operator.
+/// Creates the page for a failure. It tells the user what to do, and quotes the cause for an operator.
 pub(crate) fn failure(language: Language, error: &Error, back: &str) -> Page {
     let page = Page::translated(language, "problem-title-login")
         .link(language.text("providers-back"), back);

@@ -9,7 +9,7 @@ use crate::html::cookies;
 /// Name of the web console's session cookie. Browsers accept the prefix `__Host-` only from the same host, and send the
 /// cookie only over TLS.
 const COOKIE: &str = "__Host-quorid";
-/// Beginning of the name of a remembered device's cookie. The id of the account follows, because several people may use
+/// Beginning of the name of a remembered device's cookie. The id of the account follows, because several users may use
 /// one browser.
 const DEVICE_COOKIE: &str = "__Host-quorid-device-";
 /// Name of the cookie that proves that this browser has used a password link.

@@ -1,4 +1,4 @@
-//! Tells a person who is logged in why they may not open an app or its API.
+//! Tells a user who is logged in why they may not open an app or its API.
 
 use http::StatusCode;
 use quorid_directory::access::Refusal;
@@ -17,7 +17,7 @@ pub(super) fn error(refusal: LoginRefusal) -> OauthError {
     OauthError::new(OauthErrorCode::AccessDenied, text)
 }
 
-/// Writes the refusal to the audit log, and returns the page for the person.
+/// Writes the refusal to the audit log, and returns the page for the user.
 pub(super) fn report(
     refusal: LoginRefusal,
     request: &SsoHttpRequest,

@@ -1,4 +1,4 @@
-//! Endpoints that apps, APIs and machines call: tokens, data of the person, introspection, revocation and registration.
+//! Endpoints that apps, APIs and machines call: tokens, data of the user, introspection, revocation and registration.
 
 use http::HeaderValue;
 use quorid_oidc::{
@@ -153,7 +153,7 @@ fn log_wrong_secret(request: &SsoHttpRequest, error: &GrantError) {
     }
 }
 
-/// Userinfo endpoint: returns the data of the person that the scopes of an access token allow.
+/// Userinfo endpoint: returns the data of the user that the scopes of an access token allow.
 pub(super) async fn user_info(request: &SsoHttpRequest) -> Result<Json, GrantError> {
     // An access token in the URL is ignored, because it would end up in logs and in the browser's
     // history (RFC 9700, section 4.3.2).

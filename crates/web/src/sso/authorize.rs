@@ -116,7 +116,7 @@ async fn begin_pushed(
         return Ok(refused(request, &fault));
     };
     match sso.use_pushed_request(&request.caller, app, &pushed).await {
-        // The person may reload the next page, so that must have another address.
+        // The user may reload the next page, so that must have another address.
         Ok(()) => {
             let pending = PendingAuthorization {
                 request: pushed.request,
@@ -181,7 +181,7 @@ pub(super) async fn resume(request: &SsoHttpRequest) -> Result<BrowserReply, Ser
     }
 }
 
-/// Handles the form with which a person allows an app to read their data, or refuses it.
+/// Handles the form with which a user allows an app to read their data, or refuses it.
 pub(super) async fn consent(request: &SsoHttpRequest) -> Result<BrowserReply, ServiceError> {
     request.barrier().await?;
     let (pending, app) = match pending(request)? {
@@ -258,7 +258,7 @@ fn failure(
     report(request, pending, &OauthError::new(code, text))
 }
 
-/// Sends an error to the app. With SAML, the person gets it instead, unless the request was passive.
+/// Sends an error to the app. With SAML, the user gets it instead, unless the request was passive.
 fn report(
     request: &SsoHttpRequest,
     pending: &PendingAuthorization,
@@ -320,7 +320,7 @@ pub(super) async fn accepted_visitor(
     })
 }
 
-/// Returns a requirement that the person's login does not meet: of the app, of the person, of this request, or of
+/// Returns a requirement that the user's login does not meet: of the app, of the user, of this request, or of
 /// one of its APIs. The second value is the app or the API at which it holds.
 fn unmet_requirement(
     request: &SsoHttpRequest,
@@ -329,7 +329,7 @@ fn unmet_requirement(
     visitor: &LoggedInBrowserUser,
 ) -> Result<Option<(LoginRequirement, SsoApp)>, ServiceError> {
     let (service, user) = (request.service(), &visitor.user);
-    // A person who may not open the app is told so, instead of being asked for more.
+    // A user who may not open the app is told so, instead of being asked for more.
     let Ok(apis) = service
         .sso()
         .admit_request(app, &pending.request, &user.account)?
@@ -417,7 +417,7 @@ fn may_enroll(
     service.factors().is_receipt_of(receipt, &account.id)
 }
 
-/// Leads to the enrolment if a new factor is required, or would count at this app. Otherwise tells the person how to get
+/// Leads to the enrolment if a new factor is required, or would count at this app. Otherwise tells the user how to get
 /// one that counts.
 fn second_factor_needed(
     request: &SsoHttpRequest,
@@ -469,7 +469,7 @@ fn is_expected(
         .as_ref()
         .and_then(|login| login.subject.as_ref())
     {
-        // Some apps name a person by the address, whichever `NameID` they get.
+        // Some apps name a user by the address, whichever `NameID` they get.
         let own = app.subject(account);
         return account
             .texts(MAIL)
@@ -550,11 +550,11 @@ async fn grant(
     if let Some(login) = &pending.request.saml {
         return Box::pin(saml::respond(request, (pending, login), app, user, level)).await;
     }
-    let person = visitor.user.account.id;
+    let user_id = visitor.user.account.id;
     request
         .service()
         .logins()
-        .app_visited(&request.caller, person, app, None);
+        .app_visited(&request.caller, user_id, app, None);
     let asked = &pending.request;
     let code = sso.issue_code(
         request.keys().await?,

@@ -1,4 +1,4 @@
-//! The page that asks a person to allow an app's access.
+//! The page that asks a user to allow an app's access.
 
 use quorid_languages::Language;
 use quorid_oidc::PendingAuthorization;

@@ -1,4 +1,4 @@
-//! Logins for devices without a browser (RFC 8628): the endpoint for the device, and the page for the person.
+//! Logins for devices without a browser (RFC 8628): the endpoint for the device, and the page for the user.
 
 use http::StatusCode;
 use quorid_directory::{LoginRequirement, OauthAppGrant, ZONE, client::Flow};
@@ -50,7 +50,7 @@ pub(super) async fn begin(request: &SsoHttpRequest) -> Result<Json, GrantError> 
     ))
 }
 
-/// Page on which a person enters the code of a device, and allows or refuses its login.
+/// Page on which a user enters the code of a device, and allows or refuses its login.
 pub(super) async fn page(request: &SsoHttpRequest) -> Result<BrowserReply, ServiceError> {
     let typed = request.parameter("user_code");
     let code: String = form_urlencoded::byte_serialize(typed.as_bytes()).collect();

@@ -30,7 +30,7 @@ pub(super) fn oauth_error(error: &GrantError) -> Result<OauthError, &ServiceErro
         | GrantError::OtherTarget
         | GrantError::Api(
             Refusal::NotCalled
-            | Refusal::NoPerson
+            | Refusal::NoUser
             | Refusal::ApiDisabled
             | Refusal::ClientDisabled
             | Refusal::Barred(_)

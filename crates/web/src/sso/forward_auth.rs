@@ -1,5 +1,5 @@
 //! Forward authentication, for applications without OpenID Connect. Their reverse proxy asks here before each request
-//! whether the browser may pass, and gives the application the name, mail address and groups of the person.
+//! whether the browser may pass, and gives the application the name, mail address and groups of the user.
 //!
 //! Traefik and Caddy pass a redirect on to the browser. nginx cannot, so it gets the same address with status 401. The
 //! browser logs in like at any other app, and returns to a path of the application that the proxy sends here too.
@@ -177,7 +177,7 @@ fn begin(
     (status, headers).into_response()
 }
 
-/// Whether a browser opens a page, so that a person can log in. Scripts, images and sockets cannot follow a login.
+/// Whether a browser opens a page, so that a user can log in. Scripts, images and sockets cannot follow a login.
 fn is_navigation(headers: &HeaderMap) -> bool {
     let text = |name| headers.get(name)?.to_str().ok();
     let accept = text("accept").unwrap_or("*/*");
@@ -228,7 +228,7 @@ async fn finish(
         // The page begins a new login. Tabs that open at the same moment get here, since each is given another secret.
         return Ok(onward.into_response());
     };
-    // Another tab was faster, or the person went back. Redeeming a code again would revoke its grant.
+    // Another tab was faster, or the user went back. Redeeming a code again would revoke its grant.
     if logged_in(request, keys, app)
         .await?
         .is_some_and(|active| active.grant.session.to_string() == code.session_id)

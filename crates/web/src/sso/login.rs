@@ -17,7 +17,7 @@ use crate::{
     url::Url,
 };
 
-/// Person who is logged in at this browser.
+/// User who is logged in at this browser.
 pub(super) struct LoggedInBrowserUser {
     pub(super) user: SessionUser,
     /// Client of the request, authenticated by the browser's session.
@@ -48,7 +48,7 @@ pub(super) fn has_sent_form(request: &SsoHttpRequest, form_token: &str) -> bool 
     has_form_token && forms::is_same_origin(&request.headers, &request.uri)
 }
 
-/// Finds the person who is logged in at this browser.
+/// Finds the user who is logged in at this browser.
 pub(super) async fn visitor(
     request: &SsoHttpRequest,
 ) -> Result<Option<LoggedInBrowserUser>, ServiceError> {
@@ -65,7 +65,7 @@ pub(super) async fn visitor(
     }))
 }
 
-/// Returns the path of the login page for a person who opens an app. With `again`, a browser that has a session gets
+/// Returns the path of the login page for a user who opens an app. With `again`, a browser that has a session gets
 /// the page too.
 pub(super) fn path(
     request: &SsoHttpRequest,
@@ -81,7 +81,7 @@ pub(super) fn path(
     }
 }
 
-/// Shows the login page, or logs a person in.
+/// Shows the login page, or logs a user in.
 pub(super) async fn answer(request: &SsoHttpRequest) -> Result<BrowserReply, ServiceError> {
     let has_console = request.web.console;
     let language = request.language(None);
@@ -169,13 +169,13 @@ async fn page_or_login(
     }
 }
 
-/// Returns the path of the login page for a person who approves the login of a device at the path `next`. With `again`,
+/// Returns the path of the login page for a user who approves the login of a device at the path `next`. With `again`,
 /// a remembered browser does not skip the second factor.
 pub(super) fn path_for_device(next: &str, again: bool) -> String {
     Url::Login.with_query(query(next, again))
 }
 
-/// Returns the answer for a person who needs a second factor and has none. After adding one, they continue at `next`.
+/// Returns the answer for a user who needs a second factor and has none. After adding one, they continue at `next`.
 pub(super) fn add_second_factor(
     request: &SsoHttpRequest,
     language: Language,

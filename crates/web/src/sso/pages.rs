@@ -37,7 +37,7 @@ pub(super) enum BrowserReply {
         action: String,
         fields: Vec<(&'static str, String)>,
     },
-    /// Page with a form that the person can post to an app.
+    /// Page with a form that the user can post to an app.
     PageWithAppForm(Page),
     /// Sets the cookie of a new session, and sends the browser on to a URL.
     LoggedIn {

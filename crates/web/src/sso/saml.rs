@@ -1,6 +1,6 @@
 //! The endpoints of the SAML identity provider. A login begins and ends here, and takes the steps of `authorize` between.
 //!
-//! A refusal is a page for the person. If it is the request that cannot be met, the app gets an unsigned response too.
+//! A refusal is a page for the user. If it is the request that cannot be met, the app gets an unsigned response too.
 
 use std::fmt::Display;
 
@@ -272,7 +272,7 @@ fn is_passive(asked: &AuthorizationRequest) -> bool {
     asked.prompt.contains(&OidcPromptParameter::None)
 }
 
-/// The answer to a valid request that logs nobody in. If it was passive, the person returns to the app as a visitor.
+/// The answer to a valid request that logs nobody in. If it was passive, the user returns to the app as a visitor.
 pub(super) fn denied(
     request: &SsoHttpRequest,
     asked: &AuthorizationRequest,

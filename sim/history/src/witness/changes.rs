@@ -284,7 +284,7 @@ fn told_of_object(revision: u64, record: &ChangeRecord, schema: &Schema) -> Chan
         | ObjectChangeKind::Purged => (groups, Vec::new()),
     };
     let name = |kind, id: &ObjectId| match kind {
-        ObjectKind::Person | ObjectKind::Service => format!("accounts/{id}"),
+        ObjectKind::User | ObjectKind::Service => format!("accounts/{id}"),
         ObjectKind::Group => format!("groups/{id}"),
     };
     let texts = |values: &[AttributeValue]| values.iter().map(ToString::to_string).collect();

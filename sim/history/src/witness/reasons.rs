@@ -28,7 +28,7 @@ pub(super) fn reason(rejection: &Rejection) -> Reason {
         | Rejection::FactorRefused { .. }
         | Rejection::CodesLocked { .. } => Reason::SecondFactorNeeded,
         Rejection::NotFound { object } => match object.kind() {
-            ObjectKind::Person | ObjectKind::Service => Reason::AccountNotFound,
+            ObjectKind::User | ObjectKind::Service => Reason::AccountNotFound,
             ObjectKind::Group => Reason::GroupNotFound,
         },
         Rejection::NotDeleted { .. } => Reason::DeletedNotFound,

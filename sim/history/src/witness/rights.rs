@@ -47,7 +47,7 @@ impl DirectoryModelFromCommittedLog {
         }
         let now = u64::MAX;
         let lets_in = |object: &&DirectoryObject| {
-            object.kind == ObjectKind::Person
+            object.kind == ObjectKind::User
                 && object.password_version == Some(*password)
                 && !has(object, "disabled", Some("true"))
         };
@@ -79,7 +79,7 @@ impl DirectoryModelFromCommittedLog {
                 target == *id || (self.has_role(id, role, now) && !self.has_role(&target, ANY, now))
             }
             Asks::CreateToken { account, token } => {
-                // A password alone begins no session of a person who has a second factor.
+                // A password alone begins no session of a user who has a second factor.
                 let mut tokens = self.model.tokens().values();
                 token.purpose == TokenPurpose::Session
                     && *account == ObjectSelector::AccountId(*id)

@@ -19,7 +19,7 @@ enum EventForInvariantCheck<'e> {
     Unique(&'e UniqueValueKey, Option<ObjectId>),
     /// A change of a group's members. True if the member was added, false if it was removed.
     Member(&'e GroupMembership, bool),
-    /// An app gets or renews an OAuth grant for the data of a person.
+    /// An app gets or renews an OAuth grant for the data of a user.
     AppLogin(&'e AccountToken, &'e OauthAppGrant),
     /// The directory recorded the outcome of a request, so that a retry gets the same answer.
     Outcome(&'e RequestId),

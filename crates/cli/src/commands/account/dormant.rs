@@ -1,4 +1,4 @@
-//! `quorid user inactive`: lists the persons who have not logged in for long.
+//! `quorid user inactive`: lists the users who have not logged in for long.
 
 use std::time::Duration;
 

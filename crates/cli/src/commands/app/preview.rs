@@ -50,8 +50,8 @@ struct Preview {
 pub(super) async fn run(args: PreviewArgs, context: &Context) -> CommandResult {
     let app = find(&args.name, Read::Linearizable, &context.client).await?;
     let account = match &args.person {
-        Some(person) => {
-            let name = context.user(person).await?;
+        Some(user) => {
+            let name = context.user(user).await?;
             let account = context.client.get_account(&name, Read::Linearizable);
             account.await?
         }
@@ -90,12 +90,12 @@ fn claims(json: &str) -> CommandResult<Option<Claims>> {
 
 impl Preview {
     fn to_text(&self) -> String {
-        let (app, person) = (&self.name, &self.login_name);
-        let verdict = match (self.allowed, app == person) {
+        let (app, user) = (&self.name, &self.login_name);
+        let verdict = match (self.allowed, app == user) {
             (true, true) => format!("{app} gets a token"),
-            (true, false) => format!("{person} has access to {app}"),
+            (true, false) => format!("{user} has access to {app}"),
             (false, true) => format!("{app} gets no token"),
-            (false, false) => format!("{person} does not have access to {app}"),
+            (false, false) => format!("{user} does not have access to {app}"),
         };
         let lines = [&verdict, &self.refusal]
             .into_iter()

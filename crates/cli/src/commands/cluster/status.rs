@@ -179,7 +179,7 @@ pub(super) fn explain_missing_leader(
     Some(CommandFailure::unavailable(Reason::NoQuorum, message).hint(hints::STALE))
 }
 
-/// Role of a server, as shown to people. A leader that has lost its majority is marked as such.
+/// Role of a server, as shown to users. A leader that has lost its majority is marked as such.
 fn role_text(status: &ServerStatus) -> &'static str {
     if status.role() == ServerRole::Leader && status.leader_id == 0 {
         return "leader (no majority)";

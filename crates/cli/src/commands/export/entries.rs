@@ -134,7 +134,7 @@ impl<'a> LdifExporter<'a> {
         let kind = if is_service {
             ObjectKind::Service
         } else {
-            ObjectKind::Person
+            ObjectKind::User
         };
         if is_service {
             self.services.insert(account.login_name.clone());
@@ -185,7 +185,7 @@ impl<'a> LdifExporter<'a> {
             if is_service(name) {
                 self.tree.entry(ObjectKind::Service, name)
             } else {
-                self.tree.entry(ObjectKind::Person, name)
+                self.tree.entry(ObjectKind::User, name)
             }
         });
         let groups = group.member_groups.iter();
@@ -248,7 +248,7 @@ impl<'a> LdifExporter<'a> {
             }
             let mut names: Vec<_> = row.ldap_names().collect();
             match (row.number, kind) {
-                (POSIX_NUMBER, ObjectKind::Person | ObjectKind::Service) => {}
+                (POSIX_NUMBER, ObjectKind::User | ObjectKind::Service) => {}
                 _ => names.truncate(1),
             }
             for value in values {
@@ -293,7 +293,7 @@ impl<'a> LdifExporter<'a> {
             Ok(account) if account.kind == SERVICE => {
                 Some(self.tree.entry(ObjectKind::Service, &account.login_name))
             }
-            Ok(account) => Some(self.tree.entry(ObjectKind::Person, &account.login_name)),
+            Ok(account) => Some(self.tree.entry(ObjectKind::User, &account.login_name)),
             Err(Error::Rejected(why)) if why.reason == Reason::AccountNotFound => None,
             Err(error) => return Err(error.into()),
         };

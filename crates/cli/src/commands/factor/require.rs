@@ -1,4 +1,4 @@
-//! `quorid mfa require` and `quorid mfa waive`: set and end requirements for the logins of persons.
+//! `quorid mfa require` and `quorid mfa waive`: set and end requirements for the logins of users.
 
 use clap::{ArgGroup, Args};
 use quorid_api::{
@@ -65,12 +65,12 @@ pub(super) async fn require(args: RequireLoginArgs, context: &Context) -> Comman
     }
     let stored = StoredLoginRequirement::read(&args.requirement, client).await?;
     let affected = Impact::read(client, stored.requirement, &stored.scope()).await?;
-    if !context.out.is_json() && !affected.persons.is_empty() {
-        context.out.line(persons_table(&affected))?;
+    if !context.out.is_json() && !affected.users.is_empty() {
+        context.out.line(users_table(&affected))?;
     }
     context.out.warn_all(affected.warnings());
     if !stored.is_set {
-        if !(dry_run || args.yes || affected.persons.is_empty()) {
+        if !(dry_run || args.yes || affected.users.is_empty()) {
             let question = format!("Require {}?", stored.description());
             let refusal =
                 "nothing was changed: the requirement affects users, so it needs confirmation";
@@ -79,7 +79,7 @@ pub(super) async fn require(args: RequireLoginArgs, context: &Context) -> Comman
         stored.change(true, &context.client(dry_run)).await?;
     }
     let mut json = stored.json(true, dry_run, client);
-    json["persons"] = json!(affected.persons);
+    json["persons"] = json!(affected.users);
     json["tokens_needed"] = affected.need_tokens().into();
     let done = match (stored.is_set, dry_run) {
         (true, _) => "already required:",
@@ -105,10 +105,10 @@ pub(super) async fn waive(args: RequirementOptions, context: &Context) -> Comman
     context.out.result(&json, text)
 }
 
-fn persons_table(affected: &Impact) -> String {
+fn users_table(affected: &Impact) -> String {
     let mut table = TextTable::new(&["affected user", "has MFA"]);
-    for person in &affected.persons {
-        table.row([&*person.login_name, yes_or_no(person.has_second_factor)]);
+    for user in &affected.users {
+        table.row([&*user.login_name, yes_or_no(user.has_second_factor)]);
     }
     table.to_string()
 }
@@ -119,9 +119,9 @@ enum LoginRequirementHolder {
     Group(String),
     /// The app with this login name stores the requirement in an attribute.
     App(String),
-    /// This setting of the directory stores the requirement for all persons with a role.
+    /// This setting of the directory stores the requirement for all users with a role.
     Roles(DirectorySetting),
-    /// This setting of the directory stores the requirement for all persons.
+    /// This setting of the directory stores the requirement for all users.
     Everybody(DirectorySetting),
 }
 

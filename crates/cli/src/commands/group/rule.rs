@@ -1,4 +1,4 @@
-//! `quorid group rule`: lets attributes decide which persons are in a group.
+//! `quorid group rule`: lets attributes decide which users are in a group.
 
 use clap::Args;
 use quorid_api::GroupName;

@@ -1,8 +1,8 @@
 //! `quorid migrate keycloak`: copies a realm from the files of `kc.sh export`.
 //!
 //! It reads the users three times, and keeps only their names and groups: to find the realm, to check them against the
-//! directory, and to import them. What restricts comes first: people are disabled and leave groups, then groups
-//! and clients change, and only then do people arrive and join.
+//! directory, and to import them. What restricts comes first: users are disabled and leave groups, then groups
+//! and clients change, and only then do users arrive and join.
 
 mod files;
 mod memberships;
@@ -18,7 +18,7 @@ use quorid_directory::{
 };
 use quorid_formats::{
     entries::IgnoredLdifItemCounts,
-    keycloak::{CLAIMED_VALUES_MAX, PersonRules, Site, Survey},
+    keycloak::{CLAIMED_VALUES_MAX, Site, Survey, UserRules},
 };
 use quorid_lab::interrupted;
 use quorid_plans::{
@@ -139,7 +139,7 @@ pub(crate) async fn run(args: KeycloakArgs, context: &Context) -> CommandResult 
         rejects_denied: false,
     };
     let planner = RealmPlanner::new(&import, &owner).await?;
-    check_persons(&args, &survey, &planner, context)?;
+    check_users(&args, &survey, &planner, context)?;
     drop(survey);
     if !args.merge_realms
         && let Some(other) = planner.other_realm()
@@ -154,7 +154,7 @@ pub(crate) async fn run(args: KeycloakArgs, context: &Context) -> CommandResult 
     site.notes.iter().for_each(|note| context.out.warn(note));
     warn_of_sessions(&site, context).await?;
     let claimed_attributes = add_attributes(&site, schema, args.how.dry_run, context).await?;
-    let rules = PersonRules {
+    let rules = UserRules {
         columns: args
             .how
             .columns(schema::load_schema(context).await?, true)?,
@@ -189,7 +189,7 @@ pub(crate) async fn run(args: KeycloakArgs, context: &Context) -> CommandResult 
 
 async fn migrate(
     export: Export,
-    mut rules: PersonRules,
+    mut rules: UserRules,
     mut planner: RealmPlanner,
     (args, import, context): (&KeycloakArgs, &Import, &Context),
     report: &mut Report,
@@ -259,18 +259,18 @@ async fn migrate(
 /// Passes the users to the planner, and notes their groups. Returns whether any must set up MFA.
 fn add_users(
     export: &Export,
-    rules: &PersonRules,
+    rules: &UserRules,
     planner: &mut RealmPlanner,
     memberships: &mut Memberships,
     report: &mut Report,
 ) -> CommandResult<bool> {
     let mut needs_mfa_group = false;
-    export.persons(|file, position, user| {
+    export.users(|file, position, user| {
         match report.files.last_mut() {
             Some((name, end)) if name == file => *end = position.bytes,
             Some(_) | None => report.files.push((file.to_owned(), position.bytes)),
         }
-        let user = rules.person(&user);
+        let user = rules.translate(&user);
         let mfa_group = user.needs_factor.then_some(rules.site.factor_group());
         let groups: Vec<_> = user.groups.iter().copied().chain(mfa_group).collect();
         if let Some(row) = planner.add(position, user, rules) {
@@ -285,7 +285,7 @@ fn add_users(
 /// Reads the users again, in a thread of its own, and writes them.
 async fn write_users(
     export: Export,
-    rules: PersonRules,
+    rules: UserRules,
     plan: &mut RealmPlan,
     mfa_group: Option<String>,
     import: &Import,
@@ -297,8 +297,8 @@ async fn write_users(
         let rules = Arc::clone(&rules);
         move || {
             let mut unread = IgnoredLdifItemCounts::default();
-            let read = export.persons(|_, position, user| {
-                let mut user = rules.person(&user);
+            let read = export.users(|_, position, user| {
+                let mut user = rules.translate(&user);
                 user.unread.drain(..).for_each(|what| unread.value(what));
                 let sent = sender.blocking_send((position, user));
                 sent.map_err(|_| CommandFailure::interrupted())
@@ -368,8 +368,8 @@ async fn feature_level(schema: &Schema, context: &Context) -> CommandResult<Feat
     }
 }
 
-/// An export without people may lack their files. It must not pass for a realm that all have left.
-fn check_persons(
+/// An export without users may lack their files. It must not pass for a realm that all have left.
+fn check_users(
     args: &KeycloakArgs,
     survey: &Survey,
     planner: &RealmPlanner,
@@ -379,7 +379,7 @@ fn check_persons(
         "`{}` has no human users: they may be in other files, or the export may have come from Keycloak's console",
         args.path.display()
     );
-    if survey.has_persons() {
+    if survey.has_users() {
         Ok(())
     } else if planner.has_users() {
         Err(CommandFailure::input(why).hint(WHOLE_EXPORT))

@@ -94,7 +94,7 @@ pub(super) struct ImportProgressReporter {
     pub(super) ignored: Vec<String>,
     /// Number of invalid values that accounts were imported without.
     invalid_values: u64,
-    /// Number of persons that the import deleted because the migrated LDAP server does not have them. None if nobody
+    /// Number of users that the import deleted because the migrated LDAP server does not have them. None if nobody
     /// was deleted.
     deleted: Option<u64>,
     sync: Option<SyncResults>,

@@ -1,4 +1,4 @@
-//! Options of `quorid init` for a server that people use: its public name, and mail.
+//! Options of `quorid init` for a server that users use: its public name, and mail.
 
 use clap::{ArgGroup, Args};
 use quorid_api::{

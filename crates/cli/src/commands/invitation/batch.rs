@@ -38,7 +38,7 @@ pub(crate) struct Report {
     options: SendOptions,
 }
 
-/// Fails unless the client may invite people and the servers can mail them.
+/// Fails unless the client may invite users and the servers can mail them.
 pub(crate) async fn check_possible(context: &Context) -> CommandResult {
     let client = context.client(true);
     client.send_invitations(&[], false, None).await?;

@@ -54,8 +54,8 @@ impl Selection {
                 .await?
         } else if self.all || self.filter.is_some() {
             let filter = self.filter.unwrap_or_default();
-            let persons = client.accounts_of(AccountKinds::Persons, &filter, read);
-            persons.map_ok(|user| user.id).try_collect().await?
+            let users = client.accounts_of(AccountKinds::Persons, &filter, read);
+            users.map_ok(|user| user.id).try_collect().await?
         } else {
             self.names.into_iter().collect()
         };

@@ -11,7 +11,7 @@ use quorid_directory::{
 use quorid_plans::{names::Names, provider::find};
 use serde::Serialize;
 
-use super::{NameArgs, PersonArgs};
+use super::{NameArgs, UserArgs};
 use crate::shared::{
     context::Context,
     errors::CommandResult,
@@ -48,7 +48,7 @@ struct Exceptions {
 }
 
 impl Exceptions {
-    /// Reads all accounts: no index has their creators, and a person with a password may have removed the link.
+    /// Reads all accounts: no index has their creators, and a user with a password may have removed the link.
     async fn read(provider_id: &str, names: &Names, context: &Context) -> CommandResult<Self> {
         let creator = format!("account {provider_id}");
         let mut exceptions = Self::default();
@@ -198,7 +198,7 @@ pub(super) async fn show(args: NameArgs, context: &Context) -> CommandResult {
     context.show(&output, output.to_text())
 }
 
-pub(super) async fn links(args: PersonArgs, context: &Context) -> CommandResult {
+pub(super) async fn links(args: UserArgs, context: &Context) -> CommandResult {
     let links = context
         .client
         .provider_links(&context.user(&args.login_name).await?, Read::Linearizable)

@@ -71,7 +71,7 @@ pub(super) async fn confirm(
     let names: Vec<_> = stranded
         .locked_out
         .iter()
-        .map(|person| &person.login_name)
+        .map(|user| &user.login_name)
         .collect();
     if dry_run {
         let json = json!({ "dry_run": true, "locked_out": names, "others": stranded.others });
@@ -121,7 +121,7 @@ pub(super) async fn reinvite(args: ReinviteArgs, context: &Context) -> CommandRe
         Ok(())
     };
     if args.dry_run {
-        let locked_out = stranded.locked_out.iter().map(|person| &person.login_name);
+        let locked_out = stranded.locked_out.iter().map(|user| &user.login_name);
         let invited = stranded
             .invitations
             .iter()
@@ -130,9 +130,9 @@ pub(super) async fn reinvite(args: ReinviteArgs, context: &Context) -> CommandRe
             .chain(invited)
             .try_for_each(|name| report(name, Ok(())));
     }
-    for person in &stranded.locked_out {
-        let invited = person.invite_again(&context.client).await?;
-        report(&person.login_name, invited.map_err(|why| why.to_string()))?;
+    for user in &stranded.locked_out {
+        let invited = user.invite_again(&context.client).await?;
+        report(&user.login_name, invited.map_err(|why| why.to_string()))?;
     }
     for resent in stranded.resend_invitations(&context.client).await? {
         let invited = if resent.skipped.is_empty() {

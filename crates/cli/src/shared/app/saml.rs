@@ -17,7 +17,7 @@ pub(crate) struct Settings {
     app_metadata_url: String,
     login_url: String,
     certificate_url: String,
-    /// Link that logs a person in to the app.
+    /// Link that logs a user in to the app.
     start_url: String,
 }
 

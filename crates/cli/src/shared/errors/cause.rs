@@ -59,12 +59,12 @@ causes! {
     InvalidLine = "INVALID_LINE",
     /// An account of an import file is imported without an invalid value.
     ValueLeftOut = "VALUE_LEFT_OUT",
-    /// A line of an import file describes a person, but the account with this login name is a service account, or the
+    /// A line of an import file describes a user, but the account with this login name is a service account, or the
     /// reverse.
     KindDiffers = "KIND_DIFFERS",
     /// The servers rejected some lines of an import file.
     LinesRejected = "LINES_REJECTED",
-    /// Some persons were not sent an invitation, or their invitations were not cancelled.
+    /// Some users were not sent an invitation, or their invitations were not cancelled.
     NotInvited = "NOT_INVITED",
     /// An import file ends in the middle of a line.
     TruncatedFile = "TRUNCATED_FILE",

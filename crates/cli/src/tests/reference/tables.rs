@@ -95,7 +95,7 @@ fn the_table_of_settings_is_current() {
 fn the_table_of_attributes_is_current() {
     let rows = Schema::builtin().rows().iter().map(|row| {
         let has = |kind| row.kinds.contains(&kind);
-        let accounts = match (has(ObjectKind::Person), has(ObjectKind::Service)) {
+        let accounts = match (has(ObjectKind::User), has(ObjectKind::Service)) {
             (true, true) => Some("accounts"),
             (true, false) => Some("users"),
             (false, true) => Some("service accounts"),

@@ -96,7 +96,7 @@ async fn new_and_selected_accounts_are_invited() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_person_without_a_role_neither_reads_nor_changes_invitations() {
+async fn a_user_without_a_role_neither_reads_nor_changes_invitations() {
     let (site, _mail, _) = with_manager().await;
     let at = Server(&site.cluster, 0);
     import(&site, ["ana"]);

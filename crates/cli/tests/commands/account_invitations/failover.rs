@@ -23,15 +23,15 @@ async fn a_new_leader_continues_and_every_mail_has_a_working_link() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "slow: make invitations-test"]
-async fn ten_thousand_persons_are_invited_while_the_leader_is_killed_twice() {
+async fn ten_thousand_users_are_invited_while_the_leader_is_killed_twice() {
     invite_under_kills(10_000, &[3_333, 6_666]).await;
 }
 
 /// Kills the leader each time that the mail server has got one of these numbers of mails, and has not confirmed the last.
 #[allow(clippy::print_stdout, reason = "the figures are the result")]
-async fn invite_under_kills(persons: usize, kills: &[usize]) {
+async fn invite_under_kills(users: usize, kills: &[usize]) {
     let (mut site, mail) = start(3).await;
-    import(&site, (0..persons).map(|i| format!("p{i}")));
+    import(&site, (0..users).map(|i| format!("p{i}")));
     mail.fall_silent_at(kills[0]);
     let began = Instant::now();
     let mut command = Command::from(site.operator(&["invitation", "send", "--all"]));
@@ -44,22 +44,22 @@ async fn invite_under_kills(persons: usize, kills: &[usize]) {
         mail.fall_silent_at(kills.get(index + 1).copied().unwrap_or(usize::MAX));
         site.cluster.start(leader).await.expect("started");
     }
-    mail.wait_for(persons).await;
+    mail.wait_for(users).await;
     let (code, out, errors) = ended(&sending.wait_with_output().await.expect("ended"));
     let seconds = began.elapsed().as_secs_f64();
-    let summary = format!("{persons} invited: {persons} sent, 0 failed, 0 waiting\n");
+    let summary = format!("{users} invited: {users} sent, 0 failed, 0 waiting\n");
     assert_eq!((code, out), (0, summary), "{errors}");
 
-    let mails = mail.wait_for(persons).await;
+    let mails = mail.wait_for(users).await;
     let recipients: BTreeSet<_> = mails.iter().map(|email| &email.to).collect();
-    assert_eq!(recipients.len(), persons);
+    assert_eq!(recipients.len(), users);
     let leader = site.cluster.wait_ready(PATIENCE).await.expect("a leader");
     let checks = stream::iter(&mails).map(|email| works(Server(&site.cluster, leader), email));
     let working: Vec<_> = checks.buffered(8).collect().await;
     let working = working.into_iter().filter(|works| *works).count();
-    let (all, duplicates) = (mails.len(), mails.len() - persons);
+    let (all, duplicates) = (mails.len(), mails.len() - users);
     println!(
-        "{persons} persons, {} kills: {all} mails in {seconds:.0} s, {duplicates} duplicates, {working} links work",
+        "{users} persons, {} kills: {all} mails in {seconds:.0} s, {duplicates} duplicates, {working} links work",
         kills.len()
     );
     assert_eq!(working, all);

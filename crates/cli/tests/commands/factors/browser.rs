@@ -1,4 +1,4 @@
-//! Persons with an authenticator app, at the web console of a test cluster's first server.
+//! Users with an authenticator app, at the web console of a test cluster's first server.
 
 use quorid_test_support::{
     ISSUER,
@@ -20,8 +20,8 @@ impl CliTestCluster {
         self.succeed(&["mfa", "waive", "--roles"]);
     }
 
-    /// Creates a person with a password, who then adds an authenticator app in the web console.
-    pub(crate) async fn add_person_with_totp(&self, login_name: &str) -> EnrolledTotpApp {
+    /// Creates a user with a password, who then adds an authenticator app in the web console.
+    pub(crate) async fn add_user_with_totp(&self, login_name: &str) -> EnrolledTotpApp {
         let password = self.write_file("password", PASSWORD);
         self.succeed(&[
             "create",

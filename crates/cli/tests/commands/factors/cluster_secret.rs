@@ -52,7 +52,7 @@ fn assert_kept(directory: &CliTestCluster, number: u32, content: &[u8]) {
 async fn a_flipped_bit_in_the_secret_costs_no_authenticator_app() {
     let mut directory = CliTestCluster::start().await;
     directory.set_up_sso();
-    let app = directory.add_person_with_totp("ana").await;
+    let app = directory.add_user_with_totp("ana").await;
     let damaged = damage(&mut directory, 1).await;
     let data = path(&directory, "s1");
     assert_eq!(directory.run(&["check", &data]).status.code(), Some(1));

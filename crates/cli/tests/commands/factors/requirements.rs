@@ -11,7 +11,7 @@ use crate::directory::{CliTestCluster, words};
 async fn with_staff() -> CliTestCluster {
     let directory = CliTestCluster::start().await;
     directory.set_up_sso();
-    directory.add_person_with_totp("ana").await;
+    directory.add_user_with_totp("ana").await;
     for command in [
         "create ben Ben",
         "create eve Eve",
@@ -38,15 +38,15 @@ fn affected(directory: &CliTestCluster, options: &str) -> String {
         directory,
         &words(&format!("mfa require {options} --dry-run")),
     );
-    let persons = planned["persons"].as_array().expect("a list").iter();
-    let names: Vec<_> = persons
+    let users = planned["persons"].as_array().expect("a list").iter();
+    let names: Vec<_> = users
         .filter_map(|user| user["login_name"].as_str())
         .collect();
     names.join(" ")
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_dry_run_lists_the_affected_persons_and_changes_nothing() {
+async fn a_dry_run_lists_the_affected_users_and_changes_nothing() {
     let directory = with_staff().await;
     let before = directory.succeed(&["changes"]);
     for (options, expected) in [
@@ -188,7 +188,7 @@ async fn without_single_sign_on_a_requirement_is_refused_or_warned_about() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_requirement_for_everybody_also_holds_for_later_persons_until_it_is_waived() {
+async fn a_requirement_for_everybody_also_holds_for_later_users_until_it_is_waived() {
     let directory = with_staff().await;
     let is_required = |name| json_of(&directory, &["mfa", "list", name])["required"] == true;
     directory.succeed(&words("mfa require --everybody --yes"));

@@ -100,7 +100,7 @@ async fn no_seed_or_recovery_code_is_in_the_log_the_state_a_snapshot_or_a_backup
         .await
         .expect("a leader");
     directory.set_up_sso();
-    let app = directory.add_person_with_totp("ana").await;
+    let app = directory.add_user_with_totp("ana").await;
     assert_eq!(app.recovery_codes.len(), 10);
     for code in [&app.next_code(), &app.recovery_codes[0]] {
         directory
@@ -156,7 +156,7 @@ pub(super) async fn restore(directory: &mut CliTestCluster, backup: &[&str]) {
 async fn an_authenticator_app_survives_only_an_encrypted_backup_and_recovery_codes_survive_any() {
     let mut directory = CliTestCluster::start().await;
     directory.set_up_sso();
-    let app = directory.add_person_with_totp("ana").await;
+    let app = directory.add_user_with_totp("ana").await;
     let identity = age::x25519::Identity::generate();
     let key = directory.write_file("key.txt", identity.to_string().expose_secret());
     let path = |name| directory.file(name).to_string_lossy().into_owned();

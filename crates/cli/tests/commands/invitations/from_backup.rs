@@ -31,7 +31,7 @@ fn public_keys(proxy_port: u16) -> String {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_backup_and_its_key_bring_back_people_keys_mail_and_the_name() {
+async fn a_backup_and_its_key_bring_back_users_keys_mail_and_the_name() {
     let folder = tempfile::tempdir().expect("a directory");
     let file = |name: &str| folder.path().join(name);
     let ports = free_ports(2).expect("ports");

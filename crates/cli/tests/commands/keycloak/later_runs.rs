@@ -40,8 +40,8 @@ async fn single_records_are_rejected_and_leavers_are_disabled_all_the_same() {
         assert_eq!(directory.password_suffices(name).await, gets_in, "{name}");
     }
 
-    let without_people = directory.migrate_realm(&realm(), &[], &["--delete"]);
-    assert_eq!(without_people.exit, 2, "{}", without_people.text);
+    let without_users = directory.migrate_realm(&realm(), &[], &["--delete"]);
+    assert_eq!(without_users.exit, 2, "{}", without_users.text);
     assert!(directory.password_suffices("eva").await);
 }
 

@@ -31,7 +31,7 @@ impl CliTestCluster {
         browser.is_logged_in(at).await
     }
 
-    /// Answers the request for a passkey: after this person's password, or instead of a name.
+    /// Answers the request for a passkey: after this user's password, or instead of a name.
     pub(crate) async fn passkey_suffices(
         &self,
         after: Option<&str>,

@@ -24,7 +24,7 @@ use super::{
 };
 use crate::directory::CliTestCluster;
 
-const PERSONS: [&str; 4] = ["ana", "ben", "cleo", "dora"];
+const USERS: [&str; 4] = ["ana", "ben", "cleo", "dora"];
 const CLIENTS: [&str; 3] = ["wiki", "Shop", "orders"];
 const NAMES: [&str; 3] = ["admin", "staff", "read all"];
 /// The group to which an operator gives an app of Quorid's own.
@@ -132,7 +132,7 @@ async fn compare(directory: &CliTestCluster, realm: &Realm, ended: &Ended, vault
             is_whole && is_open,
         );
     }
-    for name in PERSONS {
+    for name in USERS {
         let mut browser = Browser::default();
         browser.log_in(at, name).await;
         let holder = if browser.is_logged_in(at).await {
@@ -212,7 +212,7 @@ impl History {
         realm.users.insert(
             2,
             User {
-                name: PERSONS[0],
+                name: USERS[0],
                 groups: [TRUSTED].into(),
                 ..User::default()
             },
@@ -267,7 +267,7 @@ impl History {
             random,
             last_id,
         } = self;
-        let name = PERSONS.into_iter().choose(random)?;
+        let name = USERS.into_iter().choose(random)?;
         let id = pick(&realm.users, random)?;
         let user = realm.users.get_mut(&id)?;
         match random.random_range(0..14) {

@@ -1,4 +1,4 @@
-//! Tests of people whose passkeys are lost, or belong to a former name.
+//! Tests of users whose passkeys are lost, or belong to a former name.
 
 use quorid_api::AccountName;
 use quorid_factors::TestAuthenticator;
@@ -16,8 +16,8 @@ use crate::directory::{CliTestCluster, testbed};
 const SET_PASSWORD: &str = "Set password and log in";
 
 impl CliTestCluster {
-    /// Creates a person who chooses a passkey at her first link. Returns the passkey, and the page after it.
-    pub(crate) async fn add_person_with_passkey(
+    /// Creates a user who chooses a passkey at her first link. Returns the passkey, and the page after it.
+    pub(crate) async fn add_user_with_passkey(
         &self,
         name: &str,
         options: &str,
@@ -76,7 +76,7 @@ async fn a_lost_passkey_has_a_way_back_that_a_link_alone_is_not() {
     let directory = CliTestCluster::start().await;
     directory.set_up_sso();
     directory.succeed(&words("sso modify --help-contact help@example.org"));
-    let (mut lost, home) = directory.add_person_with_passkey("ana", "").await;
+    let (mut lost, home) = directory.add_user_with_passkey("ana", "").await;
     assert!(home.contains("Add a backup login method"), "{home}");
 
     let page = directory.set_password_by_link("ana").await;
@@ -109,20 +109,20 @@ async fn a_new_name_counts_whom_it_locks_out_and_invites_only_them_again() {
     };
     directory.set_up_sso();
     let (mut of_ana, _) = directory
-        .add_person_with_passkey("ana", "--set mail=ana@example.org")
+        .add_user_with_passkey("ana", "--set mail=ana@example.org")
         .await;
     directory
-        .add_person_with_passkey("ben", "--set mail=ben@example.org")
+        .add_user_with_passkey("ben", "--set mail=ben@example.org")
         .await;
     directory.set_password_by_link("ben").await;
-    directory.add_person_with_passkey("cleo", "").await;
+    directory.add_user_with_passkey("cleo", "").await;
     directory
-        .add_person_with_passkey("dora", "--set mail=dora@example.org")
+        .add_user_with_passkey("dora", "--set mail=dora@example.org")
         .await;
     directory.succeed(&words("disable dora"));
-    directory.add_person("eva");
+    directory.add_user("eva");
     directory
-        .add_person_with_passkey("finn", "--set mail=finn@example.org")
+        .add_user_with_passkey("finn", "--set mail=finn@example.org")
         .await;
     directory.succeed(&words("modify finn --set expires=2020-01-01T00:00:00Z"));
 
@@ -192,12 +192,12 @@ async fn a_reset_of_passkeys_that_still_work_is_never_silent() {
     let directory = CliTestCluster::start().await;
     directory.set_up_sso();
     directory
-        .add_person_with_passkey("ana", "--set mail=ana@example.org")
+        .add_user_with_passkey("ana", "--set mail=ana@example.org")
         .await;
     directory.succeed(&words("sso init https://localhost --replace"));
     directory.succeed(&["sso", "init", ISSUER, "--replace"]);
     directory
-        .add_person_with_passkey("ben", "--set mail=ben@example.org")
+        .add_user_with_passkey("ben", "--set mail=ben@example.org")
         .await;
     let mail = directory.set_mail().await;
     let client = directory.cluster.operator().expect("a client");

@@ -302,12 +302,12 @@ impl Recorder {
     async fn deliveries(&mut self) {
         let receiver = Receiver::listen(scim_app()).await;
         // The brake holds the removal of so many.
-        let people: Vec<_> = (0..14)
+        let users: Vec<_> = (0..14)
             .map(|number| format!("p{number},P,floor\n"))
             .collect();
         self.directory.write_file(
             "floor.csv",
-            &format!("login_name,real_name,groups\n{}", people.concat()),
+            &format!("login_name,real_name,groups\n{}", users.concat()),
         );
         self.directory.write_file("token", "the-token-of-the-wiki");
         self.note_all(&[
@@ -368,7 +368,7 @@ impl Recorder {
         cluster.start(0).await.expect("started");
         cluster.wait_ready(PATIENCE).await.expect("ready");
         self.directory
-            .add_person_with_passkey("pia", "--set mail=pia@example.org")
+            .add_user_with_passkey("pia", "--set mail=pia@example.org")
             .await;
         self.note_all(&[
             "email set --host localhost:25 --from id@example.org --no-test",

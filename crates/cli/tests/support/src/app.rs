@@ -1,4 +1,4 @@
-//! An app that logs people in by OpenID Connect.
+//! An app that logs users in by OpenID Connect.
 
 use base64::{Engine as _, prelude::BASE64_URL_SAFE_NO_PAD};
 use serde_json::Value;

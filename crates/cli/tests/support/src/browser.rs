@@ -10,10 +10,10 @@ use crate::{
     http::{Cookies, Fields, Response, Server},
 };
 
-/// Password of all persons.
+/// Password of all users.
 pub const PASSWORD: &str = "correct horse battery";
 
-/// The browser of one person.
+/// The browser of one user.
 #[derive(Clone, Default)]
 pub struct Browser {
     cookies: Cookies,
@@ -157,7 +157,7 @@ pub fn redirect(response: &Response) -> Option<String> {
     Some(between(refresh, "url=", "\"").replace("&#38;", "&"))
 }
 
-/// Authenticator app of a person, with the recovery codes that came with it.
+/// Authenticator app of a user, with the recovery codes that came with it.
 pub struct EnrolledTotpApp {
     /// Seed that the console has shown.
     pub seed: TotpSeed,

@@ -43,7 +43,7 @@ pub fn invitation_obstacle<V: StateView>(
         InvitationStage::Sent => !again,
         InvitationStage::Failed | InvitationStage::Answered => false,
     };
-    Ok(if account.kind != ObjectKind::Person {
+    Ok(if account.kind != ObjectKind::User {
         Some(InvitationObstacle::NotPerson)
     } else if has_credential(account) {
         Some(InvitationObstacle::CanLogIn)
@@ -89,7 +89,7 @@ pub(crate) fn follow_account<V: StateView>(
     change: ObjectChangeKind,
     account: &DirectoryObject,
 ) -> Result<Option<StateChangeEvent>, V::Error> {
-    if account.kind != ObjectKind::Person || change == ObjectChangeKind::Created {
+    if account.kind != ObjectKind::User || change == ObjectChangeKind::Created {
         return Ok(None);
     }
     let Some(invitation) = view.invitation(&account.id)? else {

@@ -34,7 +34,7 @@ impl<V: StateView> Memberships for V {
     }
 }
 
-/// A person or a machine that wants access.
+/// A user or a machine that wants access.
 #[derive(Debug, Clone)]
 pub struct Applicant {
     /// The account.

@@ -53,7 +53,7 @@ pub struct Query {
     pub only_privileged: bool,
     /// Whether changes include the extensions of an access that has an end.
     pub with_renewals: bool,
-    /// Lists only apps that their person has not opened on this day or later.
+    /// Lists only apps that their user has not opened on this day or later.
     pub unused_since: Option<Time>,
     /// Whether the report is about the present, for which the days of last use are known.
     pub is_present: bool,
@@ -213,7 +213,7 @@ impl<'a, V: StateView> Report<'a, V> {
         }
         entries.retain(|entry| with_refused || entry.decision.is_ok());
         let is_opened = |entry: &Entry| {
-            entry.resource.kind == ResourceKind::App && entry.holder.kind == ObjectKind::Person
+            entry.resource.kind == ResourceKind::App && entry.holder.kind == ObjectKind::User
         };
         if self.query.is_present
             && let Some(checklist) = self.period.first.timeline.present.checklist(account)?

@@ -101,7 +101,7 @@ impl Index {
         self.edits
             .extend(listed.chain(closed).map(|app| (app, revision)));
         match record.kind {
-            ObjectKind::Person => {}
+            ObjectKind::User => {}
             ObjectKind::Service => self.services.extend([record.id]),
             ObjectKind::Group => {
                 for (attribute, change) in &record.attributes {

@@ -4,7 +4,7 @@
 //! must be told, until another grant can stand for it. No session is removed without a notice to each app that has a
 //! grant of it, in any state.
 //!
-//! A session that is only idle stays until the end of its lifetime. It opens nothing, but the person may be at work in an
+//! A session that is only idle stays until the end of its lifetime. It opens nothing, but the user may be at work in an
 //! app that never asks, and a notice would log them out there.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -127,7 +127,7 @@ impl<'a, V: StateView> Logins<'a, V> {
     }
 
     /// Adds a session or a grant. At the limit, it replaces the least recently used of its kind: a refusal would let
-    /// forgotten browsers lock the person out.
+    /// forgotten browsers lock the user out.
     pub(crate) fn add(&mut self, new: AccountToken) {
         self.expire(new.epoch);
         let kind = |token: &AccountToken| {
@@ -246,20 +246,20 @@ impl<'a, V: StateView> Logins<'a, V> {
         self.into_events()
     }
 
-    /// Returns the grants whose person has lost the access. A notice would end all that an app has in a session, so a
+    /// Returns the grants whose user has lost the access. A notice would end all that an app has in a session, so a
     /// refused grant beside a valid one is ended without it.
-    fn grants_without_access(&mut self, person: &Applicant) -> Result<BTreeSet<TokenId>, V::Error> {
+    fn grants_without_access(&mut self, user: &Applicant) -> Result<BTreeSet<TokenId>, V::Error> {
         let ends_every_loss = self.view.level()? >= FeatureLevel::STATED_ACCESS;
         let mut lost = BTreeSet::new();
         let mut valid = BTreeSet::new();
         let mut refused = Vec::new();
         for (token, grant) in self.grants() {
             if !ends_every_loss {
-                lost.extend(self.is_outside(person, &grant.app)?.then_some(token.id));
+                lost.extend(self.is_outside(user, &grant.app)?.then_some(token.id));
                 continue;
             }
             let login = (grant.app, grant.session);
-            match check_grant(self.view, person, token, self.now)? {
+            match check_grant(self.view, user, token, self.now)? {
                 Ok(_) => {
                     valid.insert(login);
                 }
@@ -277,15 +277,13 @@ impl<'a, V: StateView> Logins<'a, V> {
         Ok(lost)
     }
 
-    /// The only loss for which servers of feature level 13 end a grant: the app would not have the person as a user.
-    fn is_outside(&self, person: &Applicant, app: &ObjectId) -> Result<bool, V::Error> {
+    /// The only loss for which servers of feature level 13 end a grant: the app would not have the local user as a user.
+    fn is_outside(&self, user: &Applicant, app: &ObjectId) -> Result<bool, V::Error> {
         if let Some(app) = self.view.object(app)? {
-            return Ok(
-                access::decide(self.view, person, Target::Receiver(&app), self.now)?.is_err(),
-            );
+            return Ok(access::decide(self.view, user, Target::Receiver(&app), self.now)?.is_err());
         }
         let groups = access::opening_groups(self.view, app)?;
-        Ok(person.is_stranger || !groups.is_empty() && person.among(&groups).next().is_none())
+        Ok(user.is_stranger || !groups.is_empty() && user.among(&groups).next().is_none())
     }
 
     /// The logout notices, and the events that store the changes.

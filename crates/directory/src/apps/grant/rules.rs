@@ -143,10 +143,10 @@ pub(crate) fn check_new_grant<V: StateView>(
         }
     }
     let app = find(view, &ObjectSelector::AccountId(grant.app))?;
-    let person = Applicant::read(view, find(view, &ObjectSelector::AccountId(account))?, now)?;
+    let user = Applicant::read(view, find(view, &ObjectSelector::AccountId(account))?, now)?;
     let method = view.token(&grant.session)?.map(|session| session.login);
     match Login::new(view, &app, grant, api, method.unwrap_or_default())?
-        .decide(view, &person, now)?
+        .decide(view, &user, now)?
     {
         Ok(_) => Ok(()),
         Err(Refusal::SecondFactor) => reject(Rejection::SecondFactorNeeded { account }),

@@ -60,12 +60,10 @@ pub fn concerned_by<O: ObjectView>(
     let is_general = match record {
         HistoryRecord::Object(record) => match record.kind {
             ObjectKind::Group => return concerned_by_group(view, record),
-            ObjectKind::Person | ObjectKind::Service
-                if record.done == ObjectChangeKind::Created =>
-            {
+            ObjectKind::User | ObjectKind::Service if record.done == ObjectChangeKind::Created => {
                 false
             }
-            ObjectKind::Person => return Ok(vec![Concerned::Account(record.id)]),
+            ObjectKind::User => return Ok(vec![Concerned::Account(record.id)]),
             // It may be an app, an API or a provider. A change of its secrets or its tried addresses ends no login.
             ObjectKind::Service if record.attributes.is_empty() => record.tokens.is_empty(),
             ObjectKind::Service => {

@@ -1,4 +1,4 @@
-//! The conditions under which a grant is valid: [`access::decide`] admits its person, and its own facts hold.
+//! The conditions under which a grant is valid: [`access::decide`] admits its user, and its own facts hold.
 
 use super::OauthAppGrant;
 use crate::{
@@ -22,7 +22,7 @@ use crate::{
 pub struct ValidGrant {
     /// The app that has the grant.
     pub app: DirectoryObject,
-    /// The person's access to the app.
+    /// The user's access to the app.
     pub admission: Admission,
     /// The flow by which the app got the grant.
     pub flow: Flow,
@@ -53,13 +53,13 @@ pub enum InvalidGrant {
     /// The claim `sub` would be another one (OpenID Connect Core, section 12.2).
     #[error("the subject has changed since the login")]
     OtherSubject,
-    /// The person has no access to the app, or to the API that the login asked for.
+    /// The user has no access to the app, or to the API that the login asked for.
     #[error(transparent)]
     Refused(Refusal),
 }
 
 impl InvalidGrant {
-    /// Whether the person has lost the access, so that the app must end its own session.
+    /// Whether the user has lost the access, so that the app must end its own session.
     pub const fn is_loss(self) -> bool {
         match self {
             Self::Ended | Self::TimedOut => false,
@@ -72,11 +72,11 @@ impl InvalidGrant {
     }
 }
 
-/// Checks a grant of this person. A [loss](InvalidGrant::is_loss) takes precedence over other reasons, because the app's
+/// Checks a grant of this user. A [loss](InvalidGrant::is_loss) takes precedence over other reasons, because the app's
 /// own session outlasts its grant.
 pub fn check_grant<O: ObjectView>(
     view: &O,
-    person: &Applicant,
+    user: &Applicant,
     token: &AccountToken,
     now: Time,
 ) -> Result<Result<ValidGrant, InvalidGrant>, O::Error> {
@@ -100,12 +100,12 @@ pub fn check_grant<O: ObjectView>(
     let login = Login::new(view, &app, grant, api, token.login)?;
     let flow = login.flow;
     let is_unchecked = is_planted(PlantedBug::AppLoginUnchecked);
-    let (admission, admitted_until) = match login.decide(view, person, now)? {
+    let (admission, admitted_until) = match login.decide(view, user, now)? {
         Ok(admitted) => admitted,
         Err(_) if is_unchecked => (Admission::UNLIMITED, Time::NEVER),
         Err(refusal) => return Ok(Err(InvalidGrant::Refused(refusal))),
     };
-    if grant.subject != changeable_subject(&app, &person.account) {
+    if grant.subject != changeable_subject(&app, &user.account) {
         return Ok(Err(InvalidGrant::OtherSubject));
     }
     if grant.state.is_final() {
@@ -120,7 +120,7 @@ pub fn check_grant<O: ObjectView>(
         return Ok(Err(InvalidGrant::TimedOut));
     }
     Ok(Ok(ValidGrant {
-        certain_until: time_out.min(admitted_until).min(person.first_end()),
+        certain_until: time_out.min(admitted_until).min(user.first_end()),
         app,
         admission,
         flow,
@@ -137,8 +137,8 @@ pub fn is_grant_valid<V: StateView>(
     let Some(account) = view.object(&token.account)? else {
         return Ok(false);
     };
-    let person = Applicant::read(view, account, now)?;
-    Ok(check_grant(view, &person, token, now)?.is_ok())
+    let user = Applicant::read(view, account, now)?;
+    Ok(check_grant(view, &user, token, now)?.is_ok())
 }
 
 /// The access that a new or stored grant needs.
@@ -174,11 +174,11 @@ impl<'a> Login<'a> {
         })
     }
 
-    /// Returns the admission to the app, and the time until which both the app and the API admit the person.
+    /// Returns the admission to the app, and the time until which both the app and the API admit the user.
     pub(super) fn decide<O: ObjectView>(
         &self,
         view: &O,
-        person: &Applicant,
+        user: &Applicant,
         now: Time,
     ) -> Result<Result<(Admission, Time), Refusal>, O::Error> {
         let Self {
@@ -189,7 +189,7 @@ impl<'a> Login<'a> {
         } = *self;
         let admission = match access::decide(
             view,
-            person,
+            user,
             Target::App {
                 app,
                 flow,
@@ -214,7 +214,7 @@ impl<'a> Login<'a> {
             login: Some(method),
             scopes: &allowed.scopes,
         };
-        Ok(access::decide(view, person, target, now)?
+        Ok(access::decide(view, user, target, now)?
             .map(|at_api| (admission, until.min(at_api.until))))
     }
 }

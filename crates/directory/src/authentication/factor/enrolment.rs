@@ -29,7 +29,7 @@ use crate::{
     providers::{has_usable_link, links},
 };
 
-/// Time after a login in which a person may change their own second factors, in ms.
+/// Time after a login in which a user may change their own second factors, in ms.
 const CHANGE_WITHIN_MS: u64 = 30 * 60 * 1_000;
 
 /// Checks that a session may change the second factors of its account at this time: its login is recent, and used a
@@ -211,7 +211,7 @@ pub(super) fn factor_token(
     }
 }
 
-/// Checks that a person changes their own second factors or links in a browser, shortly after a login. Returns the session.
+/// Checks that a user changes their own second factors or links in a browser, shortly after a login. Returns the session.
 pub(crate) fn check_own_change<V: StateView>(
     view: &V,
     now: Time,
@@ -225,9 +225,9 @@ pub(crate) fn check_own_change<V: StateView>(
         Principal::Unauthenticated | Principal::Operator(_) | Principal::Account { .. } => None,
     };
     let checked = match session.filter(|token| token.purpose == TokenPurpose::Session) {
-        _ if account.kind != ObjectKind::Person => Err(Rejection::WrongKind {
+        _ if account.kind != ObjectKind::User => Err(Rejection::WrongKind {
             id: account.id,
-            expected: ObjectKind::Person,
+            expected: ObjectKind::User,
             actual: account.kind,
         }),
         Some(session) => check_factor_change(account, (session.created.time, session.login), now)

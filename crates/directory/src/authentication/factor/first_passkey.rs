@@ -1,4 +1,4 @@
-//! Rules for persons who have a passkey instead of a password.
+//! Rules for users who have a passkey instead of a password.
 
 use super::{
     FirstPasskey, LoginMethod, SecondFactorKind, check_factor_change, enrolment::factor_token,
@@ -38,12 +38,12 @@ pub(crate) fn has_passkey(account: &DirectoryObject) -> bool {
         .any(|kind| kind == SecondFactorKind::Passkey.as_str())
 }
 
-/// Whether a person has no way to log in yet. The random password of an account for a new operator is none.
+/// Whether a user has no way to log in yet. The random password of an account for a new operator is none.
 pub fn is_newcomer<O: ObjectView>(
     objects: &O,
     account: &DirectoryObject,
 ) -> Result<bool, O::Error> {
-    Ok(account.kind == ObjectKind::Person
+    Ok(account.kind == ObjectKind::User
         && !has_second_factor(account)
         && !has_link(account)
         && (account.password_version.is_none()

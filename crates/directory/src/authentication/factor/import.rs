@@ -1,6 +1,6 @@
-//! Second factors and links that a person had at another identity server. Only operators import them.
+//! Second factors and links that a user had at another identity server. Only operators import them.
 //!
-//! A new person gets them in the command that creates the account, so the password never works without them.
+//! A new user gets them in the command that creates the account, so the password never works without them.
 
 use super::{
     NewSecondFactor, SecondFactorKind,
@@ -33,10 +33,10 @@ use crate::{
     providers::{Link, links},
 };
 
-/// An import of one person's credentials.
+/// An import of one user's credentials.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Import {
-    /// The person.
+    /// The user.
     pub account: ImportedAccount,
     /// The credentials.
     pub credentials: ImportedCredentials,
@@ -45,7 +45,7 @@ pub struct Import {
 /// The account that gets imported credentials.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ImportedAccount {
-    /// A person whom the command creates.
+    /// A user whom the command creates.
     New {
         /// Random id of the account.
         id: ObjectId,
@@ -54,14 +54,14 @@ pub enum ImportedAccount {
         /// Hash of its password.
         verifier: Option<StoredHash>,
     },
-    /// A person who exists.
+    /// A user who exists.
     Existing(ObjectSelector),
 }
 
 /// The ways to log in that an import brings, besides a password.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct ImportedCredentials {
-    /// Passkeys and an authenticator app. They replace those of earlier imports; the person's own ones stay.
+    /// Passkeys and an authenticator app. They replace those of earlier imports; the user's own ones stay.
     pub factors: Vec<NewSecondFactor>,
     /// Links that replace those to the same providers.
     pub links: Vec<Link>,
@@ -84,22 +84,22 @@ impl<V: StateView> OperationExecution<'_, V> {
                 edits,
                 verifier,
             } => {
-                let mut person = self.new_object(*id, ObjectKind::Person);
-                person.password_version = verifier.as_ref().map(|_| self.revision);
+                let mut user = self.new_object(*id, ObjectKind::User);
+                user.password_version = verifier.as_ref().map(|_| self.revision);
                 let added: Vec<_> = credentials
                     .factors
                     .iter()
                     .map(|factor| factor_token(factor, *id, &self.stamp))
                     .collect();
-                list_credentials(&mut person, &added, credentials);
-                check_limits(&person, &added)?;
-                let mut created = create(self.view, person, edits, verifier.clone(), &[])?;
+                list_credentials(&mut user, &added, credentials);
+                check_limits(&user, &added)?;
+                let mut created = create(self.view, user, edits, verifier.clone(), &[])?;
                 created.events.extend(added.into_iter().map(stored));
                 Ok(created)
             }
             ImportedAccount::Existing(selector) => {
-                let person = find(self.view, selector)?;
-                self.replace_imported(person, credentials)
+                let user = find(self.view, selector)?;
+                self.replace_imported(user, credentials)
             }
         }
     }
@@ -110,10 +110,10 @@ impl<V: StateView> OperationExecution<'_, V> {
         credentials: &ImportedCredentials,
     ) -> RuleResult<V> {
         let (view, id) = (self.view, before.id);
-        if before.kind != ObjectKind::Person {
+        if before.kind != ObjectKind::User {
             return reject(Rejection::WrongKind {
                 id,
-                expected: ObjectKind::Person,
+                expected: ObjectKind::User,
                 actual: before.kind,
             });
         }
@@ -176,13 +176,13 @@ impl<V: StateView> OperationExecution<'_, V> {
     }
 }
 
-/// Sets the attributes `second_factors` and `provider_link` of a person who has these factors.
+/// Sets the attributes `second_factors` and `provider_link` of a user who has these factors.
 fn list_credentials(
-    person: &mut DirectoryObject,
+    user: &mut DirectoryObject,
     factors: &[AccountToken],
     imported: &ImportedCredentials,
 ) {
-    let is_linked = |new: &Link| links(person).any(|link| link.key() == new.key());
+    let is_linked = |new: &Link| links(user).any(|link| link.key() == new.key());
     let is_replaced = |old: &Link| {
         imported.unlinked.contains(&old.provider)
             || imported
@@ -195,23 +195,23 @@ fn list_credentials(
         .iter()
         .filter(|link| !is_linked(link))
         .cloned();
-    let all = links(person)
+    let all = links(user)
         .filter(|link| !is_replaced(link))
         .chain(new)
         .map(|link| link.to_string())
         .collect();
-    set(person, PROVIDER_LINK, all);
+    set(user, PROVIDER_LINK, all);
     let kinds = lasting_kinds(factors)
         .into_iter()
         .map(|kind| kind.as_str().to_owned());
-    set(person, SECOND_FACTORS, kinds.collect());
+    set(user, SECOND_FACTORS, kinds.collect());
 }
 
-fn set(person: &mut DirectoryObject, attribute: AttributeNumber, texts: Vec<String>) {
+fn set(user: &mut DirectoryObject, attribute: AttributeNumber, texts: Vec<String>) {
     if texts.is_empty() {
-        person.attributes.remove(&attribute);
+        user.attributes.remove(&attribute);
     } else {
-        person.attributes.insert(
+        user.attributes.insert(
             attribute,
             texts.into_iter().map(AttributeValue::Text).collect(),
         );
@@ -219,14 +219,14 @@ fn set(person: &mut DirectoryObject, attribute: AttributeNumber, texts: Vec<Stri
 }
 
 fn check_limits<E>(
-    person: &DirectoryObject,
+    user: &DirectoryObject,
     factors: &[AccountToken],
 ) -> Result<(), ExecutionError<E>> {
     let passkeys = factors
         .iter()
         .filter(|factor| factor.second_factor() == Some(SecondFactorKind::Passkey));
     check_limit(DirectoryLimit::Passkeys, passkeys.count())?;
-    check_limit(DirectoryLimit::ObjectBytes, person.attribute_bytes())
+    check_limit(DirectoryLimit::ObjectBytes, user.attribute_bytes())
 }
 
 fn stored(token: AccountToken) -> StateChangeEvent {

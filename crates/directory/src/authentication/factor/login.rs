@@ -22,7 +22,7 @@ const LOCK_MAX_MS: u64 = 10 * 24 * 60 * 60 * 1_000;
 
 impl<V: StateView> OperationExecution<'_, V> {
     /// Begins a session, unless the code or signature of the login was used before. `principal` has the verified
-    /// password, or names the provider of the link, or the passkey if the person used nothing else.
+    /// password, or names the provider of the link, or the passkey if the user used nothing else.
     pub(crate) fn log_in(self, login: &SecondFactorLogin) -> RuleResult<V> {
         let view = self.view;
         let (now, id) = (self.stamp.time, login.proof.token);

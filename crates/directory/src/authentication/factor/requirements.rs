@@ -1,4 +1,4 @@
-//! Requirements that apps, groups and roles set for the logins of persons.
+//! Requirements that apps, groups and roles set for the logins of users.
 
 use crate::{
     engine::view::ObjectView,
@@ -46,8 +46,8 @@ impl LoginRequirement {
         let is_required = is_for_everybody
             || !groups.is_empty() && is_member_of_any(objects, account, groups)?
             || self.applies_by_role(objects, account)?;
-        let is_person = |object: DirectoryObject| object.kind == ObjectKind::Person;
-        Ok(is_required && objects.object(account)?.is_some_and(is_person))
+        let is_user = |object: DirectoryObject| object.kind == ObjectKind::User;
+        Ok(is_required && objects.object(account)?.is_some_and(is_user))
     }
 
     fn applies_by_role<O: ObjectView>(
@@ -63,7 +63,7 @@ impl LoginRequirement {
         Ok(objects.has_sso()? || objects.stored_setting(setting)?.is_some())
     }
 
-    /// Whether the requirement holds when this person opens this app.
+    /// Whether the requirement holds when this user opens this app.
     pub fn applies_at_app<O: ObjectView>(
         self,
         objects: &O,
@@ -81,7 +81,7 @@ impl LoginRequirement {
         }
     }
 
-    /// The setting that applies the requirement to every person, if there is one.
+    /// The setting that applies the requirement to every user, if there is one.
     pub const fn setting_for_everybody(self) -> Option<DirectorySetting> {
         match self {
             Self::SecondFactor => Some(DirectorySetting::EverybodyNeedsSecondFactor),
@@ -89,7 +89,7 @@ impl LoginRequirement {
         }
     }
 
-    /// The setting that applies the requirement to every person with a role.
+    /// The setting that applies the requirement to every user with a role.
     pub const fn setting_for_roles(self) -> DirectorySetting {
         match self {
             Self::SecondFactor => DirectorySetting::RolesNeedSecondFactor,

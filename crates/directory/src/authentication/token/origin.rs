@@ -51,7 +51,7 @@ impl AccountToken {
         Ok(self.purpose == TokenPurpose::Program
             && self.is_trusted.is_none()
             && objects.object(&self.account)?.is_some_and(|user| {
-                user.kind == ObjectKind::Person
+                user.kind == ObjectKind::User
                     && matches!(
                         user.bar(now),
                         Some(AccountBar::Disabled | AccountBar::Expired)
@@ -130,7 +130,7 @@ pub(super) fn record_origin<V: StateView>(
 }
 
 fn is_api_token(purpose: TokenPurpose, account: &DirectoryObject) -> bool {
-    purpose == TokenPurpose::Program && account.kind == ObjectKind::Person
+    purpose == TokenPurpose::Program && account.kind == ObjectKind::User
 }
 
 /// The account that began a session. For a login via a provider, that is the provider.

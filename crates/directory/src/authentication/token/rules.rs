@@ -468,7 +468,7 @@ fn check_kind<E>(object: &DirectoryObject) -> Result<(), ExecutionError<E>> {
     } else {
         reject(Rejection::WrongKind {
             id: object.id,
-            expected: ObjectKind::Person,
+            expected: ObjectKind::User,
             actual: object.kind,
         })
     }

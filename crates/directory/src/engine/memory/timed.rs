@@ -43,7 +43,7 @@ impl MemoryState {
         &self.group_notices
     }
 
-    /// The checklists of all persons.
+    /// The checklists of all users.
     pub fn checklists(&self) -> &BTreeMap<ObjectId, Checklist> {
         &self.checklists
     }

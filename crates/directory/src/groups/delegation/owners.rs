@@ -105,7 +105,7 @@ pub fn owned_groups<O: ObjectView>(
     Ok(owned)
 }
 
-/// The owners of a group that can log in. Reads about `limit` persons of its owning groups.
+/// The owners of a group that can log in. Reads about `limit` users of its owning groups.
 pub fn owners<V: StateView>(
     view: &V,
     now: Time,
@@ -119,7 +119,7 @@ pub fn owners<V: StateView>(
         && let Some(owning) = next.pop()
     {
         if known.insert(owning) {
-            accounts.extend(view.members(&owning, ObjectKind::Person, limit - accounts.len())?);
+            accounts.extend(view.members(&owning, ObjectKind::User, limit - accounts.len())?);
             next.extend(view.nested_groups(&owning)?);
         }
     }

@@ -1,4 +1,4 @@
-//! Requests for membership. A closed one stays for a while: it shows the answer, and limits how often a person asks.
+//! Requests for membership. A closed one stays for a while: it shows the answer, and limits how often a user asks.
 
 use std::collections::BTreeMap;
 
@@ -33,26 +33,26 @@ use crate::{
 const DAY_MS: u64 = 24 * 60 * 60 * 1_000;
 /// Time after its last step for which a request is kept.
 const LIFETIME_MS: u64 = 14 * DAY_MS;
-/// Maximum number of one person's requests that [count](Request::counts).
-const OF_PERSON_MAX: usize = 10;
+/// Maximum number of one user's requests that [count](Request::counts).
+const OF_USER_MAX: usize = 10;
 /// Maximum number of open requests for one group.
 const OF_GROUP_MAX: usize = 500;
 
-/// Identifies a request: a person has at most one for each group.
+/// Identifies a request: a user has at most one for each group.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct RequestKey {
-    /// The person who asks.
+    /// The user who asks.
     pub account: ObjectId,
     /// The requested group.
     pub group: ObjectId,
 }
 
-/// A person's request to become a member of a group.
+/// A user's request to become a member of a group.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Request {
-    /// The person and the group.
+    /// The user and the group.
     pub key: RequestKey,
-    /// The person's own words.
+    /// The user's own words.
     pub reason: String,
     /// Whether and how it was closed.
     pub state: RequestState,
@@ -66,11 +66,11 @@ pub struct Request {
 pub enum RequestState {
     /// It waits for an answer.
     Open,
-    /// The person has become a member.
+    /// The user has become a member.
     Approved,
     /// The answer was no.
     Refused,
-    /// The person has taken it back.
+    /// The user has taken it back.
     Withdrawn,
 }
 
@@ -85,7 +85,7 @@ impl Request {
         self.state == RequestState::Open && now < self.expires()
     }
 
-    /// Whether the request counts against the person's limits. Otherwise asking and withdrawing would flood the owners.
+    /// Whether the request counts against the user's limits. Otherwise asking and withdrawing would flood the owners.
     fn counts(&self, now: Time) -> bool {
         match self.state {
             RequestState::Open => self.is_open(now),
@@ -180,7 +180,7 @@ pub fn may_ask<V: StateView>(
     now: Time,
     account: &DirectoryObject,
 ) -> Result<bool, V::Error> {
-    Ok(account.kind == ObjectKind::Person
+    Ok(account.kind == ObjectKind::User
         && account.may_log_in(now)
         && !is_held_by_stranger(view, account)?)
 }
@@ -206,7 +206,7 @@ impl<V: StateView> OperationExecution<'_, V> {
         if earlier.is_some_and(|request| request.counts(now)) {
             return refuse(Refusal::AlreadyAsked);
         }
-        if own.iter().filter(|request| request.counts(now)).count() >= OF_PERSON_MAX
+        if own.iter().filter(|request| request.counts(now)).count() >= OF_USER_MAX
             || view.membership_requests(&key.group)?.len() >= OF_GROUP_MAX
         {
             return refuse(Refusal::TooManyRequests);
@@ -246,21 +246,21 @@ impl<V: StateView> OperationExecution<'_, V> {
         };
         let authority =
             authority(view, now, self.principal, &group)?.map_err(ExecutionError::Rejected)?;
-        let person = find(view, account)?;
+        let user = find(view, account)?;
         let request = self.open_request(RequestKey {
-            account: person.id,
+            account: user.id,
             group: group.id,
         })?;
         if !approves {
             return Ok(self.directory_result(None, request.close(RequestState::Refused, now)));
         }
-        if self.principal.account() == Some(person.id) {
+        if self.principal.account() == Some(user.id) {
             return refuse(Refusal::OwnMembership);
         }
-        if !may_ask(view, now, &person)? {
+        if !may_ask(view, now, &user)? {
             return refuse(Refusal::NotRequestable);
         }
-        if view.groups_of(&person.id)?.contains(&group.id) {
+        if view.groups_of(&user.id)?.contains(&group.id) {
             return Ok(self.directory_result(None, request.close(RequestState::Approved, now)));
         }
         // `follow` closes the request.
@@ -275,7 +275,7 @@ impl<V: StateView> OperationExecution<'_, V> {
                 self.change_timed(
                     group,
                     &members,
-                    &BTreeMap::from([(person.id, end)]),
+                    &BTreeMap::from([(user.id, end)]),
                     &request.reason,
                 )
             }
@@ -291,10 +291,10 @@ impl<V: StateView> OperationExecution<'_, V> {
         let Some(account) = self.principal.account() else {
             return refuse(Refusal::NotRequestable);
         };
-        let person = find(view, &ObjectSelector::AccountId(account))?;
-        self.check_rights(Action::Change(&person, &[], PasswordAction::Keep))?;
+        let user = find(view, &ObjectSelector::AccountId(account))?;
+        self.check_rights(Action::Change(&user, &[], PasswordAction::Keep))?;
         match group.find_in(view, |id| view.object(id))? {
-            Ok(group) if takes_requests(&group) && may_ask(view, self.stamp.time, &person)? => {
+            Ok(group) if takes_requests(&group) && may_ask(view, self.stamp.time, &user)? => {
                 Ok(RequestKey {
                     account,
                     group: group.id,

@@ -28,7 +28,7 @@ const INFLUENCED: [AttributeNumber; 7] = [
 
 type Attributes = BTreeMap<AttributeNumber, Vec<AttributeValue>>;
 
-/// A condition on persons, such as `department=Sales and not title=Intern*`. It ignores the case of ASCII letters only.
+/// A condition on users, such as `department=Sales and not title=Intern*`. It ignores the case of ASCII letters only.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum MemberRule {
     /// All of these rules match.
@@ -74,24 +74,23 @@ impl MemberRule {
     /// Whether rules may name an attribute. One that can yield its name may not, or a stored rule could change its meaning.
     pub fn may_name(row: &SchemaAttribute) -> bool {
         matches!(row.changed_by, WriteAccess::Manager | WriteAccess::Operator)
-            && row.kinds.contains(&ObjectKind::Person)
+            && row.kinds.contains(&ObjectKind::User)
             && !row.number.yields_name()
             && !INFLUENCED.contains(&row.number)
     }
 
-    /// Whether a person with these attributes is a member.
-    pub fn matches(&self, person: &Attributes) -> bool {
+    /// Whether a user with these attributes is a member.
+    pub fn matches(&self, user: &Attributes) -> bool {
         let texts = |attribute| {
-            person
-                .get(attribute)
+            user.get(attribute)
                 .into_iter()
                 .flatten()
                 .filter_map(AttributeValue::as_text)
         };
         match self {
-            Self::And(rules) => rules.iter().all(|rule| rule.matches(person)),
-            Self::Or(rules) => rules.iter().any(|rule| rule.matches(person)),
-            Self::Not(rule) => !rule.matches(person),
+            Self::And(rules) => rules.iter().all(|rule| rule.matches(user)),
+            Self::Or(rules) => rules.iter().any(|rule| rule.matches(user)),
+            Self::Not(rule) => !rule.matches(user),
             Self::Equal(attribute, value) => {
                 texts(attribute).any(|text| text.eq_ignore_ascii_case(value))
             }

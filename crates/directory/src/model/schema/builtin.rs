@@ -191,7 +191,7 @@ pub(super) fn rows() -> Vec<SchemaAttribute> {
         of_providers(67, "provider_keys", text(16_384)),
         of_providers(68, "provider_link", Oauth(OauthSyntax::Link))
             .values_max(16)
-            .kinds(ObjectKind::PERSONS)
+            .kinds(ObjectKind::USERS)
             .unique()
             .changed_by(WriteAccess::Server),
         of_providers(69, "follows_claim", Oauth(OauthSyntax::ProviderClaim))
@@ -359,7 +359,7 @@ fn restriction(number: u32, name: &'static str, syntax: AttributeSyntax) -> Sche
 /// An attribute that says where an object comes from. Only staff read it.
 fn of_imports(number: u32, name: &'static str, bytes_max: usize) -> SchemaAttribute {
     operators(number, name, line(bytes_max))
-        .kinds(ObjectKind::PERSONS)
+        .kinds(ObjectKind::USERS)
         .level(FeatureLevel::IMPORTS)
         .staff_only()
 }
@@ -394,7 +394,7 @@ fn of_delegated_groups(
         .level(FeatureLevel::DELEGATION)
 }
 
-/// An attribute of groups that people may join. Only staff read it, because it names other groups.
+/// An attribute of groups that users may join. Only staff read it, because it names other groups.
 fn of_joinable_groups(number: u32, name: &'static str, syntax: AttributeSyntax) -> SchemaAttribute {
     operators(number, name, syntax)
         .kinds(ObjectKind::GROUPS)
@@ -415,7 +415,7 @@ fn login_requirement(number: u32, name: &'static str) -> SchemaAttribute {
         .level(FeatureLevel::SECOND_FACTORS)
 }
 
-/// A single-valued attribute of persons that the account's owner, user managers and operators can change.
+/// A single-valued attribute of users that the account's owner, user managers and operators can change.
 pub(super) fn owners(number: u32, name: &'static str, syntax: AttributeSyntax) -> SchemaAttribute {
     SchemaAttribute {
         number: AttributeNumber(number),
@@ -423,7 +423,7 @@ pub(super) fn owners(number: u32, name: &'static str, syntax: AttributeSyntax) -
         name: Cow::Borrowed(name),
         ldap: &[],
         scim: "",
-        kinds: ObjectKind::PERSONS,
+        kinds: ObjectKind::USERS,
         required: false,
         syntax,
         values_max: 1,
@@ -435,18 +435,18 @@ pub(super) fn owners(number: u32, name: &'static str, syntax: AttributeSyntax) -
     }
 }
 
-/// A single-valued attribute of persons that only user managers and operators can change.
+/// A single-valued attribute of users that only user managers and operators can change.
 fn managers(number: u32, name: &'static str, syntax: AttributeSyntax) -> SchemaAttribute {
     owners(number, name, syntax).changed_by(WriteAccess::Manager)
 }
 
-/// A single-valued attribute of persons that only operators can change.
+/// A single-valued attribute of users that only operators can change.
 fn operators(number: u32, name: &'static str, syntax: AttributeSyntax) -> SchemaAttribute {
     owners(number, name, syntax).changed_by(WriteAccess::Operator)
 }
 
 /// A single-valued attribute of apps, that is, of service accounts that use single sign-on. Only operators can change it,
-/// because it decides where people's logins are sent.
+/// because it decides where users's logins are sent.
 fn of_apps(number: u32, name: &'static str, syntax: AttributeSyntax) -> SchemaAttribute {
     operators(number, name, syntax)
         .kinds(ObjectKind::SERVICES)

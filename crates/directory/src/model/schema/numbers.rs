@@ -4,21 +4,21 @@ use super::AttributeNumber;
 
 /// Number of the attribute for the login name of an account.
 pub const LOGIN_NAME: AttributeNumber = AttributeNumber(1);
-/// Number of the attribute for the display name of a person.
+/// Number of the attribute for the display name of a user.
 pub const REAL_NAME: AttributeNumber = AttributeNumber(2);
-/// Number of the attribute for the given name of a person.
+/// Number of the attribute for the given name of a user.
 pub const GIVEN_NAME: AttributeNumber = AttributeNumber(3);
-/// Number of the attribute for the family name of a person.
+/// Number of the attribute for the family name of a user.
 pub const FAMILY_NAME: AttributeNumber = AttributeNumber(4);
-/// Number of the attribute for the phone numbers of a person.
+/// Number of the attribute for the phone numbers of a user.
 pub const PHONE: AttributeNumber = AttributeNumber(6);
-/// Number of the attribute for the job title of a person.
+/// Number of the attribute for the job title of a user.
 pub const TITLE: AttributeNumber = AttributeNumber(7);
-/// Number of the attribute for the department of a person.
+/// Number of the attribute for the department of a user.
 pub const DEPARTMENT: AttributeNumber = AttributeNumber(8);
-/// Number of the attribute for the language of a person.
+/// Number of the attribute for the language of a user.
 pub const LOCALE: AttributeNumber = AttributeNumber(10);
-/// Number of the attribute for the time zone of a person.
+/// Number of the attribute for the time zone of a user.
 pub const ZONE: AttributeNumber = AttributeNumber(11);
 /// Number of the attribute for the public SSH keys of an account.
 pub const SSH_PUBLIC_KEY: AttributeNumber = AttributeNumber(12);
@@ -63,17 +63,17 @@ pub const LOGOUT_NOTICE_ADDRESS: AttributeNumber = AttributeNumber(28);
 pub const APP_ADDRESS: AttributeNumber = AttributeNumber(29);
 /// Number of the attribute that marks an app as a public OAuth client, which has no client secret.
 pub const PUBLIC_CLIENT: AttributeNumber = AttributeNumber(30);
-/// Number of the attribute that makes an app ask for a person's consent before it gets their data.
+/// Number of the attribute that makes an app ask for a user's consent before it gets their data.
 pub const ASKS_CONSENT: AttributeNumber = AttributeNumber(31);
 /// Number of the group attribute that lists the apps to which the group's members may log in.
 pub const OPENS_APP: AttributeNumber = AttributeNumber(32);
-/// Number of the attribute for the name of an app that people see, such as `Gitea`.
+/// Number of the attribute for the name of an app that users see, such as `Gitea`.
 pub const APP_NAME: AttributeNumber = AttributeNumber(33);
 /// Number of the attribute for the time for which the ID tokens of an app are valid.
 pub const ID_TOKEN_LIFETIME: AttributeNumber = AttributeNumber(34);
 /// Number of the attribute for the algorithm that signs the tokens of an app.
 pub const SIGNING_ALGORITHM: AttributeNumber = AttributeNumber(35);
-/// Number of the attribute that lists the kinds of second factors that a person has.
+/// Number of the attribute that lists the kinds of second factors that a user has.
 pub const SECOND_FACTORS: AttributeNumber = AttributeNumber(36);
 /// Number of the attribute of apps and groups that require a second factor.
 pub const NEEDS_SECOND_FACTOR: AttributeNumber = AttributeNumber(37);
@@ -111,7 +111,7 @@ pub const SCIM_DELETES: AttributeNumber = AttributeNumber(52);
 pub const WEBHOOK_ADDRESS: AttributeNumber = AttributeNumber(53);
 /// Number of the group attribute for the groups whose members may join it for a while.
 pub const MAY_JOIN: AttributeNumber = AttributeNumber(54);
-/// Number of the group attribute for the longest time for which people may join it.
+/// Number of the group attribute for the longest time for which users may join it.
 pub(crate) const LONGEST_MEMBERSHIP: AttributeNumber = AttributeNumber(55);
 /// Number of the attribute for the entity id of an app that uses SAML instead of OpenID Connect.
 pub const SAML_ENTITY: AttributeNumber = AttributeNumber(56);
@@ -127,7 +127,7 @@ pub const PROVIDER_PRESET: AttributeNumber = AttributeNumber(60);
 pub const PROVIDER_CLIENT_ID: AttributeNumber = AttributeNumber(61);
 /// Number of the attribute for further scopes that a provider is asked for.
 pub const PROVIDER_SCOPE: AttributeNumber = AttributeNumber(62);
-/// Number of the attribute for the claims that a person needs for a login by a provider.
+/// Number of the attribute for the claims that a user needs for a login by a provider.
 pub const PROVIDER_ADMITS: AttributeNumber = AttributeNumber(63);
 /// Number of the attribute that lets a provider create accounts.
 pub const PROVIDER_CREATES: AttributeNumber = AttributeNumber(64);
@@ -137,13 +137,13 @@ pub const PROVIDER_LINKS_BY: AttributeNumber = AttributeNumber(65);
 pub const PROVIDER_TRUSTED_AMR: AttributeNumber = AttributeNumber(66);
 /// Number of the attribute for the public keys of a provider that the servers cannot reach.
 pub const PROVIDER_KEYS: AttributeNumber = AttributeNumber(67);
-/// Number of the attribute for a person's links to accounts at providers.
+/// Number of the attribute for a user's links to accounts at providers.
 pub const PROVIDER_LINK: AttributeNumber = AttributeNumber(68);
 /// Number of the group attribute for the claims of providers that its members follow.
 pub const FOLLOWS_CLAIM: AttributeNumber = AttributeNumber(69);
 /// Number of the attribute for the subjects at providers whose tokens replace a service's client secret.
 pub const WORKLOAD: AttributeNumber = AttributeNumber(70);
-/// Number of the attribute for the `sub` that a person had at an earlier identity server.
+/// Number of the attribute for the `sub` that a user had at an earlier identity server.
 pub const FORMER_SUBJECT: AttributeNumber = AttributeNumber(71);
 /// Number of the attribute for the file or the migration that owns an object.
 pub const MANAGED_BY: AttributeNumber = AttributeNumber(72);
@@ -223,7 +223,7 @@ pub const LOGOUT_PATTERN: AttributeNumber = AttributeNumber(108);
 pub const TRIED_REDIRECT_URI: AttributeNumber = AttributeNumber(109);
 /// Number of the attribute like [`TRIED_REDIRECT_URI`] for the addresses after a logout.
 pub const TRIED_LOGOUT_URI: AttributeNumber = AttributeNumber(110);
-/// Number of the attribute that lets a public app log people in without PKCE.
+/// Number of the attribute that lets a public app log users in without PKCE.
 pub const PKCE_OPTIONAL: AttributeNumber = AttributeNumber(111);
 /// Number of the attribute that replaces [`REFRESH_TOKEN_LIFETIME`] for logins with `offline_access`.
 pub const OFFLINE_TOKEN_LIFETIME: AttributeNumber = AttributeNumber(112);
@@ -241,15 +241,15 @@ pub const MIGRATED_VALUES: AttributeNumber = AttributeNumber(117);
 pub(crate) const OWNED_BY: AttributeNumber = AttributeNumber(118);
 /// Number of the group attribute for the groups whose members own it.
 pub const OWNED_BY_GROUP: AttributeNumber = AttributeNumber(119);
-/// Number of the flag that lets people ask for membership of a group.
+/// Number of the flag that lets users ask for membership of a group.
 pub(crate) const TAKES_REQUESTS: AttributeNumber = AttributeNumber(120);
 /// Number of the group attribute for the length of the memberships that owners give.
 pub(crate) const REVIEW_PERIOD: AttributeNumber = AttributeNumber(121);
-/// Number of the attribute with the rule that decides which persons are in a group.
+/// Number of the attribute with the rule that decides which users are in a group.
 pub const MEMBER_RULE: AttributeNumber = AttributeNumber(122);
 /// Number of the attribute with the time at which a dormant account is disabled.
 pub const DORMANCY_DEADLINE: AttributeNumber = AttributeNumber(123);
-/// Number of the attribute that exempts a person from being disabled as dormant.
+/// Number of the attribute that exempts a user from being disabled as dormant.
 pub const NEVER_DORMANT: AttributeNumber = AttributeNumber(124);
 /// Number of the attribute that lists why a user is disabled.
 pub const HOLDS: AttributeNumber = AttributeNumber(125);

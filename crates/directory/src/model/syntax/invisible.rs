@@ -1,4 +1,4 @@
-//! Characters that readers cannot see. They get into values when people paste text from documents and web pages.
+//! Characters that readers cannot see. They get into values when users paste text from documents and web pages.
 
 use super::ValueError;
 use crate::model::value::AttributeValue;

@@ -20,7 +20,7 @@ const WORKLOAD: &str =
     "an identity provider and a subject, such as k8s:system:serviceaccount:shop:billing";
 const EXACT_SUBJECT: &str = "one exact subject, without `*`";
 
-/// Claims that people can change at their provider, or that pass to somebody else.
+/// Claims that users can change at their provider, or that pass to somebody else.
 const CHANGEABLE_CLAIMS: [&str; 11] = [
     "email",
     "email_domain",

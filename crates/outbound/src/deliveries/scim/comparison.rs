@@ -1,6 +1,6 @@
 //! Comparisons of all objects with their copies, after a change that may concern any number of them.
 //!
-//! One pass finds the persons who lose access. Another finds everything else, and waits for the first. Each has a brake.
+//! One pass finds the users who lose access. Another finds everything else, and waits for the first. Each has a brake.
 //! Once a day, the receiver's own lists are read before them.
 
 use std::time::Duration;
@@ -22,10 +22,10 @@ const LISTS_PAUSE: Duration = Duration::from_secs(10 * 60);
 #[derive(Default)]
 pub(super) struct Comparison {
     leavers: Pass,
-    /// Persons that the running pass has found outside. They wait for its end, and then for the brake.
+    /// Users that the running pass has found outside. They wait for its end, and then for the brake.
     outside: Vec<ObjectId>,
     others: Pass,
-    /// Persons that the other pass has found new. They wait for its end if the brake holds creations.
+    /// Users that the other pass has found new. They wait for its end if the brake holds creations.
     arrivals: Vec<ObjectId>,
     lists: Option<Lists>,
     no_lists_before: Time,

@@ -61,9 +61,9 @@ impl Sender<'_> {
         copy: &mut RemoteCopy,
     ) -> Result<(), Error> {
         let Present { kind, name, .. } = present;
-        let names = present.person.map(|person| SentNames {
-            user_name: person.user_name.clone(),
-            mail: person.mail.clone(),
+        let names = present.local_user.map(|local_user| SentNames {
+            user_name: local_user.user_name.clone(),
+            mail: local_user.mail.clone(),
         });
         let mut namesakes = Vec::new();
         if !copy.claim.is_empty() && copy.claim != name {

@@ -92,10 +92,10 @@ pub(in crate::deliveries) async fn examine(
             findings.advice.extend(advice);
         }
         for user in &users {
-            let person = namesake_of(&view, user).map_err(unreadable)?;
+            let local_user = namesake_of(&view, user).map_err(unreadable)?;
             findings
                 .namesakes
-                .extend(person.map(|person| person.login_name().to_owned()));
+                .extend(local_user.map(|local_user| local_user.login_name().to_owned()));
         }
     }
     findings.namesakes.sort();

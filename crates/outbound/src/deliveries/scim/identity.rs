@@ -1,4 +1,4 @@
-//! Finds out which resources at a receiver are those of a person or a group, and gives them their state.
+//! Finds out which resources at a receiver are those of a user or a group, and gives them their state.
 //!
 //! A resource is an object's own if its id is stored, if it has the object's id as `externalId`, or if it has a name that
 //! was free when its creation was sent. One that only has the name is a *namesake*, and is changed only with `scim_adopts`.
@@ -6,7 +6,7 @@
 use http::StatusCode;
 use quorid_directory::{
     ObjectId,
-    provisioning::{Observation, Person, RemoteCopy, Step, Wanted},
+    provisioning::{Observation, RemoteCopy, ScimUser, Step, Wanted},
 };
 
 use super::{
@@ -42,24 +42,24 @@ impl From<Stop> for Error {
     }
 }
 
-/// A person or a group that the receiver should have.
+/// A user or a group that the receiver should have.
 #[derive(Clone, Copy)]
 pub(super) struct Present<'a> {
     pub(super) object: ObjectId,
     pub(super) kind: Kind,
     pub(super) name: &'a str,
-    pub(super) person: Option<&'a Person>,
+    pub(super) local_user: Option<&'a ScimUser>,
 }
 
 impl Present<'_> {
     pub(super) fn values(&self, current: Option<&Resource>) -> Vec<Edit> {
-        match self.person {
-            Some(person) => user_values(person, current),
+        match self.local_user {
+            Some(local_user) => user_values(local_user, current),
             None => vec![Attribute::DisplayName.to(self.name)],
         }
     }
 
-    /// The values for a second attempt after a refusal, if the person has only one name. Several receivers need two.
+    /// The values for a second attempt after a refusal, if the user has only one name. Several receivers need two.
     pub(super) fn with_family_name<T>(
         &self,
         values: &[Edit],
@@ -72,19 +72,19 @@ impl Present<'_> {
             .iter()
             .position(|edit| *edit == Attribute::FamilyName.to(""))?;
         let mut values = values.to_vec();
-        values[at].value.clone_from(&self.person?.display_name);
+        values[at].value.clone_from(&self.local_user?.display_name);
         Some(values)
     }
 
     /// Whether a resource is from here, although its id is not stored.
     fn owns(&self, resource: &Resource, copy: &RemoteCopy) -> bool {
         let shown_name = resource.get(Attribute::DisplayName);
-        let is_as_sent = self
-            .person
-            .is_none_or(|person| match resource.addresses().next() {
-                Some(_) => resource.has_address(&person.mail),
-                None => shown_name.is_empty() || shown_name == person.display_name,
-            });
+        let is_as_sent =
+            self.local_user
+                .is_none_or(|local_user| match resource.addresses().next() {
+                    Some(_) => resource.has_address(&local_user.mail),
+                    None => shown_name.is_empty() || shown_name == local_user.display_name,
+                });
         resource.is_of(self.object) || is_claimed(self.kind, resource, copy) && is_as_sent
     }
 
@@ -104,24 +104,24 @@ impl Sender<'_> {
         // A late request may have made a second resource.
         let is_repetition = step.copy.as_ref().is_some_and(|copy| copy.due.is_some());
         let present = match &step.wanted {
-            Wanted::Person(person) if person.user_name.is_empty() => {
+            Wanted::User(local_user) if local_user.user_name.is_empty() => {
                 return Err(Failure::new(
                     Blame::Object,
                     "the user has no email address, which the app uses as the username",
                 )
                 .into());
             }
-            Wanted::Person(person) => Present {
+            Wanted::User(local_user) => Present {
                 object,
                 kind: Kind::User,
-                name: &person.user_name,
-                person: Some(person),
+                name: &local_user.user_name,
+                local_user: Some(local_user),
             },
             Wanted::Group(name) => Present {
                 object,
                 kind: Kind::Group,
                 name,
-                person: None,
+                local_user: None,
             },
             Wanted::Inactive { names, is_admitted } => {
                 // Otherwise anybody could take down a user there by choosing its name.
@@ -227,8 +227,8 @@ impl Sender<'_> {
                 copy.record(Observation::Names(&current.names()));
             }
         }
-        let sent = present.person.map(|_| digests(&values));
-        if present.person.is_some()
+        let sent = present.local_user.map(|_| digests(&values));
+        if present.local_user.is_some()
             && let Some(current) = current.as_ref()
         {
             values.retain(|edit| !is_targets_choice(edit, current, copy));
@@ -292,7 +292,7 @@ impl Sender<'_> {
         Ok((kind == Kind::User || is_marked) && self.is_of_other(object, resource)?)
     }
 
-    /// Whether a resource belongs to another person or group of the directory.
+    /// Whether a resource belongs to another user or group of the directory.
     pub(super) fn is_of_other(&self, object: ObjectId, resource: &Resource) -> Result<bool, Stop> {
         let view = self.worker.view()?;
         if let Ok(other) = resource.get(Attribute::ExternalId).parse::<ObjectId>()
@@ -304,9 +304,9 @@ impl Sender<'_> {
         let mut others = if is_group { view.groups()? } else { Vec::new() };
         for name in resource.names() {
             others.extend(
-                view.persons_called(&name)?
+                view.users_called(&name)?
                     .into_iter()
-                    .map(|person| person.id),
+                    .map(|local_user| local_user.id),
             );
         }
         for other in others.into_iter().filter(|other| *other != object) {

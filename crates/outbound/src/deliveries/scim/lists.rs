@@ -31,11 +31,12 @@ pub(super) struct Lists {
     phase: Phase,
     failures: u32,
     users: Listing,
-    /// The persons by the receiver's ids of their users. Many receivers do not show `externalId`.
+    /// The local users by the receiver's ids of their users. Many receivers do not show
+    /// `externalId`.
     owners: BTreeMap<String, ObjectId>,
-    /// The persons whose own user the list has.
+    /// The local users whose own user the list has.
     seen: BTreeSet<ObjectId>,
-    /// The persons for whom it has a namesake.
+    /// The users for whom it has a namesake.
     namesakes: BTreeSet<ObjectId>,
     /// The receiver's id and the members of each group that it has shown whole.
     groups: BTreeMap<ObjectId, (String, BTreeSet<String>)>,
@@ -149,18 +150,18 @@ impl Lists {
         };
         sender.worker.succeed();
         let view = sender.worker.view()?;
-        // One person may have several users on a page.
+        // One local user may have several users on a page.
         let mut changed = BTreeMap::new();
         for user in &users {
             let marked = user.get(Attribute::ExternalId).parse().ok();
             let owner = match self.owners.get(&user.id).copied().or(marked) {
-                Some(id) if view.copy(&id)?.is_some() || view.is_person(&id)? => Some(id),
+                Some(id) if view.copy(&id)?.is_some() || view.is_user(&id)? => Some(id),
                 Some(_) | None => None,
             };
             let id = match owner {
                 Some(id) => id,
                 None => match namesake_of(&view, user)? {
-                    Some(person) => person.id,
+                    Some(local_user) => local_user.id,
                     None => continue,
                 },
             };
@@ -181,7 +182,7 @@ impl Lists {
             .collect()))
     }
 
-    /// Takes over a user with a person's id, and finds changed attributes.
+    /// Takes over a user with a local user's id, and finds changed attributes.
     fn check_user(
         &mut self,
         id: ObjectId,
@@ -199,8 +200,8 @@ impl Lists {
         self.seen.insert(id);
         let differs = match (copy.state, plan.own().map(|step| &step.wanted)) {
             _ if copy.id.is_empty() => user.is_active() && !is_open,
-            (CopyState::Active(_), Some(Wanted::Person(person))) => {
-                user.differs_from(person, copy.unowned)
+            (CopyState::Active(_), Some(Wanted::User(local_user))) => {
+                user.differs_from(local_user, copy.unowned)
             }
             (CopyState::Inactive, _) => user.is_active(),
             (CopyState::Active(_) | CopyState::Unknown, _) => false,
@@ -333,19 +334,19 @@ impl Lists {
     }
 }
 
-/// The person whose name or address an active user has, unless the user is managed from here.
+/// The local user whose name or address an active user has, unless the user is managed from here.
 pub(super) fn namesake_of(
     view: &ReceiverView,
     user: &Resource,
 ) -> Result<Option<DirectoryObject>, Fault> {
-    let mut persons = Vec::new();
+    let mut local_users = Vec::new();
     for name in user.names() {
-        persons.extend(view.persons_called(&name)?);
+        local_users.extend(view.users_called(&name)?);
     }
-    for person in &persons {
-        if user.is_of(person.id)
+    for local_user in &local_users {
+        if user.is_of(local_user.id)
             || view
-                .copy(&person.id)?
+                .copy(&local_user.id)?
                 .is_some_and(|copy| copy.id == user.id)
         {
             return Ok(None);
@@ -354,7 +355,7 @@ pub(super) fn namesake_of(
     if !user.is_active() {
         return Ok(None);
     }
-    Ok(persons.into_iter().next())
+    Ok(local_users.into_iter().next())
 }
 
 fn different(copy: RemoteCopy) -> RemoteCopy {

@@ -1,4 +1,5 @@
-//! Deactivates the users of a person who has left, and deletes the resources of what was purged.
+//! Deactivates the users of a local user who has left, and deletes the resources of what was
+//! purged.
 
 use http::{Method, StatusCode};
 use quorid_directory::{

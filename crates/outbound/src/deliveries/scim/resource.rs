@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use quorid_directory::{
     ObjectId,
-    provisioning::{Observation, Person, RemoteCopy},
+    provisioning::{Observation, RemoteCopy, ScimUser},
 };
 use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
@@ -139,19 +139,19 @@ impl Resource {
     }
 
     /// Whether somebody at the receiver has changed a value that is from here.
-    pub(super) fn differs_from(&self, person: &Person, unowned: u32) -> bool {
+    pub(super) fn differs_from(&self, local_user: &ScimUser, unowned: u32) -> bool {
         // Receivers make these their own way.
         let mut unowned = unowned
             | Attribute::FormattedName.bit()
             | Attribute::Language.bit()
             | Attribute::Zone.bit();
-        if self.has_name(Kind::User, &person.mail) {
+        if self.has_name(Kind::User, &local_user.mail) {
             unowned |= Attribute::UserName.bit();
         }
         let differs = |edit: &Edit| {
             !edit.value.is_empty() && unowned & edit.attribute.bit() == 0 && self.contradicts(edit)
         };
-        !self.is_active() || stated_values(person).iter().any(differs)
+        !self.is_active() || stated_values(local_user).iter().any(differs)
     }
 
     /// The body of a `PUT`: all that was read, with the edits.
@@ -270,23 +270,23 @@ impl Edit {
     }
 }
 
-/// The values that the directory has for a person. Those that it lacks are empty.
-fn stated_values(person: &Person) -> [Edit; 9] {
+/// The values that the directory has for a user. Those that it lacks are empty.
+fn stated_values(local_user: &ScimUser) -> [Edit; 9] {
     [
-        Attribute::UserName.to(&person.user_name),
-        Attribute::DisplayName.to(&person.display_name),
-        Attribute::FormattedName.to(&person.display_name),
-        Attribute::GivenName.to(&person.given_name),
-        Attribute::FamilyName.to(&person.family_name),
-        Attribute::Mail.to(&person.mail),
-        Attribute::Title.to(&person.title),
-        Attribute::Language.to(&person.language),
-        Attribute::Zone.to(&person.zone),
+        Attribute::UserName.to(&local_user.user_name),
+        Attribute::DisplayName.to(&local_user.display_name),
+        Attribute::FormattedName.to(&local_user.display_name),
+        Attribute::GivenName.to(&local_user.given_name),
+        Attribute::FamilyName.to(&local_user.family_name),
+        Attribute::Mail.to(&local_user.mail),
+        Attribute::Title.to(&local_user.title),
+        Attribute::Language.to(&local_user.language),
+        Attribute::Zone.to(&local_user.zone),
     ]
 }
 
 /// The values of a user. Missing parts of the name come from the real name, unless the receiver has parts that make it up.
-pub(super) fn user_values(person: &Person, current: Option<&Resource>) -> Vec<Edit> {
+pub(super) fn user_values(local_user: &ScimUser, current: Option<&Resource>) -> Vec<Edit> {
     let (given, family) = current
         .map(|user| {
             (
@@ -296,11 +296,11 @@ pub(super) fn user_values(person: &Person, current: Option<&Resource>) -> Vec<Ed
         })
         .filter(|(given, family)| {
             let whole = [format!("{given} {family}"), format!("{family} {given}")];
-            let is_repeated = *given == person.display_name && given == family;
-            is_repeated || whole.contains(&person.display_name)
+            let is_repeated = *given == local_user.display_name && given == family;
+            is_repeated || whole.contains(&local_user.display_name)
         })
-        .unwrap_or_else(|| name_parts(person));
-    let mut values = stated_values(person).to_vec();
+        .unwrap_or_else(|| name_parts(local_user));
+    let mut values = stated_values(local_user).to_vec();
     for part in [
         Attribute::GivenName.to(given),
         Attribute::FamilyName.to(family),
@@ -317,9 +317,12 @@ pub(super) fn user_values(person: &Person, current: Option<&Resource>) -> Vec<Ed
 }
 
 /// Splits the real name into a given and a family name: at a part that is stated, at a comma, or before the last word.
-fn name_parts(person: &Person) -> (String, String) {
-    let whole = person.display_name.as_str();
-    let (given, family) = (person.given_name.as_str(), person.family_name.as_str());
+fn name_parts(local_user: &ScimUser) -> (String, String) {
+    let whole = local_user.display_name.as_str();
+    let (given, family) = (
+        local_user.given_name.as_str(),
+        local_user.family_name.as_str(),
+    );
     let after_given = whole
         .strip_prefix(given)
         .and_then(|rest| rest.strip_prefix(' '));
@@ -437,34 +440,42 @@ fn is_same(one: &str, other: &str) -> bool {
 mod tests {
     use super::*;
 
-    fn person(real_name: &str, given_name: &str, family_name: &str) -> Person {
-        Person {
+    fn scim_user(real_name: &str, given_name: &str, family_name: &str) -> ScimUser {
+        ScimUser {
             user_name: "ana".to_owned(),
             display_name: real_name.to_owned(),
             given_name: given_name.to_owned(),
             family_name: family_name.to_owned(),
-            ..Person::default()
+            ..ScimUser::default()
         }
     }
 
     #[test]
     fn missing_parts_of_the_name_come_from_the_real_name() {
         for (stated, given, family) in [
-            (person("Ana Lima", "", ""), "Ana", json!("Lima")),
-            (person("Ana Maria Lima", "", ""), "Ana Maria", json!("Lima")),
-            (person("Lima, Ana", "", ""), "Ana", json!("Lima")),
-            (person("Ana de Souza", "Ana", ""), "Ana", json!("de Souza")),
+            (scim_user("Ana Lima", "", ""), "Ana", json!("Lima")),
             (
-                person("Ana de Souza", "", "de Souza"),
+                scim_user("Ana Maria Lima", "", ""),
+                "Ana Maria",
+                json!("Lima"),
+            ),
+            (scim_user("Lima, Ana", "", ""), "Ana", json!("Lima")),
+            (
+                scim_user("Ana de Souza", "Ana", ""),
                 "Ana",
                 json!("de Souza"),
             ),
             (
-                person("Ana Lima", "Anabela", "Costa"),
+                scim_user("Ana de Souza", "", "de Souza"),
+                "Ana",
+                json!("de Souza"),
+            ),
+            (
+                scim_user("Ana Lima", "Anabela", "Costa"),
                 "Anabela",
                 json!("Costa"),
             ),
-            (person("Ana", "", ""), "Ana", Value::Null),
+            (scim_user("Ana", "", ""), "Ana", Value::Null),
         ] {
             let user = compose(Kind::User, &user_values(&stated, None));
             assert_eq!(
@@ -484,9 +495,9 @@ mod tests {
             "roles": [{"value": "admin"}], "meta": {},
         }))
         .unwrap();
-        let stated = Person {
+        let stated = ScimUser {
             mail: "ana@example.org".to_owned(),
-            ..person("Ana de Souza", "", "")
+            ..scim_user("Ana de Souza", "", "")
         };
 
         let edits = edits(

@@ -50,7 +50,7 @@ pub(super) struct Sender<'a> {
     /// Urgent changes. They end a round early.
     pub(super) overtaking: &'a mut mpsc::Receiver<Arc<ChangeRecord>>,
     pub(super) repeat_after: Duration,
-    /// Whether a comparison must follow: a group has got a new id, or a person waits for the brake's decision.
+    /// Whether a comparison must follow: a group has got a new id, or a user waits for the brake's decision.
     pub(super) needs_comparison: bool,
     pub(super) creations: Creations,
     /// The objects that have begun to fail since the last success.

@@ -181,7 +181,7 @@ fn of_directory(change: &DirectoryWideChange) -> Value {
 
 fn kind(kind: ObjectKind) -> &'static str {
     match kind {
-        ObjectKind::Person => "person",
+        ObjectKind::User => "person",
         ObjectKind::Service => "service",
         ObjectKind::Group => "group",
     }

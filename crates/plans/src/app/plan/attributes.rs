@@ -167,7 +167,7 @@ impl Stored<'_> {
         if spec.has_groups() && !spec.everybody && values(self.account, OPEN_TO) == [EVERYBODY] {
             spec.set_default(OPEN_TO, Some(GROUPS));
         }
-        // An app that is in use knows its people by their present names.
+        // An app that is in use knows its users by their present names.
         if spec
             .saml
             .metadata

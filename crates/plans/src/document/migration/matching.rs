@@ -143,7 +143,7 @@ impl<'a> Matcher<'a> {
                 stored.name
             )));
         }
-        // The links of people have the name of their provider.
+        // The links of users have the name of their provider.
         let is_renamed = !is_provider
             && !last.is_empty()
             && !baseline.has(NAME, &record.source_name)

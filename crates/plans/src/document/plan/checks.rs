@@ -17,10 +17,10 @@ use crate::{
     },
 };
 
-/// Number of persons that are looked up at the same time.
+/// Number of users that are looked up at the same time.
 const IN_FLIGHT: usize = 32;
 
-/// Refuses a name that will not exist, and groups that would contain themselves. Returns the listed persons who do not exist,
+/// Refuses a name that will not exist, and groups that would contain themselves. Returns the listed users who do not exist,
 /// if the file is whole: a leaver's account must not stop the pipeline.
 pub(super) async fn references(
     document: &Document,
@@ -63,7 +63,7 @@ pub(super) async fn references(
             .filter(|name| directory.get(Kind::Group, name).is_some());
         gone.try_for_each(|name| require(Kind::Group, name, &entry.place))?;
     }
-    let mut persons = BTreeMap::new();
+    let mut users = BTreeMap::new();
     for Wanted { object, .. } in wanted {
         let members = &object.members;
         let place = object.place.as_str();
@@ -107,7 +107,7 @@ pub(super) async fn references(
             .flatten()
             .try_for_each(|name| require(Kind::Service, name, place))?;
         if let Some(name) = members
-            .persons
+            .users
             .iter()
             .flatten()
             .find(|name| exists(Kind::Service, name))
@@ -119,16 +119,16 @@ pub(super) async fn references(
         }
         let referenced =
             of_syntax(AttributeSyntax::Reference).filter(|name| !exists(Kind::Service, name));
-        persons.extend(
+        users.extend(
             members
-                .persons
+                .users
                 .iter()
                 .flatten()
                 .chain(referenced)
                 .map(|name| (name, place)),
         );
     }
-    let lookups = stream::iter(persons).map(async |(name, place)| {
+    let lookups = stream::iter(users).map(async |(name, place)| {
         let found = client
             .get_account(&AccountName::Login(name.clone()), Read::Linearizable)
             .await;

@@ -95,7 +95,7 @@ impl Plan<'_> {
                 Some(stored) => Present::read(client, &self.directory, &stored.id).await?,
                 None => Present::default(),
             };
-            let mut accounts: BTreeSet<_> = lasting(&present.persons)
+            let mut accounts: BTreeSet<_> = lasting(&present.users)
                 .chain(lasting(&present.services))
                 .cloned()
                 .collect();
@@ -155,10 +155,10 @@ impl Plan<'_> {
             {
                 return Ok(true);
             }
-            let person = client
+            let user = client
                 .get_account(&AccountName::Login(name.clone()), Read::Linearizable)
                 .await?;
-            if !self.directory.names.is_set(&person.attributes, DISABLED) {
+            if !self.directory.names.is_set(&user.attributes, DISABLED) {
                 return Ok(true);
             }
         }

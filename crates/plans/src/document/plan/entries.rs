@@ -46,8 +46,8 @@ impl Wanted {
                 .keyed
                 .extend(names.filter(|name| app.decides(name)));
         }
-        if let Some(persons) = &mut self.object.members.persons {
-            persons.retain(|name| !absent.contains(name));
+        if let Some(users) = &mut self.object.members.users {
+            users.retain(|name| !absent.contains(name));
         }
     }
 }

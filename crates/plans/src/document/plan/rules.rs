@@ -37,7 +37,7 @@ impl Plan<'_> {
         let Some(stored) = stored else {
             return Ok(());
         };
-        if group.members.persons.is_some() {
+        if group.members.users.is_some() {
             return Ok(());
         }
         let users = client.members(GroupName::meant_by(&stored.id), Read::Linearizable);

@@ -11,7 +11,7 @@ use std::collections::{HashMap, HashSet};
 use quorid_directory::{KEYCLOAK_SOURCE, MANAGED_BY, MIGRATED_STATE};
 use quorid_formats::{
     FilePosition,
-    keycloak::{Person, PersonRules},
+    keycloak::{TranslatedUser, UserRules},
     lines::{InvalidImportLine, ParsedImportLine},
 };
 use uuid::Uuid;
@@ -113,8 +113,8 @@ impl RealmPlanner {
     pub fn add(
         &mut self,
         position: FilePosition,
-        user: Person,
-        rules: &PersonRules,
+        user: TranslatedUser,
+        rules: &UserRules,
     ) -> Option<usize> {
         let row = self.planner.rows.len();
         let claim = Conflicts::claim(&user);

@@ -9,7 +9,7 @@ use super::{
     header, hidden, log_in_as, status,
 };
 use crate::{
-    rights::person,
+    rights::new_user,
     support::{TestServer, accounts, basic},
 };
 
@@ -320,13 +320,13 @@ async fn the_page_of_an_api_previews_the_tokens_of_its_callers() {
     let reports = console.create("new-machine", &form).await;
 
     let page = console.get(&billing).await;
-    for (client, person, scope) in [(&portal, "ana", "billing:read"), (&reports, "", "write")] {
+    for (client, user, scope) in [(&portal, "ana", "billing:read"), (&reports, "", "write")] {
         let client = id(client);
         assert!(
             page.contains(&format!("<option value=\"{client}\"")),
             "{page}"
         );
-        let form = [("client", client), ("person", person), ("requested", scope)];
+        let form = [("client", client), ("person", user), ("requested", scope)];
         let preview = console.preview(&billing, &form).await;
         let scope = format!("scope|\"{scope}\"");
         assert_rows(&preview, &[r#"aud|"https://billing.example.org""#, &scope]);
@@ -354,11 +354,11 @@ async fn every_server_previews_claims() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_person_without_the_role_gets_no_preview_even_of_themselves() {
+async fn a_user_without_the_role_gets_no_preview_even_of_themselves() {
     let (mut console, _) = Console::with_billing().await;
     let portal = console.create("new", PORTAL).await;
     let mut operator = accounts(&console.server.connect_as_operator().await);
-    let ben = operator.create_account(person("ben", "secret")).await;
+    let ben = operator.create_account(new_user("ben", "secret")).await;
     ben.expect("created");
     let allowed = console.preview(&portal, &[("person", "ben")]).await;
     assert_rows(&allowed, &[r#"name|"Somebody""#]);

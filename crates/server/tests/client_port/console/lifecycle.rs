@@ -61,7 +61,7 @@ async fn a_user_manager_saves_a_rule_after_its_preview() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_dormant_person_gets_a_mail_once_an_operator_has_approved_the_list() {
+async fn a_dormant_user_gets_a_mail_once_an_operator_has_approved_the_list() {
     let (server, mut mails) = mail::with_notices().await;
     create_ana(&server).await;
     give_ana(&server, "user_manager").await;

@@ -1,4 +1,4 @@
-//! Tests of links to the web console by which a person sets a new password.
+//! Tests of links to the web console by which a user sets a new password.
 
 use std::collections::BTreeSet;
 
@@ -168,7 +168,7 @@ async fn a_new_operator_chooses_a_login_name_in_the_browser() {
         );
         server.post(path, &[OWN], &form).await
     };
-    // A password link of an account without a role does not let the person choose a login name.
+    // A password link of an account without a role does not let the user choose a login name.
     assert!(!server.get(&link).await.contains("login_name"));
 
     let operator = server.connect_as_operator().await;

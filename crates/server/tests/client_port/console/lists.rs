@@ -4,7 +4,7 @@ use quorid_api::proto::{Account, Attribute, CreateAccountRequest, ListAccountsRe
 
 use super::{OWN, apps::start, header, hidden};
 use crate::{
-    rights::person,
+    rights::new_user,
     support::{TestServer, accounts},
 };
 
@@ -41,7 +41,7 @@ impl Console {
     async fn start() -> Self {
         let (server, cookie, seal) = start().await;
         let mut client = accounts(&server.connect_as_operator().await);
-        let user = client.create_account(person("ben-okri", "")).await;
+        let user = client.create_account(new_user("ben-okri", "")).await;
         user.expect("a user");
         for (name, attribute) in SERVICES {
             let attribute = attribute.map(|(name, value)| Attribute {

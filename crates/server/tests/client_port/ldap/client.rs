@@ -349,7 +349,7 @@ pub(crate) fn values(entry: &LdapSearchResultEntry, name: &str) -> Vec<String> {
 /// POSIX number; and the service gitea. Returns an LDAP client that is logged in as an operator.
 pub(super) async fn filled(server: &TestServer) -> LdapTestClient {
     let mut operator = LdapTestClient::operator(server).await;
-    let people = "ou=people,dc=example,dc=org";
+    let users = "ou=people,dc=example,dc=org";
     for (dn, attributes) in [
         (
             ANA.to_owned(),
@@ -362,7 +362,7 @@ pub(super) async fn filled(server: &TestServer) -> LdapTestClient {
             ],
         ),
         (
-            format!("uid=ben,{people}"),
+            format!("uid=ben,{users}"),
             vec![
                 ("cn", "Ben (Jr.)"),
                 ("manager", ANA),

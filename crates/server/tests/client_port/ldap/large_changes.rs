@@ -18,7 +18,7 @@ use serde_json::json;
 
 use super::{
     client::{LdapTestClient, filled, values},
-    long_lists::{MANY, add_people, dn},
+    long_lists::{MANY, add_users, dn},
 };
 use crate::{
     scim::ScimTestClient,
@@ -32,7 +32,7 @@ async fn ldap_and_scim_change_all_of_5001_members_or_none() {
     let servers = [TestServer::start(AccessMode::Closed).await];
     let [server] = &servers;
     let mut operator = filled(server).await;
-    add_people(server, COUNT).await;
+    add_users(server, COUNT).await;
     let (channel, mut audit) = (server.connect_as_operator().await, server.audit());
     let members = async |operator: &mut LdapTestClient| {
         let found = operator.search(LDAP_BASE, "(cn=many)").await.entries;
@@ -80,7 +80,7 @@ async fn ldap_and_scim_change_all_of_5001_members_or_none() {
 }
 
 /// Number of accounts in the test of interruptions. It exceeds the 1,000 members that a commit writes to the history.
-const PEOPLE: usize = 1_200;
+const USERS: usize = 1_200;
 
 /// An operator who calls the service directly, and so can stop a request between two of its commands.
 struct ServiceTestClient<'s> {
@@ -102,8 +102,8 @@ impl<'s> ServiceTestClient<'s> {
 
     /// Adds or removes all accounts. Each is named five times, so that the request is staged.
     async fn change_all(&self, added: bool) -> Result<(), ServiceError> {
-        let name = |number| LoginName::parse(&format!("p{}", number % PEOPLE)).expect("valid");
-        let all = (0..5 * PEOPLE).map(name).map(ObjectSelector::LoginName);
+        let name = |number| LoginName::parse(&format!("p{}", number % USERS)).expect("valid");
+        let all = (0..5 * USERS).map(name).map(ObjectSelector::LoginName);
         let (add, remove) = all.partition(|_| added);
         let request = ChangeRequest {
             members: Some(GroupMemberEdits { add, remove }),
@@ -122,12 +122,12 @@ impl<'s> ServiceTestClient<'s> {
             &self.caller,
             &self.group,
             None,
-            PEOPLE,
+            USERS,
             ReadConsistency::Stale,
         );
         let page = page.await.expect("read");
         let count = page.value.items.len();
-        assert!([0, PEOPLE].contains(&count), "{count} members");
+        assert!([0, USERS].contains(&count), "{count} members");
         (page.revision, count)
     }
 
@@ -163,7 +163,7 @@ impl<'s> ServiceTestClient<'s> {
 async fn fewer_members_are_staged_if_they_are_in_many_groups() {
     let server = TestServer::start(AccessMode::Closed).await;
     let mut operator = filled(&server).await;
-    add_people(&server, 2).await;
+    add_users(&server, 2).await;
     for number in 0..40 {
         let group = MANY.replace("many", &format!("g{number}"));
         let code = operator.add(&group, &[("member", &dn(1))]).await;
@@ -251,7 +251,7 @@ async fn an_interrupted_change_is_discarded_before_its_commit_and_completed_afte
     let mut operator = filled(&server).await;
     let code = operator.add(MANY, &[("description", "All of them")]).await;
     assert_eq!(code, LdapResultCode::Success);
-    add_people(&server, PEOPLE).await;
+    add_users(&server, USERS).await;
     let [client, dry_run] =
         [false, true].map(|is_dry_run| ServiceTestClient::new(&server, is_dry_run));
 
@@ -284,8 +284,8 @@ async fn an_interrupted_change_is_discarded_before_its_commit_and_completed_afte
         (0, 0)
     );
 
-    client.interrupt(true, |(_, count)| count == PEOPLE).await;
-    wait_for_leader(async || client.recorded_since(began).await == PEOPLE).await;
+    client.interrupt(true, |(_, count)| count == USERS).await;
+    wait_for_leader(async || client.recorded_since(began).await == USERS).await;
 
     client.interrupt(false, |(_, count)| count == 0).await;
     let found = operator.search(LDAP_BASE, "(cn=many)").await.entries;
@@ -312,5 +312,5 @@ async fn an_interrupted_change_is_discarded_before_its_commit_and_completed_afte
         .delete(&client.caller, deletion)
         .await
         .expect("deleted");
-    assert_eq!(client.recorded_since(began).await, 2 * PEOPLE);
+    assert_eq!(client.recorded_since(began).await, 2 * USERS);
 }

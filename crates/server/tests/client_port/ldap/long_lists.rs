@@ -19,7 +19,7 @@ pub(super) fn dn(number: usize) -> String {
     format!("uid=p{number},ou=people,dc=example,dc=org")
 }
 
-pub(super) async fn add_people(server: &TestServer, count: usize) {
+pub(super) async fn add_users(server: &TestServer, count: usize) {
     let clients = (0..CLIENTS).map(|client| async move {
         let mut operator = LdapTestClient::operator(server).await;
         for number in (client..count).step_by(CLIENTS) {
@@ -35,7 +35,7 @@ pub(super) async fn add_people(server: &TestServer, count: usize) {
 async fn all_members_of_a_large_group_are_found() {
     let server = TestServer::start(AccessMode::Closed).await;
     let mut operator = filled(&server).await;
-    add_people(&server, MEMBERS).await;
+    add_users(&server, MEMBERS).await;
     let ok = LdapResultCode::Success;
     // The account ana is a member of this group twice: directly, and through the group staff.
     let named = [("member", super::ANA), ("description", "All of them")];

@@ -39,7 +39,7 @@ use quorid_api::proto::{
 use quorid_runtime::seams::{Clock as _, SystemClock};
 use tonic::{Request, Status, transport::Channel};
 
-use super::{edit, group, join, person};
+use super::{edit, group, join, new_user};
 use crate::support::{accounts, cluster, exchange, with_login};
 
 /// How a caller sends requests about accounts and groups.
@@ -80,23 +80,15 @@ impl AuthorizationTestGrpcClient {
                 return client.validate(self.by(validation(asked))).await.map(drop);
             }
         }
-        let mut people = accounts(&self.channel);
+        let mut users = accounts(&self.channel);
         let mut groups = GroupsClient::new(self.channel.clone());
         match asked {
-            Asked::GetAccount(request) => people.get_account(self.by(request)).await.map(drop),
-            Asked::CreateAccount(request) => {
-                people.create_account(self.by(request)).await.map(drop)
-            }
-            Asked::UpdateAccount(request) => {
-                people.update_account(self.by(request)).await.map(drop)
-            }
-            Asked::DeleteAccount(request) => {
-                people.delete_account(self.by(request)).await.map(drop)
-            }
-            Asked::CheckPassword(request) => {
-                people.check_password(self.by(request)).await.map(drop)
-            }
-            Asked::ListAccounts(request) => people.list_accounts(self.by(request)).await.map(drop),
+            Asked::GetAccount(request) => users.get_account(self.by(request)).await.map(drop),
+            Asked::CreateAccount(request) => users.create_account(self.by(request)).await.map(drop),
+            Asked::UpdateAccount(request) => users.update_account(self.by(request)).await.map(drop),
+            Asked::DeleteAccount(request) => users.delete_account(self.by(request)).await.map(drop),
+            Asked::CheckPassword(request) => users.check_password(self.by(request)).await.map(drop),
+            Asked::ListAccounts(request) => users.list_accounts(self.by(request)).await.map(drop),
             Asked::GetGroup(request) => groups.get_group(self.by(request)).await.map(drop),
             Asked::CreateGroup(request) => groups.create_group(self.by(request)).await.map(drop),
             Asked::UpdateGroup(request) => groups.update_group(self.by(request)).await.map(drop),
@@ -596,7 +588,7 @@ impl AuthorizationTestGrpcClient {
         let title = edit("title", &self.number.to_string());
         let change = match what {
             "CreateAccount" => {
-                let request = person(&format!("new{}", self.number), "secret");
+                let request = new_user(&format!("new{}", self.number), "secret");
                 return self.ask(Asked::CreateAccount(request)).await;
             }
             "DeleteAccount" => {

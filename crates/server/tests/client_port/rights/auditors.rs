@@ -5,7 +5,7 @@ use quorid_runtime::access::AccessMode;
 use tonic::Code;
 
 use super::{
-    AuthorizationTestGrpcClient, TABLE, TestGrpcCallMode, add_leaver, fill, group, join, person,
+    AuthorizationTestGrpcClient, TABLE, TestGrpcCallMode, add_leaver, fill, group, join, new_user,
 };
 use crate::support::{TestServer, accounts};
 
@@ -16,7 +16,7 @@ async fn an_auditor_is_refused_every_call_but_the_reads_of_a_user_manager() {
     fill(&operator).await;
     add_leaver(&operator).await;
     accounts(&operator)
-        .create_account(person("audrey", "secret"))
+        .create_account(new_user("audrey", "secret"))
         .await
         .expect("made");
     let mut groups = GroupsClient::new(operator);

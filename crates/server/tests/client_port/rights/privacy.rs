@@ -1,4 +1,4 @@
-//! Tests of the setting `visible_attributes`: what each caller sees of another person, on every interface.
+//! Tests of the setting `visible_attributes`: what each caller sees of another user, on every interface.
 
 use ldap3_proto::{
     control::LdapControl,
@@ -15,7 +15,7 @@ use quorid_directory::{FeatureLevel, VisibleAttributes};
 use quorid_runtime::access::AccessMode;
 use tonic::transport::Channel;
 
-use super::{group, join, person};
+use super::{group, join, new_user};
 use crate::{
     changes::set,
     console::log_in_as,
@@ -27,7 +27,7 @@ use crate::{
 const SSH_KEY: &str =
     "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIOMqqnkVzrm0SdG6UOoqKLsabgH5C9okWi0dh2l9GKJl";
 
-/// The attributes of the person otto: the categories that show one, its name, its value, and the interfaces that have it
+/// The attributes of the user otto: the categories that show one, its name, its value, and the interfaces that have it
 /// (`g` gRPC, `l` LDAP, `s` SCIM, `c` console).
 const ATTRIBUTES: &[(&str, &str, &str, &str)] = &[
     ("mail", "mail", "otto@private.example", "glsc"),
@@ -83,7 +83,7 @@ const UNRESTRICTED: [&str; 6] = [
     "gitea:secret",
     "otto:secret",
 ];
-/// The only caller without a role who is another person.
+/// The only caller without a role who is another user.
 const XENA: &str = "xena:secret";
 
 pub(crate) async fn set_visible_attributes(operator: &Channel, categories: &str) {
@@ -104,15 +104,15 @@ pub(crate) async fn set_visible_attributes(operator: &Channel, categories: &str)
 /// Creates the callers and otto's attributes. Otto is in the group `union`, which is a member of xena's group `chess`.
 /// Returns the ids of otto and of `chess`.
 async fn fill(operator: &Channel) -> [String; 2] {
-    let (mut people, mut groups) = (accounts(operator), GroupsClient::new(operator.clone()));
+    let (mut users, mut groups) = (accounts(operator), GroupsClient::new(operator.clone()));
     let mut otto = String::new();
     for name in ["opal", "mona", "hedy", "rita", "xena", "gitea", "otto"] {
-        let mut request = person(name, "secret");
+        let mut request = new_user(name, "secret");
         if let Some(account) = request.account.as_mut().filter(|_| name == "gitea") {
             account.kind = "service".to_owned();
             account.real_name.clear();
         }
-        otto = people
+        otto = users
             .create_account(request)
             .await
             .expect("made")
@@ -244,17 +244,17 @@ impl<'s> AllInterfacesTestClient<'s> {
     }
 
     async fn read_by_grpc(&self) -> String {
-        let (mut people, mut groups) = (accounts(&self.grpc), GroupsClient::new(self.grpc.clone()));
+        let (mut users, mut groups) = (accounts(&self.grpc), GroupsClient::new(self.grpc.clone()));
         let otto = GetAccountRequest {
             name: "accounts/login:otto".to_owned(),
             with_groups: true,
             read: None,
         };
-        let otto = people
+        let otto = users
             .get_account(with_login(self.login, otto))
             .await
             .expect("read");
-        let all = people
+        let all = users
             .list_accounts(with_login(self.login, ListAccountsRequest::default()))
             .await
             .expect("read");
@@ -346,7 +346,7 @@ impl<'s> AllInterfacesTestClient<'s> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_person_without_a_role_sees_only_the_categories_of_the_setting() {
+async fn a_user_without_a_role_sees_only_the_categories_of_the_setting() {
     let servers = [TestServer::start(AccessMode::Closed).await];
     let operator = servers[0].connect_as_operator().await;
     let ids = fill(&operator).await;
@@ -366,7 +366,7 @@ async fn a_person_without_a_role_sees_only_the_categories_of_the_setting() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn staff_services_and_the_person_itself_are_not_restricted() {
+async fn staff_services_and_the_user_itself_are_not_restricted() {
     let servers = [TestServer::start(AccessMode::Closed).await];
     let ids = fill(&servers[0].connect_as_operator().await).await;
     for login in UNRESTRICTED {
@@ -425,7 +425,7 @@ async fn an_existing_directory_keeps_its_behaviour_until_an_operator_changes_it(
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_refusal_does_not_tell_a_person_who_has_a_role() {
+async fn a_refusal_does_not_tell_a_user_who_has_a_role() {
     let server = TestServer::start(AccessMode::Closed).await;
     fill(&server.connect_as_operator().await).await;
     let mut tokens = TokensClient::new(server.connect_without_certificate().await);
@@ -483,7 +483,7 @@ async fn a_hidden_group_gets_the_answers_of_one_that_does_not_exist() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn searches_and_their_pages_do_not_reveal_that_a_person_is_in_hidden_groups() {
+async fn searches_and_their_pages_do_not_reveal_that_a_user_is_in_hidden_groups() {
     let servers = [TestServer::start(AccessMode::Closed).await];
     fill(&servers[0].connect_as_operator().await).await;
     let AllInterfacesTestClient {

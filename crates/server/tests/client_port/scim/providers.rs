@@ -73,7 +73,7 @@ async fn standard_spellings_are_normalised_and_other_invalid_values_left_out_by_
         );
     }
 
-    // An invalid value does not keep a person in who has left, and does not remove the old value.
+    // An invalid value does not keep a user in who has left, and does not remove the old value.
     let ana = format!("/Users/{}", made.body["id"].as_str().expect("an id"));
     let phone = ("phoneNumbers[type eq \"work\"].value", json!("none"));
     assert_eq!(

@@ -20,7 +20,7 @@ const GROUP: &str = "groups/name:on-call";
 
 /// Lets a membership of ana end, and returns the audit line of that. The user manager `server` stays in the group.
 async fn end_membership(testbed: &SsoTestbed) -> Value {
-    testbed.create_person("server").await;
+    testbed.create_user("server").await;
     testbed
         .create_group("on-call", Some("user_manager"), "server")
         .await;

@@ -144,7 +144,7 @@ pub(super) async fn wait_for_notice(listener: &TcpListener, tokens: &Value) {
 async fn an_app_is_told_of_a_session_that_has_timed_out() {
     let testbed = SsoTestbed::start().await;
     let gitea = listen(&testbed, "gitea").await;
-    testbed.create_person("ben").await;
+    testbed.create_user("ben").await;
     for then in ["login", "ben", "lifetime", "logout", "console", "disable"] {
         let mut browser = testbed.browser_of_ana().await;
         let tokens = testbed.tokens(&testbed.gitea, &mut browser, &[]).await;

@@ -13,7 +13,7 @@ async fn a_wrong_app_or_address_gets_a_page_that_tells_operators_what_to_change(
     testbed
         .create_group("operators", Some("operator"), "ana")
         .await;
-    testbed.create_person("ben").await;
+    testbed.create_user("ben").await;
     let (mut ana, mut ben) = (testbed.browser_of_ana().await, testbed.browser());
     ben.log_in(&testbed.gitea.authorization(&[]), "ben")
         .await

@@ -9,7 +9,7 @@ use super::testbed::{ISSUER, SsoTestHttpClient, encoded};
 /// Parameters, by name, that a browser passes to an app when it returns from the identity server.
 pub(super) type TestAppRedirectParameters = BTreeMap<String, String>;
 
-/// Simulated browser of one person, with its session cookie.
+/// Simulated browser of one user, with its session cookie.
 #[derive(Clone)]
 pub(super) struct SsoTestBrowser {
     pub(super) http: SsoTestHttpClient,

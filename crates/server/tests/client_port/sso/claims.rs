@@ -1,4 +1,4 @@
-//! Tests of the claims about a person in ID tokens and at the userinfo endpoint.
+//! Tests of the claims about a user in ID tokens and at the userinfo endpoint.
 
 use std::collections::BTreeSet;
 
@@ -130,7 +130,7 @@ async fn userinfo_accepts_an_access_token_in_the_header_or_in_a_form_and_not_in_
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_claims_about_a_person_do_not_depend_on_what_others_see_of_it() {
+async fn the_claims_about_a_user_do_not_depend_on_what_others_see_of_it() {
     let testbed = SsoTestbed::start().await;
     testbed.create_group("engineers", None, "ana").await;
     let mut browser = testbed.browser_of_ana().await;

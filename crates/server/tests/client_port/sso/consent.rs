@@ -1,4 +1,4 @@
-//! Tests of a person's consent to give data to an app, and of apps that are restricted to the
+//! Tests of a user's consent to give data to an app, and of apps that are restricted to the
 //! members of a group.
 
 use quorid_api::proto::{
@@ -9,7 +9,7 @@ use super::{browser::between, testbed::SsoTestbed};
 use crate::support::accounts;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_person_is_asked_until_the_app_has_access_to_all_that_it_wants() {
+async fn a_user_is_asked_until_the_app_has_access_to_all_that_it_wants() {
     let testbed = SsoTestbed::start().await;
     let gitea = &testbed.gitea;
     let mut browser = testbed.browser_of_ana().await;

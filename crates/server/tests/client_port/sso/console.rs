@@ -12,13 +12,13 @@ use super::{
 };
 use crate::support::accounts;
 
-/// Logs in a new person who has this role, and returns her start page.
+/// Logs in a new user who has this role, and returns her start page.
 pub(super) async fn staff(
     testbed: &SsoTestbed,
     name: &str,
     role: &str,
 ) -> (SsoTestBrowser, String) {
-    testbed.create_person(name).await;
+    testbed.create_user(name).await;
     testbed.create_group(role, Some(role), name).await;
     let mut browser = testbed.browser();
     let (_, home) = browser.log_in("/console", name).await.page();
@@ -142,10 +142,10 @@ async fn the_help_desk_sees_why_a_login_failed_and_ends_all_sessions() {
 }
 
 #[tokio::test]
-async fn another_person_sees_no_logins_and_no_buttons() {
+async fn another_user_sees_no_logins_and_no_buttons() {
     let testbed = SsoTestbed::start().await;
     testbed.browser_of_ana().await;
-    testbed.create_person("ben").await;
+    testbed.create_user("ben").await;
     let mut ben = testbed.browser();
     ben.log_in("/console", "ben").await;
     let path = path_of(&mut ben, "accounts", "ana").await;
@@ -228,7 +228,7 @@ async fn offboardings_that_the_dashboard_does_not_name_are_one_link_away() {
     for name in names {
         let home = open(&mut mona, "/console").await;
         assert!(!home.contains("Earlier offboardings"), "{home}");
-        testbed.create_person(name).await;
+        testbed.create_user(name).await;
         testbed.set(name, "disabled", "true").await;
     }
 
@@ -243,7 +243,7 @@ async fn offboardings_that_the_dashboard_does_not_name_are_one_link_away() {
 async fn a_preview_stops_counting_at_its_limit() {
     let testbed = SsoTestbed::start().await;
     for name in ["carl", "dora", "emil"] {
-        testbed.create_person(name).await;
+        testbed.create_user(name).await;
     }
     let deletion = DeleteAccountRequest {
         name: "accounts/login:gitea".to_owned(),
@@ -273,8 +273,8 @@ async fn a_preview_stops_counting_at_its_limit() {
 async fn mfa_coverage_follows_enrolments_resets_and_deletions() {
     let testbed = SsoTestbed::start().await;
     let (mut hedy, _) = staff(&testbed, "hedy", "help_desk").await;
-    testbed.create_person("carl").await;
-    testbed.create_person("dora").await;
+    testbed.create_user("carl").await;
+    testbed.create_user("dora").await;
     let mut coverage = async || {
         let page = open(&mut hedy, "/console").await;
         let figure =
@@ -305,15 +305,15 @@ async fn mfa_coverage_follows_enrolments_resets_and_deletions() {
         name: "accounts/login:dora".to_owned(),
         ..DeleteAccountRequest::default()
     };
-    let mut people = accounts(&testbed.operator);
-    people.delete_account(delete).await.expect("deleted");
+    let mut client = accounts(&testbed.operator);
+    client.delete_account(delete).await.expect("deleted");
     assert_eq!(coverage().await, share(0, users - 1));
 }
 
 #[tokio::test]
 async fn the_search_finds_applications_only_for_those_who_may_list_them() {
     let testbed = SsoTestbed::start().await;
-    testbed.create_person("gitte").await;
+    testbed.create_user("gitte").await;
     testbed.create_group("Digital", None, "gitte").await;
     for (name, role, finds_apps) in [("hedy", "help_desk", false), ("audrey", "auditor", true)] {
         let (mut browser, _) = staff(&testbed, name, role).await;
@@ -399,7 +399,7 @@ async fn a_role_is_given_to_a_new_group_and_taken_away() {
 #[tokio::test]
 async fn a_login_rule_names_whom_it_affects_before_it_holds() {
     let testbed = SsoTestbed::start().await;
-    testbed.create_person("ben").await;
+    testbed.create_user("ben").await;
     testbed.create_group("staff", None, "ben").await;
     let (mut opal, _) = staff(&testbed, "opal", "operator").await;
     let must_add_factor = async || {
@@ -414,8 +414,8 @@ async fn a_login_rule_names_whom_it_affects_before_it_holds() {
         ("scope=app&name=gitea", &["ana", "ben", "opal"]),
     ] {
         let preview = open(&mut opal, &format!("/console/rules?{query}")).await;
-        let persons = section(&preview, "Affected users");
-        let is_named = |name: &&str| persons.contains(&format!("<bdi>{name}<"));
+        let users = section(&preview, "Affected users");
+        let is_named = |name: &&str| users.contains(&format!("<bdi>{name}<"));
         assert_eq!(
             ["ana", "ben", "opal"]
                 .into_iter()
@@ -442,7 +442,7 @@ async fn a_login_rule_names_whom_it_affects_before_it_holds() {
 }
 
 #[tokio::test]
-async fn a_rule_for_everybody_holds_for_a_person_without_groups() {
+async fn a_rule_for_everybody_holds_for_a_user_without_groups() {
     let testbed = SsoTestbed::start().await;
     let (mut opal, _) = staff(&testbed, "opal", "operator").await;
     let fresh = "/console/rules?scope=everybody&needs=fresh-login";

@@ -102,7 +102,7 @@ async fn disabling_or_deleting_an_owner_warns_about_their_groups() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_person_asks_the_owner_approves_and_the_review_renews_or_ends_it() {
+async fn a_user_asks_the_owner_approves_and_the_review_renews_or_ends_it() {
     let (server, mut mails) = with_mail(MailTlsMode::Implicit).await;
     let testbed = SsoTestbed::with(vec![server]).await;
     let review = delegate(&testbed).await;

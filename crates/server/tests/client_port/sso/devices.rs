@@ -68,7 +68,7 @@ async fn answer(testbed: &SsoTestbed, codes: &Value, button: &str) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_device_gets_tokens_after_a_person_allows_it_and_not_after_its_code_is_used_up() {
+async fn a_device_gets_tokens_after_a_user_allows_it_and_not_after_its_code_is_used_up() {
     let testbed = SsoTestbed::start().await;
     allow_devices(&testbed).await;
     let codes = begin(&testbed).await;
@@ -91,7 +91,7 @@ async fn a_device_gets_tokens_after_a_person_allows_it_and_not_after_its_code_is
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_device_gets_no_tokens_if_the_person_refuses_or_nobody_answers() {
+async fn a_device_gets_no_tokens_if_the_user_refuses_or_nobody_answers() {
     let testbed = SsoTestbed::start().await;
     allow_devices(&testbed).await;
     let (refused, forgotten) = (begin(&testbed).await, begin(&testbed).await);
@@ -102,7 +102,7 @@ async fn a_device_gets_no_tokens_if_the_person_refuses_or_nobody_answers() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_person_logs_in_for_a_device_at_a_server_without_the_web_console() {
+async fn a_user_logs_in_for_a_device_at_a_server_without_the_web_console() {
     let without_console = |settings: &mut ServerSettings| settings.console = Some(false);
     let server = TestServer::start_changed(AccessMode::Closed, without_console).await;
     let testbed = SsoTestbed::with(vec![server]).await;
@@ -146,7 +146,7 @@ async fn the_codes_of_a_device_stay_dead_after_a_rotation_and_a_revocation() {
 
     let form = encoded(&[("token", second["refresh_token"].as_str().expect("a token"))]);
     http.post_as(cli, "/oauth2/revoke", &form).await;
-    testbed.create_person("ben").await;
+    testbed.create_user("ben").await;
     let path = format!(
         "/device?user_code={}",
         codes["user_code"].as_str().expect("a code")

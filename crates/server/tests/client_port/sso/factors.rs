@@ -26,7 +26,7 @@ use super::{
 const LOGIN: &str = "/console/login";
 const FACTORS: &str = "/console/factors";
 
-/// Authenticator app of a person, with the recovery codes that came with it.
+/// Authenticator app of a user, with the recovery codes that came with it.
 pub(super) struct TestTotpApp {
     seed: TotpSeed,
     recovery_codes: Vec<String>,

@@ -23,7 +23,7 @@ use crate::{
     support::{LDAP_BASE, accounts, basic, cluster},
 };
 
-/// Numbers of people, each with a group of their own. The first is more than any page shows.
+/// Numbers of users, each with a group of their own. The first is more than any page shows.
 const SIZES: [usize; 2] = [210, 410];
 /// Rows by which a request may differ without growing.
 const TOLERANCE: u64 = 100;
@@ -66,7 +66,7 @@ impl Costs {
     }
 }
 
-async fn add_people(testbed: &SsoTestbed, numbers: Range<usize>) {
+async fn add_users(testbed: &SsoTestbed, numbers: Range<usize>) {
     let add = async |number| {
         let name = format!("p{number}");
         create_without_password(&testbed.operator, &name).await;
@@ -96,7 +96,7 @@ async fn count_routes(
     team: &str,
     costs: &mut Costs,
 ) {
-    let person = id_of(testbed, "p1").await;
+    let user = id_of(testbed, "p1").await;
     let app = id_of(testbed, "gitea").await;
     let cookie = browser.cookies();
     let login = basic("ana:sesame");
@@ -107,7 +107,7 @@ async fn count_routes(
         } else if route.contains("apps") {
             &app
         } else {
-            &person
+            &user
         };
         let path = route
             .replace("{id}", id)
@@ -133,12 +133,12 @@ async fn count_routes(
     );
 }
 
-/// Takes a person and a group through their lives.
+/// Takes a user and a group through their lives.
 async fn count_commands(testbed: &SsoTestbed, name: &str, costs: &mut Costs) {
     let mut groups = GroupsClient::new(testbed.operator.clone());
-    let mut people = accounts(&testbed.operator);
+    let mut users = accounts(&testbed.operator);
     costs
-        .count(testbed, "create", testbed.create_person(name))
+        .count(testbed, "create", testbed.create_user(name))
         .await;
     costs.count(testbed, "lookup", id_of(testbed, name)).await;
     costs
@@ -222,7 +222,7 @@ async fn count_commands(testbed: &SsoTestbed, name: &str, costs: &mut Costs) {
         ..ListAccountsRequest::default()
     };
     costs
-        .count(testbed, "get accounts", people.list_accounts(page))
+        .count(testbed, "get accounts", users.list_accounts(page))
         .await
         .expect("listed");
     let page = ListGroupsRequest {
@@ -267,14 +267,14 @@ async fn count_commands(testbed: &SsoTestbed, name: &str, costs: &mut Costs) {
         ..DeleteAccountRequest::default()
     };
     costs
-        .count(testbed, "delete", people.delete_account(delete))
+        .count(testbed, "delete", users.delete_account(delete))
         .await
         .expect("deleted");
 }
 
 async fn count_ldap(testbed: &SsoTestbed, name: &str, costs: &mut Costs) {
     let mut client = LdapTestClient::operator(&testbed.servers[0]).await;
-    let person = format!("uid={name},ou=people,{LDAP_BASE}");
+    let user = format!("uid={name},ou=people,{LDAP_BASE}");
     let team = format!("cn=p2,ou=groups,{LDAP_BASE}");
     let mail = format!("{name}@example.org");
     let attributes = [
@@ -282,18 +282,18 @@ async fn count_ldap(testbed: &SsoTestbed, name: &str, costs: &mut Costs) {
         ("cn", "Some One"),
         ("mail", &mail),
     ];
-    let added = costs.count(testbed, "LDAP add", client.add(&person, &attributes));
+    let added = costs.count(testbed, "LDAP add", client.add(&user, &attributes));
     assert_eq!(added.await, LdapResultCode::Success);
     let title = [(LdapModifyType::Replace, ("title", "Engineer"))];
-    let modified = costs.count(testbed, "LDAP modify", client.modify(&person, &title));
+    let modified = costs.count(testbed, "LDAP modify", client.modify(&user, &title));
     assert_eq!(modified.await, LdapResultCode::Success);
-    let member = [(LdapModifyType::Add, ("member", &*person))];
+    let member = [(LdapModifyType::Add, ("member", &*user))];
     let joined = costs.count(testbed, "LDAP add member", client.modify(&team, &member));
     assert_eq!(joined.await, LdapResultCode::Success);
     for (search, filter, expected) in [
         ("LDAP uid", format!("(uid={name})"), name),
         ("LDAP mail", format!("(mail={mail})"), name),
-        ("LDAP member", format!("(member={person})"), "p2"),
+        ("LDAP member", format!("(member={user})"), "p2"),
         (
             "LDAP memberOf",
             format!("(memberOf={team})"),
@@ -305,25 +305,21 @@ async fn count_ldap(testbed: &SsoTestbed, name: &str, costs: &mut Costs) {
             expected
         );
     }
-    let deleted = costs.count(
-        testbed,
-        "LDAP delete",
-        client.ask(LdapOp::DelRequest(person)),
-    );
+    let deleted = costs.count(testbed, "LDAP delete", client.ask(LdapOp::DelRequest(user)));
     assert_eq!(deleted.await.code, LdapResultCode::Success);
     let ana = format!("uid=ana,ou=people,{LDAP_BASE}");
     let bound = costs.count(testbed, "LDAP bind", client.bind(&ana, "sesame"));
     assert_eq!(bound.await, LdapResultCode::Success);
 }
 
-/// Sends the forms of the console that take a person and a group through their lives.
+/// Sends the forms of the console that take a user and a group through their lives.
 async fn count_forms(
     testbed: &SsoTestbed,
     browser: &mut SsoTestBrowser,
     name: &str,
     costs: &mut Costs,
 ) {
-    let person = [("a-login_name", name), ("a-real_name", "Some One")];
+    let user = [("a-login_name", name), ("a-real_name", "Some One")];
     let mut press = async |path: &str, button: &str, fields: &[(&str, &str)]| {
         let (_, page) = browser.open(path).await.page();
         let form = format!(
@@ -334,7 +330,7 @@ async fn count_forms(
         let response = sent.await;
         assert!(response.status().as_u16() < 400, "{form}: {response:?}");
     };
-    press("/console/accounts/new", "Create", &person).await;
+    press("/console/accounts/new", "Create", &user).await;
     let account = format!("/console/accounts/{}", id_of(testbed, name).await);
     press(
         &format!("{account}/edit"),
@@ -360,12 +356,12 @@ async fn count_forms(
     press(&account, "Enable", &[]).await;
 }
 
-/// Logs in a new person, because the pages of the operator read each of her own sessions and grants.
+/// Logs in a new user, because the pages of the operator read each of her own sessions and grants.
 async fn count_api_tokens(apis: &Apis, name: &str, costs: &mut Costs) {
     let billing = [("resource", BILLING)];
     let own = costs.count(apis, "client credentials", apis.machine_token(&billing));
     assert!(own.await["access_token"].is_string());
-    apis.create_person(name).await;
+    apis.create_user(name).await;
     GroupsClient::new(apis.operator.clone())
         .change_members(join("readers", name))
         .await
@@ -399,25 +395,25 @@ async fn only_searches_read_more_rows_in_a_larger_directory() {
         .expect("added");
     let mut browser = testbed.browser_of_ana().await;
     let mut costs = [Costs::default(), Costs::default()];
-    for (people, costs) in [0..SIZES[0], SIZES[0]..SIZES[1]]
+    for (users, costs) in [0..SIZES[0], SIZES[0]..SIZES[1]]
         .into_iter()
         .zip(&mut costs)
     {
-        add_people(&testbed, people.clone()).await;
+        add_users(&testbed, users.clone()).await;
         for round in 0..6 {
-            count_commands(&testbed, &format!("x{}-{round}", people.end), costs).await;
+            count_commands(&testbed, &format!("x{}-{round}", users.end), costs).await;
         }
         for round in 0..3 {
             count_routes(&testbed, &browser, &team, costs).await;
-            count_ldap(&testbed, &format!("l{}-{round}", people.end), costs).await;
+            count_ldap(&testbed, &format!("l{}-{round}", users.end), costs).await;
             count_forms(
                 &testbed,
                 &mut browser,
-                &format!("f{}-{round}", people.end),
+                &format!("f{}-{round}", users.end),
                 costs,
             )
             .await;
-            count_api_tokens(&testbed, &format!("t{}-{round}", people.end), costs).await;
+            count_api_tokens(&testbed, &format!("t{}-{round}", users.end), costs).await;
         }
     }
     let [small, mut large] = costs;

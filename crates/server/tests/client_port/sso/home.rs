@@ -1,4 +1,4 @@
-//! Tests of the page with a person's apps.
+//! Tests of the page with a user's apps.
 
 use quorid_api::proto::{Attribute, groups_client::GroupsClient};
 use quorid_factors::TestAuthenticator;

@@ -1,4 +1,4 @@
-//! Tests of the ways in which people get through the login page.
+//! Tests of the ways in which users get through the login page.
 
 use http::header;
 use quorid_outbound::mail::MailTlsMode;
@@ -180,7 +180,7 @@ async fn the_help_page_offers_what_works_at_the_site_and_leads_back_to_the_app()
 }
 
 #[tokio::test]
-async fn a_session_outlasts_the_browser_if_the_site_allows_it_and_the_person_asks() {
+async fn a_session_outlasts_the_browser_if_the_site_allows_it_and_the_user_asks() {
     let testbed = SsoTestbed::start().await;
     for (idle_h, field, expected) in [
         (1, "stay", None),

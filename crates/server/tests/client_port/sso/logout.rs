@@ -10,16 +10,16 @@ use super::{
 /// Expected result of a logout request in the browser.
 #[derive(Debug, PartialEq)]
 enum ExpectedPageAfterLogout {
-    /// The person is logged out, and the browser has returned to the app with this `state`
+    /// The user is logged out, and the browser has returned to the app with this `state`
     /// parameter.
     App(Option<&'static str>),
-    /// The person is logged out, and the browser stays at the identity server.
+    /// The user is logged out, and the browser stays at the identity server.
     Page,
-    /// The person is logged out. The page and the audit log have an error with this text.
+    /// The user is logged out. The page and the audit log have an error with this text.
     Stays(&'static str),
-    /// The person is asked whether they want to log out.
+    /// The user is asked whether they want to log out.
     Question(&'static ExpectedPageAfterLogout),
-    /// The request is refused, and the person stays logged in.
+    /// The request is refused, and the user stays logged in.
     Error,
 }
 
@@ -129,7 +129,7 @@ async fn a_logout_returns_to_registered_addresses_and_asks_without_an_id_token()
     }
 }
 
-/// Checks whether the person is logged in, and whether the app still has access to their data.
+/// Checks whether the user is logged in, and whether the app still has access to their data.
 async fn check_session(
     testbed: &SsoTestbed,
     browser: &mut SsoTestBrowser,

@@ -1,5 +1,5 @@
 //! Tests that an authorization code gives one grant even if several servers redeem it at once, and
-//! that all grants of a person end atomically.
+//! that all grants of a user end atomically.
 
 use std::collections::BTreeSet;
 
@@ -18,11 +18,11 @@ use super::{
     testbed::{CALLBACK, SsoTestbed, VERIFIER, document, encoded, tries, verified},
 };
 
-/// Number of people who log in at the same time.
-const PEOPLE: usize = 4;
-/// Number of authorization codes for each person. An account has at most 64 logins to an app.
+/// Number of users who log in at the same time.
+const USERS: usize = 4;
+/// Number of authorization codes for each user. An account has at most 64 logins to an app.
 const CODES: usize = 20;
-/// Number of a person's codes that are redeemed at the same time. With long queues on a busy machine, the second request
+/// Number of a user's codes that are redeemed at the same time. With long queues on a busy machine, the second request
 /// for a code would arrive more than ten seconds after the first, which ends the grant.
 const CODES_AT_ONCE: usize = 5;
 
@@ -30,23 +30,18 @@ const CODES_AT_ONCE: usize = 5;
 async fn two_servers_that_get_one_code_at_the_same_moment_make_one_grant() {
     let testbed = SsoTestbed::start_three().await;
     let (_, keys) = document(&testbed.http().get("/oauth2/jwks").await);
-    let people: Vec<_> = (0..PEOPLE * tries().div_ceil(CODES)).collect();
-    for people in people.chunks(PEOPLE) {
-        join_all(
-            people
-                .iter()
-                .map(|person| redeem_all(&testbed, &keys, *person)),
-        )
-        .await;
+    let users: Vec<_> = (0..USERS * tries().div_ceil(CODES)).collect();
+    for users in users.chunks(USERS) {
+        join_all(users.iter().map(|user| redeem_all(&testbed, &keys, *user))).await;
     }
 }
 
-/// Redeems all authorization codes of a person, each at two servers, and compares the answers with
+/// Redeems all authorization codes of a user, each at two servers, and compares the answers with
 /// the stored grants.
-async fn redeem_all(testbed: &SsoTestbed, keys: &Value, person: usize) {
-    let login_name = format!("person{person}");
-    testbed.create_person(&login_name).await;
-    let mut browser = SsoTestBrowser::new(testbed.http[person % 3].clone());
+async fn redeem_all(testbed: &SsoTestbed, keys: &Value, user: usize) {
+    let login_name = format!("person{user}");
+    testbed.create_user(&login_name).await;
+    let mut browser = SsoTestBrowser::new(testbed.http[user % 3].clone());
     // The scope `openid` is omitted to save time: without it, the servers sign no ID tokens.
     let path = testbed.cli.authorization(&[("scope", "email")]);
     browser.log_in(&path, &login_name).await.code();
@@ -74,7 +69,7 @@ fn grant_id(tokens: &Value, keys: &Value) -> String {
     claims["grant_id"].as_str().expect("a grant").to_owned()
 }
 
-/// The person at a browser, as a client of the first server's service.
+/// The user at a browser, as a client of the first server's service.
 async fn visitor(testbed: &SsoTestbed, browser: &SsoTestBrowser) -> (Caller, SessionUser) {
     let cookie = browser.cookie.as_deref().expect("logged in");
     let (_, session) = cookie.split_once('=').expect("a cookie");
@@ -89,11 +84,11 @@ async fn visitor(testbed: &SsoTestbed, browser: &SsoTestBrowser) -> (Caller, Ses
     visitor.expect("a session")
 }
 
-/// Ids of all grants that the directory has for the person at this browser.
+/// Ids of all grants that the directory has for the user at this browser.
 async fn stored_grants(testbed: &SsoTestbed, browser: &SsoTestBrowser) -> BTreeSet<String> {
-    let (person, _) = visitor(testbed, browser).await;
+    let (user, _) = visitor(testbed, browser).await;
     let service = testbed.servers[0].server.service();
-    let apps = service.sso().connected_apps(&person).await.expect("a list");
+    let apps = service.sso().connected_apps(&user).await.expect("a list");
     let grants = apps.into_iter().flat_map(|(_, grants)| grants);
     grants.map(|grant| grant.token.id.to_string()).collect()
 }
@@ -128,7 +123,7 @@ async fn a_code_that_is_sent_again_in_time_keeps_its_grant_however_slow_the_serv
     again.await.expect("the same grant");
 }
 
-/// Event that ends all OAuth grants of a person.
+/// Event that ends all OAuth grants of a user.
 #[derive(Debug, Clone, Copy, PartialEq)]
 enum TestAccessLossCause {
     Disabled,
@@ -151,7 +146,7 @@ async fn no_server_gives_a_token_after_a_logout_or_for_a_disabled_account() {
 async fn end_access(testbed: &SsoTestbed, round: usize, end: TestAccessLossCause) {
     let (gitea, http) = (&testbed.gitea, &testbed.http);
     let login_name = format!("person{round}");
-    testbed.create_person(&login_name).await;
+    testbed.create_user(&login_name).await;
     let mut browser = SsoTestBrowser::new(http[round % 3].clone());
     let path = gitea.authorization(&[]);
     browser.log_in(&path, &login_name).await.code();
@@ -161,7 +156,7 @@ async fn end_access(testbed: &SsoTestbed, round: usize, end: TestAccessLossCause
         browser.open(&path).await.code(),
     );
 
-    // An authorization code is redeemed while the person's grants are being ended. In either order,
+    // An authorization code is redeemed while the user's grants are being ended. In either order,
     // no grant may remain.
     let redeemed = gitea.redeem(&http[(round + 1) % 3], &early);
     let ends = async {

@@ -1,4 +1,4 @@
-//! Tests of the parameters by which an app controls a person's login: `prompt`, `max_age`,
+//! Tests of the parameters by which an app controls a user's login: `prompt`, `max_age`,
 //! `login_hint` and `id_token_hint`.
 
 use super::{
@@ -61,9 +61,9 @@ async fn an_app_can_demand_a_new_login() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_app_gets_only_the_person_whom_it_expects() {
+async fn an_app_gets_only_the_user_whom_it_expects() {
     let testbed = SsoTestbed::start().await;
-    testbed.create_person("ben").await;
+    testbed.create_user("ben").await;
     let mut browser = testbed.browser_of_ana().await;
     let tokens = testbed.tokens(&testbed.gitea, &mut browser, &[]).await;
     let of_ana = (

@@ -93,7 +93,7 @@ impl Site {
         self.servers[0].clock.now().0 / 1_000
     }
 
-    /// Lets the provider log in a person whose browser has arrived there. Returns the path of the callback.
+    /// Lets the provider log in a user whose browser has arrived there. Returns the path of the callback.
     #[track_caller]
     fn approve(&self, at_provider: End, claims: &Value) -> String {
         self.acme.approve(&at_provider.app(), claims, self.now_s())
@@ -126,7 +126,7 @@ impl Site {
     async fn linked_ana(&self) -> Browser {
         let mut browser = self.browser_of_ana().await;
         assert_page(
-            self.link(&mut browser, &person("ana")).await,
+            self.link(&mut browser, &upstream_user("ana")).await,
             200,
             "The account is linked",
         );
@@ -159,8 +159,8 @@ impl Site {
     }
 }
 
-/// The claims of a person at the provider.
-pub(super) fn person(name: &str) -> Value {
+/// The claims of a user at the provider.
+pub(super) fn upstream_user(name: &str) -> Value {
     json!({ "sub": format!("id-{name}"), "email": format!("{name}@example.org"), "email_verified": true, "name": "Some One" })
 }
 

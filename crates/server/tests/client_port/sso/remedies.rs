@@ -15,7 +15,7 @@ use super::{
     browser::{SsoTestBrowser, TestBrowserRedirectEnd},
     factors::{TestTotpApp, assert_page, restore::restore_server},
     forward_auth::{self, PAGE, Visitor},
-    providers::{LOGIN, Site, groups, person, with},
+    providers::{LOGIN, Site, groups, upstream_user, with},
     testbed,
 };
 use crate::{
@@ -81,7 +81,7 @@ impl Holder {
     /// login.
     async fn new(site: &Site, remedy: Remedy, setup: Setup, desk: &str) -> Self {
         let name = format!("{remedy:?}-{setup:?}").to_lowercase();
-        site.create_person(&name).await;
+        site.create_user(&name).await;
         site.set(&name, "mail", &format!("{name}@example.org"))
             .await;
         site.set(&name, "ssh_public_key", KEY).await;
@@ -99,7 +99,7 @@ impl Holder {
         ]
         .contains(&remedy);
         if via_provider {
-            let linked = site.link(&mut browser, &person(&name)).await;
+            let linked = site.link(&mut browser, &upstream_user(&name)).await;
             assert_page(linked, 200, "The account is linked");
         }
         let mut totp = None;
@@ -109,7 +109,8 @@ impl Holder {
 
         let mut browser = site.browser();
         let mut end = if via_provider {
-            site.log_in_at(&mut browser, LOGIN, &person(&name)).await
+            site.log_in_at(&mut browser, LOGIN, &upstream_user(&name))
+                .await
         } else {
             browser.log_in(LOGIN, &name).await
         };
@@ -307,7 +308,7 @@ impl Holder {
                 removed.expect("removed");
             }
             Remedy::ProviderDenied => {
-                let left = with(person(name), json!({ "email": "left@example.net" }));
+                let left = with(upstream_user(name), json!({ "email": "left@example.net" }));
                 assert_page(site.log_in(&left).await, 403, "not allowed to log in");
             }
             Remedy::ProviderDisabled | Remedy::Rekeyed | Remedy::Restored => {}

@@ -198,7 +198,7 @@ async fn each_request_passes_one_barrier_and_with_a_lease_none() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_holder_refuses_a_disabled_person_at_once() {
+async fn a_holder_refuses_a_disabled_user_at_once() {
     let (site, mut visitor) = start().await;
     set_lease_ms(&site, Some(1_000)).await;
     let mut ldap = LdapTestClient::stranger(&site.servers[0]).await;

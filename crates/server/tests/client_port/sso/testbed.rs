@@ -1,4 +1,4 @@
-//! Test fixture for single sign-on: servers, a person, and apps that the person logs in to.
+//! Test fixture for single sign-on: servers, a user, and apps that the user logs in to.
 
 use std::{
     sync::Arc,
@@ -145,7 +145,7 @@ fn changed(valid: &[(&str, &str)], changes: &[(&str, &str)]) -> String {
     encoded(&fields.copied().collect::<Vec<_>>())
 }
 
-/// Test app (an OAuth client) that people log in to.
+/// Test app (an OAuth client) that users log in to.
 #[derive(Debug, Clone)]
 pub(super) struct SsoTestAppCredentials {
     pub(super) client_id: &'static str,
@@ -202,7 +202,7 @@ impl SsoTestAppCredentials {
     }
 }
 
-/// Cluster with single sign-on, the person ana, the app `gitea`, and the public app `cli`.
+/// Cluster with single sign-on, the user ana, the app `gitea`, and the public app `cli`.
 pub(super) struct SsoTestbed {
     pub(super) servers: Vec<TestServer>,
     /// One HTTP connection to each test server.
@@ -232,7 +232,7 @@ impl SsoTestbed {
             .change_sso(issuer)
             .await
             .expect("set up");
-        let person = [
+        let user = [
             ("given_name", "Ana"),
             ("family_name", "Lima"),
             ("mail", "ana@example.org"),
@@ -240,7 +240,7 @@ impl SsoTestbed {
             ("locale", "mi-NZ"),
             ("zone", "Europe/Lisbon"),
         ];
-        create(&operator, "person", "ana", &person).await;
+        create(&operator, "person", "ana", &user).await;
         let app = [("redirect_uri", CALLBACK), ("logout_uri", AFTER_LOGOUT)];
         create(
             &operator,
@@ -313,8 +313,8 @@ impl SsoTestbed {
         tokens
     }
 
-    /// Creates a person with the password of all test accounts.
-    pub(super) async fn create_person(&self, login_name: &str) {
+    /// Creates a user with the password of all test accounts.
+    pub(super) async fn create_user(&self, login_name: &str) {
         create(&self.operator, "person", login_name, &[]).await;
     }
 
@@ -398,9 +398,9 @@ pub(super) async fn create(
             name: (*name).to_owned(),
             values: vec![(*value).to_owned()],
         });
-    let is_person = kind == "person";
+    let is_user = kind == "person";
     let text = |text: &str| {
-        if is_person {
+        if is_user {
             text.to_owned()
         } else {
             String::new()

@@ -28,11 +28,11 @@ use crate::ServiceError;
 /// The access of a client to an API or to the userinfo endpoint, for one account.
 #[derive(Debug)]
 pub(super) struct Access {
-    /// The person, or the machine.
+    /// The user, or the machine.
     pub(super) profile: Arc<Profile>,
-    /// The app to which the person has logged in, or the machine.
+    /// The app to which the user has logged in, or the machine.
     pub(super) app: Arc<DirectoryObject>,
-    /// How the person has logged in; `None` for a machine.
+    /// How the user has logged in; `None` for a machine.
     pub(super) login: Option<LoginMethod>,
     /// The flow by which the app or the machine got its token.
     pub(super) flow: Flow,

@@ -29,7 +29,7 @@ pub(super) struct ScopedApi {
     pub(super) until: Time,
 }
 
-/// A client that asks for a token for an account: a person who has logged in, or a machine.
+/// A client that asks for a token for an account: a user who has logged in, or a machine.
 #[derive(Clone, Copy)]
 pub(super) struct ApiCall<'a> {
     pub(super) client: &'a DirectoryObject,
@@ -58,12 +58,12 @@ impl ScopedApi {
     }
 }
 
-/// The API that an app will call for a person who logs in.
+/// The API that an app will call for a user who logs in.
 #[derive(Debug)]
 pub struct LoginApi {
     /// The API's service account.
     pub api: SsoApp,
-    /// The scopes that the person allows by the login. Tokens have those of them that the person's groups grant.
+    /// The scopes that the user allows by the login. Tokens have those of them that the user's groups grant.
     pub scopes: Vec<String>,
     pub(super) is_optional: bool,
 }

@@ -41,7 +41,7 @@ pub struct SsoApp {
     pub needs_fresh_login: bool,
     /// Login name of the service account, by which operators know it.
     pub login_name: String,
-    /// Whether any program can use the app's client id, as those of agents can. People are then asked at each login.
+    /// Whether any program can use the app's client id, as those of agents can. Users are then asked at each login.
     pub is_agent: bool,
     pub(crate) account: Arc<DirectoryObject>,
 }
@@ -66,12 +66,12 @@ impl SsoApp {
     }
 }
 
-/// Reason why a person cannot log in to an app.
+/// Reason why a user cannot log in to an app.
 #[derive(Debug, Clone, Copy)]
 pub enum LoginRefusal {
-    /// The app is closed to the person.
+    /// The app is closed to the user.
     App(Refusal),
-    /// The API that the app asks for is closed to the person.
+    /// The API that the app asks for is closed to the user.
     Api(Refusal),
 }
 
@@ -80,7 +80,7 @@ pub enum LoginRefusal {
 pub struct SsoAppListItem {
     /// The listed app, with its OpenID Connect client registration.
     pub app: SsoApp,
-    /// Whether people can log in to the app now. False if the app is disabled.
+    /// Whether users can log in to the app now. False if the app is disabled.
     pub is_active: bool,
 }
 
@@ -177,30 +177,30 @@ impl Reader {
 }
 
 impl Sso<'_> {
-    /// Decides whether a person may log in to an app, and returns the API that it may call for them. The strength of the
+    /// Decides whether a user may log in to an app, and returns the API that it may call for them. The strength of the
     /// login is left to the caller, who can ask for another one.
     pub fn admit(
         self,
         app: &SsoApp,
         flow: Flow,
         chosen: Option<&ChosenApi>,
-        person: &DirectoryObject,
+        user: &DirectoryObject,
     ) -> Result<Result<Option<LoginApi>, LoginRefusal>, ServiceError> {
         let view = self.service.node.read()?;
-        let profile = self.profile(&view, person.clone())?;
+        let profile = self.profile(&view, user.clone())?;
         let decision = self.decide_login(&view, app, flow, chosen, &profile)?;
         Ok(decision.map(|(_, api)| Some(LoginApi::new(chosen?, api?))))
     }
 
-    /// Like [`admit`](Self::admit) for a request in a browser. Of several APIs, the person needs one, and the login goes on
+    /// Like [`admit`](Self::admit) for a request in a browser. Of several APIs, the user needs one, and the login goes on
     /// without the others.
     pub fn admit_request(
         self,
         app: &SsoApp,
         request: &AuthorizationRequest,
-        person: &DirectoryObject,
+        user: &DirectoryObject,
     ) -> Result<Result<Vec<LoginApi>, LoginRefusal>, ServiceError> {
-        let admit = |chosen| self.admit(app, Flow::AuthorizationCode, chosen, person);
+        let admit = |chosen| self.admit(app, Flow::AuthorizationCode, chosen, user);
         let first = admit(request.api.as_ref())?.map(Vec::from_iter);
         if request.further_apis.is_empty() {
             return Ok(first);
@@ -249,12 +249,12 @@ impl Sso<'_> {
         Ok(api.map(|api| (admission, api)).map_err(LoginRefusal::Api))
     }
 
-    /// Returns the apps that have a start page and that a person may log in to now, sorted by name.
+    /// Returns the apps that have a start page and that a user may log in to now, sorted by name.
     /// Examines at most `limit` apps.
     pub async fn apps_to_open(
         self,
         caller: &Caller,
-        person: &ObjectId,
+        user: &ObjectId,
         limit: usize,
     ) -> Result<Vec<SsoApp>, ServiceError> {
         let reading = self
@@ -264,10 +264,10 @@ impl Sso<'_> {
             .await?;
         let mut apps = Vec::new();
         let view = &reading.view;
-        let Some(person) = view.object(person)? else {
+        let Some(user) = view.object(user)? else {
             return Ok(apps);
         };
-        let profile = self.profile(view, person)?;
+        let profile = self.profile(view, user)?;
         for SsoAppListItem { app, .. } in reading.apps(limit).await? {
             if !app.address.is_empty()
                 && self

@@ -34,7 +34,7 @@ pub struct AuthenticatedClient {
 }
 
 impl Sso<'_> {
-    /// Finds an app that people log in to by its client id.
+    /// Finds an app that users log in to by its client id.
     pub fn app(self, client_id: &str) -> Result<Option<SsoApp>, ServiceError> {
         let client = self.client(&self.service.node.read()?, client_id)?;
         Ok(client.filter(|client| is_app(&client.account)))

@@ -110,7 +110,7 @@ impl From<Fault> for SsoUpdateError {
 pub struct SsoConfigurationOverview {
     /// Stored configuration; `None` if single sign-on was never set up.
     pub configuration: Option<SsoConfiguration>,
-    /// Whether this server has the cluster secret, which it needs to log people in to apps.
+    /// Whether this server has the cluster secret, which it needs to log users in to apps.
     pub has_secret: bool,
 }
 

@@ -1,4 +1,4 @@
-//! Grants: the access of an app to a person's data. Each way to get tokens has a module, also the two
+//! Grants: the access of an app to a user's data. Each way to get tokens has a module, also the two
 //! that store no grant.
 
 pub(super) mod authorization_code;
@@ -33,21 +33,21 @@ use super::{
 };
 use crate::{Caller, ServiceError};
 
-/// Valid OAuth grant of an app, with the current data of the person who logged in.
+/// Valid OAuth grant of an app, with the current data of the user who logged in.
 #[derive(Debug)]
 pub struct ActiveGrant {
     /// Token record under which the directory stores the OAuth grant.
     pub token: AccountToken,
-    /// Details of the person's login that created the OAuth grant.
+    /// Details of the user's login that created the OAuth grant.
     pub grant: OauthAppGrant,
     pub(super) valid: ValidGrant,
     pub(super) app: Arc<DirectoryObject>,
     pub(super) profile: Arc<Profile>,
-    /// The data of the person, as the app gets it.
+    /// The data of the user, as the app gets it.
     pub user: OidcUserClaims,
 }
 
-/// An app with its valid grants of one person.
+/// An app with its valid grants of one user.
 type ConnectedApp = (SsoApp, Vec<Arc<ActiveGrant>>);
 
 impl Sso<'_> {
@@ -170,8 +170,8 @@ impl Sso<'_> {
         lifetime::of_refresh_token(&view, &services, grant.outlives_session())
     }
 
-    /// Returns an API of a grant with the scopes that the person has there now: of those that the login allowed, or of
-    /// the `narrowed` ones. `refused` is the variant for a person without access.
+    /// Returns an API of a grant with the scopes that the user has there now: of those that the login allowed, or of
+    /// the `narrowed` ones. `refused` is the variant for a user without access.
     pub(super) fn api_of_grant(
         self,
         active: &ActiveGrant,
@@ -222,7 +222,7 @@ impl Sso<'_> {
         Ok(checked)
     }
 
-    /// Records that an app has used its OAuth grant. This counts as activity of the person's
+    /// Records that an app has used its OAuth grant. This counts as activity of the user's
     /// session, so that the session does not expire while the app is in use.
     pub fn record_grant_use(self, caller: &Caller, active: &ActiveGrant) {
         let used = [Some(&active.token), active.valid.session.as_ref()];
@@ -234,27 +234,27 @@ impl Sso<'_> {
         }
     }
 
-    /// Whether the app has access to all of these scopes already, so that the person need not consent again.
+    /// Whether the app has access to all of these scopes already, so that the user need not consent again.
     pub async fn has_consented(
         self,
         app: &SsoApp,
-        person: &ObjectId,
+        user: &ObjectId,
         scopes: OauthScopeSet,
         apis: &[LoginApi],
     ) -> Result<bool, ServiceError> {
-        let find = || self.has_grant_with(app, person, scopes, apis);
+        let find = || self.has_grant_with(app, user, scopes, apis);
         self.service.find_login(find, |has_grant| *has_grant).await
     }
 
     fn has_grant_with(
         self,
         app: &SsoApp,
-        person: &ObjectId,
+        user: &ObjectId,
         scopes: OauthScopeSet,
         apis: &[LoginApi],
     ) -> Result<bool, ServiceError> {
         let view = self.service.node.read()?;
-        for token in view.tokens_at(person, Some(&app.id))? {
+        for token in view.tokens_at(user, Some(&app.id))? {
             let grant = token.grant.as_ref();
             let has_scopes =
                 grant.is_some_and(|grant| scopes.is_subset(OauthScopeSet::parse(&grant.scopes)));
@@ -274,7 +274,7 @@ impl Sso<'_> {
         Ok(false)
     }
 
-    /// Returns the apps that have access to the data of the requesting person, each with its grants.
+    /// Returns the apps that have access to the data of the requesting user, each with its grants.
     pub async fn connected_apps(self, caller: &Caller) -> Result<Vec<ConnectedApp>, ServiceError> {
         let principal = self.service.authenticator().authenticate(caller).await?;
         let account = principal.account().ok_or(AccessDenied::LoginNeeded)?;
@@ -325,10 +325,10 @@ impl Sso<'_> {
         let Some(token) = view.token(id)? else {
             return Ok(Err(InvalidGrant::Ended));
         };
-        let Some((grant, person)) = token.grant.clone().zip(view.object(&token.account)?) else {
+        let Some((grant, user)) = token.grant.clone().zip(view.object(&token.account)?) else {
             return Ok(Err(InvalidGrant::Ended));
         };
-        let profile = self.profile(view, person)?;
+        let profile = self.profile(view, user)?;
         let valid = match check_grant(view, &profile.applicant, &token, now)? {
             Ok(valid) => valid,
             Err(invalid) => return Ok(Err(invalid)),

@@ -113,7 +113,7 @@ impl Sso<'_> {
         Ok(Ok(answer))
     }
 
-    /// Returns the data of a person for the app that got a verified access token.
+    /// Returns the data of a user for the app that got a verified access token.
     pub async fn user_info(
         self,
         claims: &OauthAccessTokenClaims,

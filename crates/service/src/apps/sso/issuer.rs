@@ -161,7 +161,7 @@ impl CurrentIssuer {
 #[derive(Default)]
 pub(crate) struct SsoIssuerCache(Mutex<Option<(Revision, Arc<Issuer>)>>);
 
-/// Whether this server can log people in to apps.
+/// Whether this server can log users in to apps.
 pub enum SsoAvailability {
     /// Single sign-on was never set up.
     Off,

@@ -122,16 +122,14 @@ impl Sso<'_> {
     pub(super) fn scopes_of_grant(
         self,
         app: &SsoApp,
-        person: &ObjectId,
+        user: &ObjectId,
         mut identity: OauthScopeSet,
         optional: &[String],
     ) -> Result<String, Fault> {
         let offline = OauthScope::OfflineAccess;
         if identity.contains(offline) && has_keycloak_format(&app.account) {
             let view = self.service.node.read()?;
-            let profile = view
-                .object(person)?
-                .map(|person| self.profile(&view, person));
+            let profile = view.object(user)?.map(|user| self.profile(&view, user));
             let is_allowed = profile
                 .transpose()?
                 .is_some_and(|profile| may_be_offline(&profile, &app.account));

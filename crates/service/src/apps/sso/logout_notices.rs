@@ -9,7 +9,7 @@ use quorid_oidc::{LOGOUT_TOKEN_TYPE, logout_token_claims};
 use super::{CurrentIssuer, Sso, apps::signing_algorithm};
 use crate::ServiceError;
 
-/// Back-channel logout notice, signed and ready for sending. It tells an app that a person's
+/// Back-channel logout notice, signed and ready for sending. It tells an app that a user's
 /// session has ended.
 #[derive(Debug)]
 pub struct SignedLogoutNotice {

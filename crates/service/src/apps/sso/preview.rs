@@ -30,9 +30,9 @@ const VARYING_CLAIMS: [&str; 6] = ["jti", "iat", "exp", "rev", "grant_id", "cred
 pub struct PreviewRequest {
     /// The app or the machine.
     pub app: ObjectSelector,
-    /// The person who logs in. The app itself stands for client credentials.
+    /// The user who logs in. The app itself stands for client credentials.
     pub account: ObjectSelector,
-    /// Value of the parameter `scope`. For a person, an empty one stands for all data.
+    /// Value of the parameter `scope`. For a user, an empty one stands for all data.
     pub scope: String,
     /// Value of the parameter `resource`; may be empty.
     pub resource: String,
@@ -185,8 +185,8 @@ fn claims(
     let mut access_token = access.signed_data().0;
     access_token.extend(access.token_claims(view, client)?.claims(issuer));
     access_token.retain(|name, _| !VARYING_CLAIMS.contains(&name.as_str()));
-    let is_person = access.profile.account().id != access.app.id;
-    let id_token = (is_person && access.scopes.contains(OauthScope::Openid)).then(|| {
+    let is_user = access.profile.account().id != access.app.id;
+    let id_token = (is_user && access.scopes.contains(OauthScope::Openid)).then(|| {
         let mut claims = access
             .profile
             .for_app(&access.app, &access.roles, &access.asked)
@@ -215,7 +215,7 @@ fn requirements(view: &ReadView, access: &Access) -> Result<Vec<String>, GrantEr
             sentences.push(sentence.to_owned());
         }
     }
-    if account.kind == ObjectKind::Person && !has_credential(account) {
+    if account.kind == ObjectKind::User && !has_credential(account) {
         sentences.push("The account needs a password or a passkey first.".to_owned());
     }
     Ok(sentences)

@@ -1,6 +1,6 @@
 //! Confirmed second factors: those that a thief of the password cannot have added.
 //!
-//! A password link reaches a person by their mailbox or an administrator. The browser that uses it gets a *receipt*.
+//! A password link reaches a user by their mailbox or an administrator. The browser that uses it gets a *receipt*.
 //! Adding a factor, or logging in with one, together with the receipt confirms the account's factors.
 
 use quorid_directory::{
@@ -16,15 +16,15 @@ use super::{
 use crate::{Caller, PasswordResetLinkAccount, ServiceError, SsoApp};
 
 impl Factors<'_> {
-    /// Whether a login with a factor of this person counts as `mfa` at this app. An operator who requires a factor for
-    /// the app has chosen to let people add it with their password, so unconfirmed ones count there. The requirement of
+    /// Whether a login with a factor of this user counts as `mfa` at this app. An operator who requires a factor for
+    /// the app has chosen to let users add it with their password, so unconfirmed ones count there. The requirement of
     /// a group must not weaken the step-ups of all apps.
-    pub fn count_as_mfa(self, app: &SsoApp, person: &ObjectId) -> Result<bool, ServiceError> {
+    pub fn count_as_mfa(self, app: &SsoApp, user: &ObjectId) -> Result<bool, ServiceError> {
         let view = self.service.node.read()?;
         let Some(app) = view.object(&app.id)? else {
             return Ok(false);
         };
-        Ok(LoginRequirement::SecondFactor.is_set_by(&app) || self.are_confirmed(person)?)
+        Ok(LoginRequirement::SecondFactor.is_set_by(&app) || self.are_confirmed(user)?)
     }
 
     /// Whether a user's factors count as `mfa` at every app.
@@ -70,8 +70,8 @@ impl Factors<'_> {
         Ok(version.and_then(|version| self.link_receipt(link, version)))
     }
 
-    /// Whether a receipt is recent, and for the current password of this person.
-    pub fn is_receipt_of(self, receipt: &str, person: &ObjectId) -> Result<bool, ServiceError> {
+    /// Whether a receipt is recent, and for the current password of this user.
+    pub fn is_receipt_of(self, receipt: &str, user: &ObjectId) -> Result<bool, ServiceError> {
         let Ok(state) = self.open_step(SecondFactorStep::LinkUsed, receipt) else {
             return Ok(false);
         };
@@ -79,8 +79,8 @@ impl Factors<'_> {
             .service
             .node
             .read()?
-            .object(person)?
-            .and_then(|person| person.password_version);
-        Ok(state.account == Some(*person) && password == Some(state.revision))
+            .object(user)?
+            .and_then(|user| user.password_version);
+        Ok(state.account == Some(*user) && password == Some(state.revision))
     }
 }

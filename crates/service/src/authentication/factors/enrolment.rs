@@ -1,4 +1,4 @@
-//! Adding second factors to the account of the person who is logged in.
+//! Adding second factors to the account of the user who is logged in.
 
 use quorid_directory::{
     DirectoryObject, Effect, FactorCredential, NewSecondFactor, Operation, REAL_NAME,
@@ -18,13 +18,13 @@ use crate::{Caller, SessionUser};
 /// Purpose under which the seeds of authenticator apps are encrypted with the cluster secret.
 pub(super) const TOTP_SEED: &str = "totp seed";
 const RECOVERY_CODES: usize = 10;
-/// Time that a person may need to add a second factor, for instance to install an app, in ms.
+/// Time that a user may need to add a second factor, for instance to install an app, in ms.
 const ENROLMENT_MS: u64 = 15 * 60 * 1_000;
 
-/// New recovery codes as the person must write them down. The servers keep only their digests.
+/// New recovery codes as the user must write them down. The servers keep only their digests.
 pub type RecoveryCodeTexts = Vec<Zeroizing<String>>;
 
-/// Seed for an authenticator app that is not a second factor yet: the person must first enter one of its codes.
+/// Seed for an authenticator app that is not a second factor yet: the user must first enter one of its codes.
 pub struct TotpEnrolment {
     /// The seed as a URI, for the QR code.
     pub uri: Zeroizing<String>,
@@ -35,7 +35,7 @@ pub struct TotpEnrolment {
 }
 
 impl Factors<'_> {
-    /// Whether the person's login is recent and strong enough to begin a change of their second factors.
+    /// Whether the user's login is recent and strong enough to begin a change of their second factors.
     #[must_use]
     pub fn may_begin_factor_change(self, user: &SessionUser) -> bool {
         let ends = self.service.clock.now().after(ENROLMENT_MS);
@@ -43,7 +43,7 @@ impl Factors<'_> {
     }
 
     /// Creates a seed for an authenticator app. With `sealed` from an earlier call, returns that seed again, because the
-    /// person's app may have it already.
+    /// user's app may have it already.
     pub fn begin_totp_enrolment(
         self,
         user: &SessionUser,
@@ -115,7 +115,7 @@ impl Factors<'_> {
         })
     }
 
-    /// Creates the request to a browser to make a passkey for the person. Also returns the address at which it works.
+    /// Creates the request to a browser to make a passkey for the user. Also returns the address at which it works.
     pub fn begin_passkey_enrolment(
         self,
         user: &SessionUser,
@@ -196,7 +196,7 @@ impl Factors<'_> {
         }
     }
 
-    /// Replaces the person's recovery codes. Returns an empty list if the person has no second factor.
+    /// Replaces the user's recovery codes. Returns an empty list if the user has no second factor.
     pub async fn renew_recovery_codes(
         self,
         caller: &Caller,

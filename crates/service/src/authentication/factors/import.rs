@@ -1,4 +1,4 @@
-//! Imports the credentials that people and apps had at another identity server.
+//! Imports the credentials that users and apps had at another identity server.
 
 use quorid_directory::{
     DirectoryObject, FORMER_SUBJECT, Import, ImportedAccount, ImportedCredentials, LoginName,
@@ -16,11 +16,11 @@ use crate::{AtRevision, Caller, CreateRequest, ServiceError, VisibleObject};
 const IMPORTING: &str = "importing credentials";
 const LINKS_MAX: usize = 16;
 
-/// The person who gets imported credentials.
+/// The user who gets imported credentials.
 pub enum ImportTarget {
-    /// A person who is created with them.
+    /// A user who is created with them.
     New(CreateRequest),
-    /// A person who exists.
+    /// A user who exists.
     Existing(ObjectSelector),
 }
 
@@ -30,7 +30,7 @@ pub struct ForeignCredentials {
     pub seed: Option<TotpSeed>,
     /// Passkeys with their labels.
     pub passkeys: Vec<(RegisteredPasskey, TokenLabel)>,
-    /// Name of a provider, the person's subject there, and their name there. An empty subject removes the link.
+    /// Name of a provider, the user's subject there, and their name there. An empty subject removes the link.
     pub links: Vec<(LoginName, String, String)>,
 }
 
@@ -61,7 +61,7 @@ impl From<SecondFactorError> for ImportError {
 }
 
 impl Factors<'_> {
-    /// Gives a person second factors and links. Those factors replace the ones of earlier imports.
+    /// Gives a user second factors and links. Those factors replace the ones of earlier imports.
     pub async fn import(
         self,
         caller: &Caller,
@@ -81,7 +81,7 @@ impl Factors<'_> {
         let credentials = self.convert(foreign)?;
         let account = match target {
             ImportTarget::Existing(selector) => ImportedAccount::Existing(selector),
-            ImportTarget::New(new) if new.kind != ObjectKind::Person => {
+            ImportTarget::New(new) if new.kind != ObjectKind::User => {
                 return Err(ImportError::Invalid(
                     "only users can have MFA methods and linked accounts".to_owned(),
                 ));

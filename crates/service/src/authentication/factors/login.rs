@@ -18,10 +18,10 @@ use super::{
 };
 use crate::{Caller, LoginWay, ReadConsistency, ServiceError};
 
-/// Length of sessions from which people may stay logged in, in ms. A shorter one is over by the next morning.
+/// Length of sessions from which users may stay logged in, in ms. A shorter one is over by the next morning.
 const STAY_MIN_MS: u64 = 24 * 60 * 60 * 1_000;
 
-/// Properties of the browser in which a person logs in.
+/// Properties of the browser in which a user logs in.
 #[derive(Debug, Default)]
 pub struct BrowserStateAtLogin {
     /// Name of the browser and its operating system, for the lists of sessions and remembered devices.
@@ -32,7 +32,7 @@ pub struct BrowserStateAtLogin {
     pub devices: Vec<PresentedToken>,
     /// Whether the browser gets a token that replaces the second factor at later logins.
     pub remembers_device: bool,
-    /// Whether the person wants to keep the session when the browser is closed.
+    /// Whether the user wants to keep the session when the browser is closed.
     pub stays: bool,
     /// Proof that the browser has used a password link; empty if it has none.
     pub receipt: String,
@@ -69,20 +69,20 @@ pub struct PasskeyPrompt {
     pub challenge: String,
 }
 
-/// Second factors that the login page offers to a person whose password was right.
+/// Second factors that the login page offers to a user whose password was right.
 #[derive(Debug)]
 pub struct SecondFactorPrompt {
-    /// Whether the person has an authenticator app.
+    /// Whether the user has an authenticator app.
     pub has_totp: bool,
-    /// Whether the person has an unused recovery code.
+    /// Whether the user has an unused recovery code.
     pub has_recovery_codes: bool,
-    /// Request for one of the person's passkeys; `None` if the person has none.
+    /// Request for one of the user's passkeys; `None` if the user has none.
     pub passkey: Option<PasskeyPrompt>,
     /// Time for which the browser can be remembered, in ms; 0 if it cannot.
     pub remembered_ms: u64,
 }
 
-/// Second factor that a person gives at a login. It is not verified yet.
+/// Second factor that a user gives at a login. It is not verified yet.
 pub enum SecondFactorAnswer<'a> {
     /// A one-time code of an authenticator app, or a recovery code.
     Code(&'a str),
@@ -114,7 +114,7 @@ impl FirstStep {
 }
 
 impl Factors<'_> {
-    /// Checks the password of a person in a browser. Begins a session, unless the account has a second factor and the
+    /// Checks the password of a user in a browser. Begins a session, unless the account has a second factor and the
     /// browser is not remembered.
     pub async fn begin_session(
         self,
@@ -355,7 +355,7 @@ impl Factors<'_> {
         self.conclude(caller, first, (way, proof), browser).await
     }
 
-    /// Logs a person in by a passkey alone, which must have verified the person.
+    /// Logs a user in by a passkey alone, which must have verified the user.
     pub async fn log_in_by_passkey(
         self,
         caller: &Caller,
@@ -366,11 +366,11 @@ impl Factors<'_> {
         let assertion = PasskeyAssertion::parse(response)?;
         self.service.read_barrier(caller).await?;
         let found = passkey_owner(&self.service.node.read()?, &assertion)?;
-        let person = found.ok_or(SecondFactorError::UnknownPasskey)?;
-        let account = person.id;
+        let user = found.ok_or(SecondFactorError::UnknownPasskey)?;
+        let account = user.id;
         let (logins, way) = (self.service.logins(), LoginWay::Passkey);
-        if let Some(bar) = person.bar(self.service.clock.now())
-            && !self.service.passwords().may_log_in(&person)
+        if let Some(bar) = user.bar(self.service.clock.now())
+            && !self.service.passwords().may_log_in(&user)
         {
             logins.failed(caller, Some(account), way, bar.into());
             return Err(SecondFactorError::UnknownPasskey);
@@ -382,10 +382,10 @@ impl Factors<'_> {
             self.service
                 .authentication
                 .guard
-                .report(caller, person.login_name(), None);
+                .report(caller, user.login_name(), None);
             self.service
                 .audit()
-                .record_denied_login(caller, &person, &error.to_string());
+                .record_denied_login(caller, &user, &error.to_string());
         }
         let proof = proof
             .inspect_err(|error| logins.record_factor_check(caller, account, way, Some(error)))?;

@@ -29,7 +29,7 @@ impl Factors<'_> {
     pub(crate) async fn begin_by_provider(
         self,
         caller: &Caller,
-        person: &DirectoryObject,
+        user: &DirectoryObject,
         ProviderIdentity {
             secret,
             link,
@@ -39,13 +39,13 @@ impl Factors<'_> {
         browser: &BrowserStateAtLogin,
     ) -> Result<PasswordLoginOutcome, SecondFactorError> {
         let (account, principal) = (
-            person.id,
+            user.id,
             Principal::Token {
                 id: secret,
                 account: link.provider,
             },
         );
-        if has_second_factor(person) && (is_fresh || !login.is_trusted) {
+        if has_second_factor(user) && (is_fresh || !login.is_trusted) {
             let device = self.remembered_device(&account, &browser.devices)?;
             // A remembered device does not count for re-authentication.
             let device = if is_fresh { None } else { device };
@@ -90,7 +90,7 @@ impl Factors<'_> {
         }))
     }
 
-    /// Returns the person whom a provider has verified, if the link still opens that account.
+    /// Returns the user whom a provider has verified, if the link still opens that account.
     pub(super) fn verified_by_provider(
         self,
         state: &SecondFactorStepState,
@@ -107,18 +107,18 @@ impl Factors<'_> {
             && link
                 .active_provider(&view, self.service.clock.now())?
                 .is_some();
-        let person = view
+        let user = view
             .object(&account)?
-            .filter(|person| is_linked && self.service.passwords().may_log_in(person) && has_second_factor(person))
+            .filter(|user| is_linked && self.service.passwords().may_log_in(user) && has_second_factor(user))
             // A refusal by the provider changes the account.
-            .filter(|person| person.version <= state.revision);
+            .filter(|user| user.version <= state.revision);
         let principal = Principal::Token {
             id: TokenId::from_bytes(secret),
             account: link.provider,
         };
-        Ok(person.map(|person| {
+        Ok(user.map(|user| {
             (
-                person,
+                user,
                 FirstStep {
                     account,
                     principal,

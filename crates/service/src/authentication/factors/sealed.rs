@@ -52,7 +52,7 @@ impl SecondFactorStep {
 
 /// State of a login with a second factor, or of the enrolment of one, between two requests of the browser.
 pub(super) struct SecondFactorStepState {
-    /// Id of the person; `None` at a login with a passkey alone, because the passkey will name the person.
+    /// Id of the user; `None` at a login with a passkey alone, because the passkey will name the user.
     pub(super) account: Option<ObjectId>,
     /// Version of the verified or new password. For other steps, the revision at which the page was made.
     pub(super) revision: Revision,

@@ -162,28 +162,28 @@ impl<'a> SimulatedLoginClient<'a> {
 #[tokio::test(start_paused = true)]
 async fn honest_logins_take_less_than_two_seconds_while_a_thousand_guess() {
     let (guard, is) = &guard().await;
-    let (people, answered) = (
+    let (users, answered) = (
         |number: u16| format!("user{}", number % 100),
         &TestPasswordGuessCounts::default(),
     );
     let everyday: Vec<_> = (0..20)
         .map(|number| SimulatedLoginClient::new(guard, 1, number))
         .collect();
-    for (number, person) in (0..).zip(&everyday) {
-        person.gets_in(&people(number), is).await;
+    for (number, user) in (0..).zip(&everyday) {
+        user.gets_in(&users(number), is).await;
     }
     let attack = (0..GUESSERS).map(|number| async move {
         let guesser = SimulatedLoginClient::new(guard, 2, number);
         let name = |tried| match number % 2 {
-            0 => people(number),
+            0 => users(number),
             _ => format!("name{tried}"),
         };
         guesser.guesses(name, is, answered).await;
     });
-    let honest = (0..).zip(&everyday).map(|(number, person)| async move {
+    let honest = (0..).zip(&everyday).map(|(number, user)| async move {
         let (start, mut longest) = (Instant::now(), Duration::ZERO);
         while start.elapsed() < ATTACK {
-            longest = longest.max(person.gets_in(&people(number), is).await);
+            longest = longest.max(user.gets_in(&users(number), is).await);
             sleep(Duration::from_secs(1)).await;
         }
         longest

@@ -114,7 +114,7 @@ impl From<Refusal> for LoginFailure {
             Refusal::UnconfirmedName => Self::NameUnconfirmed,
             Refusal::SecondFactor => Self::SecondFactorNeeded,
             Refusal::ClientDisabled | Refusal::Flow(_) => Self::AppClosed,
-            Refusal::NotCalled | Refusal::ApiDisabled | Refusal::NoPerson | Refusal::NoScope => {
+            Refusal::NotCalled | Refusal::ApiDisabled | Refusal::NoUser | Refusal::NoScope => {
                 Self::NoApiAccess
             }
         }

@@ -111,11 +111,11 @@ impl Logins<'_> {
         self.failed(caller, Some(account), way, failure);
     }
 
-    /// Records that a person has opened an app in a session, or why not.
+    /// Records that a user has opened an app in a session, or why not.
     pub fn app_visited(
         self,
         caller: &Caller,
-        person: ObjectId,
+        user: ObjectId,
         app: &SsoApp,
         failure: Option<LoginFailure>,
     ) {
@@ -123,7 +123,7 @@ impl Logins<'_> {
             app: Some(app.id),
             ..attempt(caller, LoginWay::Session, failure)
         };
-        self.record(Some(person), visit);
+        self.record(Some(user), visit);
     }
 
     fn record(self, account: Option<ObjectId>, attempt: Attempt) {

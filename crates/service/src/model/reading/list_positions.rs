@@ -53,13 +53,13 @@ impl Reader {
         &self,
         having: Option<AttributeNumber>,
     ) -> Result<usize, ServiceError> {
-        let kinds = ObjectKind::PERSONS;
+        let kinds = ObjectKind::USERS;
         let mut conditions = vec![SearchFilter::Kinds(kinds)];
         conditions.extend(having.map(|attribute| SearchFilter::Present { attribute }));
         let search = self.search(SearchFilter::And(conditions), None).await?;
         // Remembered counts are shared between clients.
         let list = having
-            .is_none_or(|attribute| self.shows_of_persons(attribute))
+            .is_none_or(|attribute| self.shows_of_users(attribute))
             .then_some(List { kinds, having });
         Ok(self.page_of(list, search, 0, 0).await?.1)
     }

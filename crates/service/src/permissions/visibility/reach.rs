@@ -1,4 +1,4 @@
-//! Recognizes searches that can find no other person because of the setting `visible_attributes`.
+//! Recognizes searches that can find no other user because of the setting `visible_attributes`.
 
 use quorid_directory::{
     LOGIN_NAME, ObjectKind, ReadAccess, SchemaAttribute, SearchFilter, VisibleAttributes,
@@ -9,7 +9,7 @@ use quorid_storage::Fault;
 
 use super::Visibility;
 
-/// The persons besides the client that a condition can match.
+/// The users besides the client that a condition can match.
 enum Reach<'s> {
     /// None, whatever the setting is.
     Nobody,
@@ -25,7 +25,7 @@ impl Visibility {
         view: &ReadView,
         filter: &SearchFilter,
     ) -> Result<Option<AccessDenied>, Fault> {
-        if self.of_persons == VisibleAttributes::ALL {
+        if self.of_users == VisibleAttributes::ALL {
             return Ok(None);
         }
         let Some(own) = self.own else {
@@ -37,7 +37,7 @@ impl Visibility {
         };
         Ok(rows.first().map(|first| AccessDenied::HiddenAttribute {
             attribute: first.name.to_string(),
-            needed: rows.iter().fold(self.of_persons, |all, row| all.with(row)),
+            needed: rows.iter().fold(self.of_users, |all, row| all.with(row)),
         }))
     }
 
@@ -61,7 +61,7 @@ impl Visibility {
                     parts.fold(Reach::Anybody, Reach::and)
                 }
             }
-            SearchFilter::Kinds(kinds) if !kinds.contains(&ObjectKind::Person) => no_match,
+            SearchFilter::Kinds(kinds) if !kinds.contains(&ObjectKind::User) => no_match,
             SearchFilter::Equal {
                 attribute: LOGIN_NAME,
                 value,
@@ -72,10 +72,10 @@ impl Visibility {
             | SearchFilter::Between { attribute, .. }
             | SearchFilter::Present { attribute } => {
                 let row = self.schema.by_number(*attribute).filter(|row| {
-                    row.kinds.contains(&ObjectKind::Person) && row.read_by == ReadAccess::Everyone
+                    row.kinds.contains(&ObjectKind::User) && row.read_by == ReadAccess::Everyone
                 });
                 match row {
-                    Some(row) if self.of_persons.includes(row) => Reach::Anybody,
+                    Some(row) if self.of_users.includes(row) => Reach::Anybody,
                     Some(row) => Reach::Hidden(vec![row]),
                     None => no_match,
                 }

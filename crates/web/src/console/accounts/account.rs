@@ -284,7 +284,7 @@ pub(crate) async fn reset_page(
 }
 
 fn action_page(language: Language, action: &'static str, account: &DirectoryObject) -> Page {
-    let back = subject::path(ObjectKind::Person, account.id);
+    let back = subject::path(ObjectKind::User, account.id);
     Page::new(format!("{}: {}", language.text(action), account.name()))
         .language(language)
         .link(language.text("desk-back"), back)

@@ -324,9 +324,9 @@ pub(crate) async fn matching(
 }
 
 async fn without_login(visit: &Visit) -> Result<Vec<ObjectSelector>, ServiceError> {
-    let (reading, persons) = (visit.reading().await?, &[ObjectKind::Person]);
+    let (reading, users) = (visit.reading().await?, &[ObjectKind::User]);
     let has_no_password = |account: &DirectoryObject| account.password_version.is_none();
-    matching(&reading, SearchFilter::Kinds(persons), has_no_password).await
+    matching(&reading, SearchFilter::Kinds(users), has_no_password).await
 }
 
 async fn unanswered(visit: &Visit) -> Result<Vec<ObjectSelector>, ServiceError> {

@@ -1,4 +1,4 @@
-//! Preview of the claims that a person or a machine would get.
+//! Preview of the claims that a user or a machine would get.
 
 use http::StatusCode;
 use quorid_directory::{
@@ -102,7 +102,7 @@ pub(crate) async fn show(visit: &Visit, named: &ObjectSelector) -> Result<Reply,
     Ok(Reply::Page(page.section(form)))
 }
 
-/// Parses the form. `None` if it names a person who does not exist.
+/// Parses the form. `None` if it names a user who does not exist.
 fn request(
     visit: &Visit,
     reading: &Reader,

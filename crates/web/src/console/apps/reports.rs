@@ -231,7 +231,7 @@ pub(crate) fn link(visit: &Visit, page: &Page, object: &DirectoryObject) -> Opti
     let field = match object.kind {
         ObjectKind::Group => "group",
         ObjectKind::Service if is_app(object) || is_api(object) => "app",
-        ObjectKind::Service | ObjectKind::Person => "account",
+        ObjectKind::Service | ObjectKind::User => "account",
     };
     visit.has(Role::Auditor).then(|| {
         PageLink::new(

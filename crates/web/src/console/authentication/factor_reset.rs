@@ -52,6 +52,6 @@ pub(crate) async fn reset(visit: &Visit, named: &ObjectSelector) -> Result<Reply
         let lead = language.text("desk-reset-needs-link");
         page = page.lead(lead).section(links::section(visit, &account));
     }
-    let back = path(ObjectKind::Person, reset.account);
+    let back = path(ObjectKind::User, reset.account);
     Ok(Reply::Page(page.link(language.text("desk-back"), back)))
 }

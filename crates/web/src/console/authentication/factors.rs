@@ -1,4 +1,4 @@
-//! Web console pages on which people add and remove their own second factors and remembered devices.
+//! Web console pages on which users add and remove their own second factors and remembered devices.
 
 use http::StatusCode;
 use quorid_directory::{

@@ -1,4 +1,4 @@
-//! Password links: one-time links with which the owner of an account sets a new password without a login. A person
+//! Password links: one-time links with which the owner of an account sets a new password without a login. A user
 //! who has no way to log in yet may choose a passkey or a provider instead. If an LDAP source checks the password, the
 //! link only confirms MFA methods.
 //!
@@ -500,7 +500,7 @@ async fn log_in_after_link(
     })
 }
 
-/// Creates the login after a link. It leads to the app from which the person came, or else to the console.
+/// Creates the login after a link. It leads to the app from which the user came, or else to the console.
 fn login_forms<'a>(
     web: &'a Web,
     language: Language,

@@ -7,7 +7,7 @@ use quorid_directory::{
     LoginRequirement, ObjectKind, ObjectSelector, REAL_NAME, Role, SECOND_FACTORS, SearchFilter,
     SettingChange, access::OpenTo, has_second_factor, is_app,
 };
-use quorid_plans::requirement::{AffectedPerson, Impact};
+use quorid_plans::requirement::{AffectedUser, Impact};
 use quorid_service::{ChangeRequest, Fault, Reader, ServiceError, SsoAvailability};
 
 use crate::{
@@ -34,10 +34,10 @@ use crate::{
 
 /// Maximum number of groups and apps that the page lists for a requirement.
 const HOLDERS_MAX: usize = 60;
-/// Number of affected persons from which the page says "at least".
+/// Number of affected users from which the page says "at least".
 const COUNTED_MAX: usize = 1_000;
 
-/// The persons for whom a requirement holds.
+/// The users for whom a requirement holds.
 enum Scope {
     Everybody,
     Roles,
@@ -123,25 +123,25 @@ impl Scope {
 
     async fn filter(&self, reading: &Reader) -> Result<SearchFilter, ServiceError> {
         Ok(match self {
-            Self::Everybody => SearchFilter::Kinds(ObjectKind::PERSONS),
+            Self::Everybody => SearchFilter::Kinds(ObjectKind::USERS),
             Self::Roles => members_of(&permissions::groups(reading, &Role::ALL).await?),
             Self::Group(group) => members_of(std::slice::from_ref(group)),
             Self::App(app) => match reading.open_to(app).await? {
-                OpenTo::Everybody => SearchFilter::Kinds(ObjectKind::PERSONS),
+                OpenTo::Everybody => SearchFilter::Kinds(ObjectKind::USERS),
                 OpenTo::Groups(groups) => members_of(&groups),
             },
         })
     }
 }
 
-/// Creates the filter for the persons in any of these groups.
+/// Creates the filter for the users in any of these groups.
 pub(crate) fn members_of(groups: &[DirectoryObject]) -> SearchFilter {
     let each = groups.iter().map(|group| SearchFilter::MemberOf {
         group: group.id,
         at_any_depth: true,
     });
     SearchFilter::And(vec![
-        SearchFilter::Kinds(ObjectKind::PERSONS),
+        SearchFilter::Kinds(ObjectKind::USERS),
         SearchFilter::Or(each.collect()),
     ])
 }
@@ -298,19 +298,16 @@ async fn preview(
             count.to_string()
         }
     };
-    let mut persons = found.objects;
-    persons.sort_by_key(has_second_factor);
-    let without = persons
-        .iter()
-        .filter(|user| !has_second_factor(user))
-        .count();
-    let affected = persons.iter().map(|person| AffectedPerson {
+    let mut users = found.objects;
+    users.sort_by_key(has_second_factor);
+    let without = users.iter().filter(|user| !has_second_factor(user)).count();
+    let affected = users.iter().map(|person| AffectedUser {
         login_name: person.login_name().to_owned(),
         has_second_factor: has_second_factor(person),
     });
     let mut summary = PageSection::default()
         .lead(consequence(requirement, is_of_app))
-        .fact("Affected users", count(persons.len()))
+        .fact("Affected users", count(users.len()))
         .fact("Without MFA", count(without))
         .form(PageForm {
             hidden: scope.fields(requirement),
@@ -320,7 +317,7 @@ async fn preview(
         let impact = Impact::among(affected.collect(), requirement, is_of_app);
         summary.items = problem::sentences(&impact.warnings());
     }
-    let rows = persons.iter().take(PAGE).map(|person| {
+    let rows = users.iter().take(PAGE).map(|person| {
         let has = has_second_factor(person);
         let badge = if has {
             Tone::Good.badge("yes")
@@ -343,7 +340,7 @@ async fn preview(
         empty,
         rows,
     ));
-    if persons.len() > PAGE {
+    if users.len() > PAGE {
         list = list.lead(format!(
             "Showing the first {PAGE}, starting with users without MFA."
         ));

@@ -1,4 +1,4 @@
-//! The page *Temporary access*, on which people join groups for a while. It is translated.
+//! The page *Temporary access*, on which users join groups for a while. It is translated.
 
 use http::StatusCode;
 use quorid_directory::{Joining, parse_reason};

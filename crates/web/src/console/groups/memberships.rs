@@ -362,7 +362,7 @@ fn row(
         button.hidden.push(("q", text.to_owned()));
     }
     let about = match object.kind {
-        ObjectKind::Person => object.text(REAL_NAME),
+        ObjectKind::User => object.text(REAL_NAME),
         ObjectKind::Group | ObjectKind::Service => labels::object_type(language, object),
     };
     let mut row = vec![

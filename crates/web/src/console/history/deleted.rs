@@ -32,7 +32,7 @@ pub(crate) async fn list(visit: &Visit) -> Result<Reply, ServiceError> {
             .about(object.name())
             .hidden("object", path(object.kind, object.id));
         vec![
-            if object.kind == ObjectKind::Person {
+            if object.kind == ObjectKind::User {
                 HtmlTableCell::link(object.name(), Url::Receipt(object.id).into())
             } else {
                 HtmlTableCell::text(object.name())

@@ -97,7 +97,7 @@ pub(crate) fn shown_value(
         Some(id) if row.syntax == AttributeSyntax::GroupReference => {
             reading.name_of(ObjectKind::Group, &id)?
         }
-        Some(id) => reading.name_of(ObjectKind::Person, &id)?,
+        Some(id) => reading.name_of(ObjectKind::User, &id)?,
         None => None,
     };
     Ok(name.unwrap_or(text))

@@ -260,9 +260,8 @@ pub(crate) async fn change(visit: &Visit, named: &ObjectSelector) -> Result<Repl
                 Ok(_) if warnings.is_empty() => {
                     let is_disabled =
                         changed.is_ok_and(|changed| changed.value.object.is_set(DISABLED));
-                    let is_new = is_disabled
-                        && !object.is_set(DISABLED)
-                        && object.kind == ObjectKind::Person;
+                    let is_new =
+                        is_disabled && !object.is_set(DISABLED) && object.kind == ObjectKind::User;
                     let done = if is_new { "disabled" } else { "saved" };
                     return Ok(Reply::To(path_here(visit, named).done(done)));
                 }
@@ -351,7 +350,7 @@ pub(crate) async fn deletion_page(
         ..delete_section(visit, Language::ENGLISH, to, &object)
     };
     let mut effects = reports::effects(&client, &draft, drafted).await;
-    if object.kind == ObjectKind::Person {
+    if object.kind == ObjectKind::User {
         effects.items.extend(review::lost_owners(visit, &[object])?);
     }
     Ok(page.section(effects).section(button))
@@ -468,7 +467,7 @@ pub(crate) async fn create(visit: &Visit, is_group: bool) -> Result<Reply, Servi
     let kind = match visit.form.get("kind") {
         _ if is_group => ObjectKind::Group,
         "service" => ObjectKind::Service,
-        _ => ObjectKind::Person,
+        _ => ObjectKind::User,
     };
     let reading = visit.reading().await?;
     let edits = match fields::edits(&reading, None, kind, &visit.form)? {

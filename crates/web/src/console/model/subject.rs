@@ -49,14 +49,14 @@ impl Subject {
 /// URL path of the web console page for an account or group.
 pub(crate) fn path(kind: ObjectKind, id: ObjectId) -> Url<'static> {
     match kind {
-        ObjectKind::Person | ObjectKind::Service => Url::Account(id),
+        ObjectKind::User | ObjectKind::Service => Url::Account(id),
         ObjectKind::Group => Url::Group(id),
     }
 }
 
 pub(crate) fn avatar(object: &DirectoryObject) -> Avatar {
     match object.kind {
-        ObjectKind::Person => Avatar::of_account(object.name(), object.text(REAL_NAME)),
+        ObjectKind::User => Avatar::of_account(object.name(), object.text(REAL_NAME)),
         ObjectKind::Service => Avatar::with_icon(object.name(), Icon::Terminal),
         ObjectKind::Group => Avatar::with_icon(object.name(), Icon::Group),
     }
@@ -64,7 +64,7 @@ pub(crate) fn avatar(object: &DirectoryObject) -> Avatar {
 
 pub(crate) fn path_of(named: &ObjectSelector) -> Url<'static> {
     match named {
-        ObjectSelector::AccountId(id) => path(ObjectKind::Person, *id),
+        ObjectSelector::AccountId(id) => path(ObjectKind::User, *id),
         ObjectSelector::GroupId(id) => path(ObjectKind::Group, *id),
         ObjectSelector::LoginName(_) | ObjectSelector::GroupName(_) => Url::Console,
     }
@@ -150,7 +150,7 @@ pub(crate) fn facts(
         .contains(&number)
     };
     let holds = object.holds();
-    if object.kind == ObjectKind::Person && !holds.is_empty() && reading.shows(object, HOLDS) {
+    if object.kind == ObjectKind::User && !holds.is_empty() && reading.shows(object, HOLDS) {
         let holds = holds.iter().map(|hold| hold_label(visit.language, hold));
         let label = visit.language.text("desk-disabled-by");
         section = section.fact(label, holds.collect::<Vec<_>>().join("\n"));

@@ -12,7 +12,7 @@ use crate::{
 };
 
 const SUGGESTIONS_MAX: usize = 10;
-/// Number of persons whose departments are compared. Many of them have the same one.
+/// Number of users whose departments are compared. Many of them have the same one.
 const DEPARTMENT_HOLDERS_MAX: usize = 512;
 
 /// Responds with one suggestion on each line: the value, a tab, and a description.
@@ -26,13 +26,13 @@ pub(crate) async fn list(visit: &Visit) -> Result<Reply, ServiceError> {
     for (kind, kinds) in [
         (SuggestionKind::Groups, ObjectKind::GROUPS),
         (SuggestionKind::Accounts, ObjectKind::ACCOUNTS),
-        (SuggestionKind::Users, ObjectKind::PERSONS),
+        (SuggestionKind::Users, ObjectKind::USERS),
     ] {
         if is(kind) || (is(SuggestionKind::Members) && kind != SuggestionKind::Users) {
             let found = by_text(&reading, kinds, typed, SUGGESTIONS_MAX).await?;
             lines.extend(found.iter().map(|object| match object.kind {
                 ObjectKind::Group => format!("{}\tgroup", object.name()),
-                ObjectKind::Person | ObjectKind::Service => {
+                ObjectKind::User | ObjectKind::Service => {
                     format!("{}\t{}", object.name(), object.text(REAL_NAME))
                 }
             }));
@@ -43,10 +43,10 @@ pub(crate) async fn list(visit: &Visit) -> Result<Reply, ServiceError> {
 
 async fn departments(reading: &Reader, typed: &str) -> Result<Vec<String>, ServiceError> {
     let search = reading
-        .search(SearchFilter::Kinds(ObjectKind::PERSONS), None)
+        .search(SearchFilter::Kinds(ObjectKind::USERS), None)
         .await?;
-    let persons = reading.find_by_prefix(&search, DEPARTMENT, typed, DEPARTMENT_HOLDERS_MAX)?;
-    let departments: BTreeSet<_> = persons.iter().map(|user| user.text(DEPARTMENT)).collect();
+    let users = reading.find_by_prefix(&search, DEPARTMENT, typed, DEPARTMENT_HOLDERS_MAX)?;
+    let departments: BTreeSet<_> = users.iter().map(|user| user.text(DEPARTMENT)).collect();
     Ok(departments
         .into_iter()
         .take(SUGGESTIONS_MAX)

@@ -89,7 +89,7 @@ async fn read(
         Ok(Offboarding {
             tasks: receipt::open_tasks(Language::ENGLISH, &receipt),
             username: receipt.login_name,
-            url: match reading.name_of(ObjectKind::Person, &id)? {
+            url: match reading.name_of(ObjectKind::User, &id)? {
                 Some(_) => account::apps_url(id),
                 None => Url::Receipt(id).into(),
             },

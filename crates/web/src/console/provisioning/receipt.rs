@@ -68,7 +68,7 @@ pub(crate) async fn page(visit: &Visit, account: ObjectId) -> Result<Reply, Serv
     let exists = visit
         .reading()
         .await?
-        .name_of(ObjectKind::Person, &account)?
+        .name_of(ObjectKind::User, &account)?
         .is_some();
     let mut refusal = None;
     if let Ok(action) = visit.form.get(ACTION).parse::<Action>() {
@@ -85,7 +85,7 @@ pub(crate) async fn page(visit: &Visit, account: ObjectId) -> Result<Reply, Serv
         }
         if refusal.is_none() {
             let next = if exists {
-                subject::path(ObjectKind::Person, account)
+                subject::path(ObjectKind::User, account)
             } else {
                 Url::Receipt(account)
             };

@@ -1,4 +1,4 @@
-//! Home of people without a role: the apps that the visitor may open or request, and those that have access to their data.
+//! Home of users without a role: the apps that the visitor may open or request, and those that have access to their data.
 
 use std::{
     collections::{BTreeMap, BTreeSet},

@@ -1,4 +1,4 @@
-//! The page *Linked accounts*, on which people add and remove their links to providers.
+//! The page *Linked accounts*, on which users add and remove their links to providers.
 
 use http::{HeaderMap, StatusCode, header};
 use quorid_directory::{Rejection, providers::Refusal};

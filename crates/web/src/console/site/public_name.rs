@@ -23,7 +23,7 @@ use crate::{
 const TITLE: &str = "Domain";
 /// Time limit for asking whether a name leads to a server.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(5);
-/// Maximum number of persons that one request invites, so that it ends in time.
+/// Maximum number of users that one request invites, so that it ends in time.
 const INVITED_MAX: usize = 25;
 
 pub(crate) async fn answer(visit: &Visit) -> Result<Reply, ServiceError> {
@@ -173,30 +173,28 @@ async fn invite(visit: &Visit, present: &str, client: &Client) -> quorid_plans::
             ));
         }
     }
-    let mut persons = stranded.locked_out;
+    let mut users = stranded.locked_out;
     // The reset would end the visitor's session.
-    for own in persons.extract_if(.., |person| {
-        person.id == visit.visitor.account.id.to_string()
-    }) {
+    for own in users.extract_if(.., |user| user.id == visit.visitor.account.id.to_string()) {
         left.push(format!(
             "for yourself, run: quorid mfa reset {} --link",
             own.login_name
         ));
     }
     let mut invited = 0;
-    let mut persons = persons.into_iter();
+    let mut users = users.into_iter();
     while invited < INVITED_MAX
-        && let Some(person) = persons.next()
+        && let Some(user) = users.next()
     {
-        match person.invite_again(client).await? {
+        match user.invite_again(client).await? {
             Ok(()) => invited += 1,
-            Err(why) => left.push(format!("`{}` was not invited: {why}", person.login_name)),
+            Err(why) => left.push(format!("`{}` was not invited: {why}", user.login_name)),
         }
     }
-    if persons.len() > 0 {
+    if users.len() > 0 {
         left.push(format!(
             "{} more users have not been invited yet: go back and repeat this step, or run quorid sso reinvite",
-            persons.len()
+            users.len()
         ));
     }
     Ok(again()

@@ -14,7 +14,7 @@ pub(crate) struct WebPageBranding {
     pub(crate) has_color: bool,
     /// Checksum of the logos and the colour. It is part of their URLs, so that browsers do not keep old ones.
     pub(crate) version: u32,
-    /// Where people get help.
+    /// Where users get help.
     pub(crate) help: Option<String>,
     /// The address that `help` leads to, if it is a URL or a mail address.
     pub(crate) help_link: Option<String>,

@@ -77,7 +77,7 @@ pub(crate) enum PasskeyFormAction {
     LogIn,
     /// A passkey is the second factor after a password.
     Confirm,
-    /// The same for a person who has no code. The form's own button asks for the passkey.
+    /// The same for a user who has no code. The form's own button asks for the passkey.
     ConfirmAlone,
 }
 

@@ -71,7 +71,7 @@ pub(crate) struct Badge {
     pub(crate) tone: Tone,
 }
 
-/// Colour of a badge. The text says the same, for people who cannot tell colours apart.
+/// Colour of a badge. The text says the same, for users who cannot tell colours apart.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, IntoStaticStr)]
 #[strum(serialize_all = "snake_case")]
 pub(crate) enum Tone {

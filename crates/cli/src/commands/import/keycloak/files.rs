@@ -92,8 +92,8 @@ impl Export {
         self.parts.iter().map(|part| part.2).sum()
     }
 
-    /// Passes each person to `take`, with the name of the file. Positions count the bytes of all files.
-    pub(super) fn persons(
+    /// Passes each user to `take`, with the name of the file. Positions count the bytes of all files.
+    pub(super) fn users(
         &self,
         mut take: impl FnMut(&str, FilePosition, User) -> CommandResult,
     ) -> CommandResult {
@@ -104,7 +104,7 @@ impl Export {
             let mut length = *bytes;
             let read = read(file, &mut |index, position, user| {
                 length = length.max(position.bytes);
-                if index == *wanted && user.is_person() {
+                if index == *wanted && user.is_user() {
                     result = take(
                         &name,
                         FilePosition {

@@ -1,4 +1,4 @@
-//! Gives each group of a realm exactly its persons of the export. Other members stay.
+//! Gives each group of a realm exactly its users of the export. Other members stay.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -20,9 +20,9 @@ use uuid::Uuid;
 use super::Report;
 use crate::shared::errors::CommandResult;
 
-/// Number of persons who get all their groups before the next ones. Their rows fit into a server's cache, whereas each
+/// Number of users who get all their groups before the next ones. Their rows fit into a server's cache, whereas each
 /// group of a large realm would touch most pages of the state.
-const WINDOW_PERSONS: usize = 20_000;
+const WINDOW_USERS: usize = 20_000;
 
 /// The changes of members, by the index of the group.
 #[derive(Default)]
@@ -99,12 +99,12 @@ impl Memberships {
         let windows = if client.is_dry_run() {
             BTreeSet::new()
         } else {
-            windows.map(|row| row / WINDOW_PERSONS).collect()
+            windows.map(|row| row / WINDOW_USERS).collect()
         };
         for window in windows {
             for (index, rows) in &self.joining {
                 let [from, to] = [window, window + 1]
-                    .map(|bound| rows.partition_point(|row| row / WINDOW_PERSONS < bound));
+                    .map(|bound| rows.partition_point(|row| row / WINDOW_USERS < bound));
                 let accounts = rows[from..to].iter().filter_map(|row| plan.account(*row));
                 let member = |account: String| MemberName::Account(AccountName::meant_by(&account));
                 let members = MemberChanges {
@@ -146,10 +146,10 @@ impl Memberships {
     }
 }
 
-async fn remove(group: &str, persons: Vec<Uuid>, client: &Client) -> CommandResult {
+async fn remove(group: &str, users: Vec<Uuid>, client: &Client) -> CommandResult {
     let members = MemberChanges {
         add: Vec::new(),
-        remove: persons
+        remove: users
             .into_iter()
             .map(|id| MemberName::Account(AccountName::Id(id)))
             .collect(),

@@ -19,7 +19,7 @@ const SEARCHED_STEPS_MAX: usize = 2_000;
 /// The difference between two entries of an account for the same thing.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Change {
-    /// The person or the machine.
+    /// The user or the machine.
     pub holder: Holder,
     /// The thing to which its access has changed.
     pub resource: Resource,

@@ -32,7 +32,7 @@ use crate::{
 /// The access of an account to one thing. Names are those of its time.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Entry {
-    /// The person or the machine.
+    /// The user or the machine.
     pub holder: Holder,
     /// The thing to which it has access.
     pub resource: Resource,
@@ -42,7 +42,7 @@ pub struct Entry {
     pub paths: Vec<Vec<String>>,
     /// The names of the clients by which the account reaches an API.
     pub clients: BTreeSet<String>,
-    /// The day on which the person last opened the app. Only a report about the present has it.
+    /// The day on which the user last opened the app. Only a report about the present has it.
     pub last_opened: Option<Time>,
     /// The accounts and groups that own a group of the paths, or may join it on their own.
     pub owners: BTreeSet<String>,
@@ -53,7 +53,7 @@ pub struct Entry {
 pub struct Holder {
     /// Its id.
     pub id: ObjectId,
-    /// A person or a service.
+    /// A user or a service.
     pub kind: ObjectKind,
     /// Its login name.
     pub login_name: String,
@@ -78,7 +78,7 @@ pub struct Resource {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, IntoStaticStr)]
 #[strum(serialize_all = "snake_case")]
 pub enum ResourceKind {
-    /// People log in to it.
+    /// Users log in to it.
     App,
     /// It accepts access tokens.
     Api,
@@ -195,7 +195,7 @@ impl<'a, V: StateView> Catalog<'a, V> {
 
     fn of_services(&self, applicant: &Applicant, explains: bool) -> Result<Vec<Entry>, V::Error> {
         let account = &applicant.account;
-        let is_person = account.kind == ObjectKind::Person;
+        let is_user = account.kind == ObjectKind::User;
         let mut entries = Vec::new();
         let mut calls = vec![Call {
             client: account,
@@ -212,7 +212,7 @@ impl<'a, V: StateView> Catalog<'a, V> {
             }
             apis.extend(is_api(service).then_some(service));
             // A service gets a session only by a password.
-            if !is_app(service) || !is_person && account.password_version.is_none() {
+            if !is_app(service) || !is_user && account.password_version.is_none() {
                 continue;
             }
             let flow = Flow::for_login(service);
@@ -228,7 +228,7 @@ impl<'a, V: StateView> Catalog<'a, V> {
                     .roles
                     .extend(shared.iter().map(|role| role.text()));
             }
-            if is_person && let Ok(source) = decision.clone() {
+            if is_user && let Ok(source) = decision.clone() {
                 calls.push(Call {
                     client: service,
                     flow,
@@ -245,7 +245,7 @@ impl<'a, V: StateView> Catalog<'a, V> {
         for api in apis {
             if let Some(entry) = reached.remove(&api.id) {
                 entries.push(entry);
-            } else if explains || is_person {
+            } else if explains || is_user {
                 let refusal = account
                     .bar(self.moment.time)
                     .map_or(Refusal::NotCalled, Refusal::Barred);
@@ -265,7 +265,7 @@ impl<'a, V: StateView> Catalog<'a, V> {
         applicant: &Applicant,
         mut calls: Vec<Call<'c>>,
     ) -> Result<BTreeMap<ObjectId, Entry>, V::Error> {
-        let login = (applicant.account.kind == ObjectKind::Person).then_some(STRONGEST_LOGIN);
+        let login = (applicant.account.kind == ObjectKind::User).then_some(STRONGEST_LOGIN);
         let mut entries = BTreeMap::<ObjectId, Entry>::new();
         let mut tokens = BTreeSet::new();
         while let Some(Call {
@@ -383,10 +383,10 @@ impl<'a, V: StateView> Catalog<'a, V> {
                     let name = match (owner.kind, owner.name()) {
                         (ObjectKind::Group, name) if name == purged_name(&id) => name.to_owned(),
                         (ObjectKind::Group, name) => format!("group:{name}"),
-                        (ObjectKind::Person | ObjectKind::Service, "") => {
+                        (ObjectKind::User | ObjectKind::Service, "") => {
                             format!("(purged account {id})")
                         }
-                        (ObjectKind::Person | ObjectKind::Service, name) => name.to_owned(),
+                        (ObjectKind::User | ObjectKind::Service, name) => name.to_owned(),
                     };
                     owners.push(format!("{name} {verb} {}", group.name()));
                 }

@@ -153,7 +153,7 @@ impl Events {
         }
         if view.suspended_groups()?.contains(gone) {
             for member in direct_accounts(view, gone)? {
-                self.keep(member, ObjectKind::Person, *gone);
+                self.keep(member, ObjectKind::User, *gone);
             }
         }
         Ok(())

@@ -6,7 +6,7 @@ use std::collections::{HashMap, HashSet};
 
 use quorid_api::{Account, AttributeEdit};
 use quorid_directory::AttributeSyntax;
-use quorid_formats::{account::ParsedAccount, entries::normal_name, keycloak::Person};
+use quorid_formats::{account::ParsedAccount, entries::normal_name, keycloak::TranslatedUser};
 
 use crate::{
     import::{
@@ -85,7 +85,7 @@ impl Conflicts {
         }
     }
 
-    pub(super) fn claim(user: &Person) -> Claim {
+    pub(super) fn claim(user: &TranslatedUser) -> Claim {
         Claim {
             subject: user.subject.clone(),
             username: user.account.login_name.clone(),

@@ -8,7 +8,7 @@ use quorid_directory::{MAIL, MIGRATED_STATE};
 use quorid_formats::{
     FilePosition,
     account::ParsedAccount,
-    keycloak::{Person, PersonRules},
+    keycloak::{TranslatedUser, UserRules},
     lines::{ImportReadError, InvalidImportLine},
 };
 
@@ -84,8 +84,8 @@ impl RealmPlan {
     pub async fn write<R: Report>(
         &mut self,
         import: &Import,
-        users: impl Stream<Item = (FilePosition, Person)>,
-        rules: &PersonRules,
+        users: impl Stream<Item = (FilePosition, TranslatedUser)>,
+        rules: &UserRules,
         mfa_group: Option<String>,
         report: &mut Recorder<R>,
     ) -> Result<(), R::Error> {
@@ -104,8 +104,8 @@ impl RealmPlan {
         &self,
         row: usize,
         position: FilePosition,
-        mut user: Person,
-        rules: &PersonRules,
+        mut user: TranslatedUser,
+        rules: &UserRules,
         is_dry_run: bool,
     ) -> Result<Task, ImportReadError> {
         let changed = || ImportReadError {

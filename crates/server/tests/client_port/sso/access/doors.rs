@@ -16,9 +16,7 @@ use serde_json::{Value, json};
 use tokio::net::TcpListener;
 
 use super::{
-    model::{
-        APPS, Access, Key, Login, MACHINES, Origin, PERSONS, SCOPES, Subject, Token, asked_api,
-    },
+    model::{APPS, Access, Key, Login, MACHINES, Origin, SCOPES, Subject, Token, USERS, asked_api},
     notices::{self, AppSession},
     world::{SESSION_S, World, address},
 };
@@ -35,7 +33,7 @@ const RECEIVERS: [Key; 2] = ["gitea", "crm"];
 /// What the apps and APIs hold between steps.
 pub(super) struct Doors {
     listener: TcpListener,
-    /// Valid logins, by person and app.
+    /// Valid logins, by user and app.
     grants: BTreeMap<(Key, Key), Grant>,
     /// Ended logins whose access has not returned yet.
     ended: Vec<Grant>,
@@ -45,12 +43,12 @@ pub(super) struct Doors {
 
 /// A login by OpenID Connect.
 struct Grant {
-    person: Key,
+    user: Key,
     subject: Subject,
     session: AppSession,
     access_token: Value,
     refresh_token: Value,
-    /// The person's login at the same app's proxy.
+    /// The user's login at the same app's proxy.
     visitor: Option<Visitor>,
 }
 
@@ -92,17 +90,17 @@ impl Doors {
         }
         self.check_ends(world).await;
         let mut admitted = BTreeSet::new();
-        for person in PERSONS {
+        for user in USERS {
             for app in APPS {
-                check_preview(world, person, app).await;
+                check_preview(world, user, app).await;
                 let is_admitted = if app == "crm" {
-                    check_saml(world, person, app).await
+                    check_saml(world, user, app).await
                 } else {
-                    self.check_login(world, person, app).await
+                    self.check_login(world, user, app).await
                 };
-                admitted.extend(is_admitted.then_some((person, app)));
+                admitted.extend(is_admitted.then_some((user, app)));
             }
-            self.check_proxy(world, person).await;
+            self.check_proxy(world, user).await;
         }
         for (client, api) in MACHINES {
             if self.check_client_credentials(world, client, api).await {
@@ -120,7 +118,7 @@ impl Doors {
         let has_access = |grant: &Grant| {
             world
                 .model
-                .keeps_login(grant.person, grant.session.app, grant.subject)
+                .keeps_login(grant.user, grant.session.app, grant.subject)
         };
         for grant in self.ended.extract_if(.., |grant| has_access(grant)) {
             grant.check_refused(world, "is revived").await;
@@ -144,24 +142,24 @@ impl Doors {
     }
 
     /// Begins a login. The app refreshes its earlier one if it can, and otherwise redeems the code.
-    async fn check_login(&mut self, world: &World, person: Key, app: Key) -> bool {
-        let door = format!("login of {person} to {app}");
-        let expected = world.model.login(person, app);
-        let end = authorize(world, person, app).await;
+    async fn check_login(&mut self, world: &World, user: Key, app: Key) -> bool {
+        let door = format!("login of {user} to {app}");
+        let expected = world.model.login(user, app);
+        let end = authorize(world, user, app).await;
         let code = parameter(&end, "code");
         assert_eq!(code.is_some(), expected.is_some(), "{door}: {end:?}");
         let Some((code, login)) = code.zip(expected) else {
             return false;
         };
         let may_refresh = world.model.has_flow(app, "refresh_token");
-        if let Some(grant) = self.grants.get_mut(&(person, app))
+        if let Some(grant) = self.grants.get_mut(&(user, app))
             && let Some(answer) = grant.refresh(world).await
         {
-            let door = format!("refresh of {person} at {app}");
+            let door = format!("refresh of {user} at {app}");
             assert_eq!(answer["error"].is_null(), may_refresh, "{door}: {answer}");
             if may_refresh {
                 grant.access_token = answer["access_token"].clone();
-                self.check_login_tokens(world, &door, person, app, login, &answer);
+                self.check_login_tokens(world, &door, user, app, login, &answer);
                 return true;
             }
         }
@@ -173,7 +171,7 @@ impl Doors {
             "{door}: {answer}"
         );
         let grant = Grant {
-            person,
+            user,
             subject: login.app.subject,
             session: AppSession {
                 app,
@@ -183,11 +181,11 @@ impl Doors {
             refresh_token: answer["refresh_token"].clone(),
             visitor: self
                 .grants
-                .remove(&(person, app))
+                .remove(&(user, app))
                 .and_then(|grant| grant.visitor),
         };
-        self.grants.insert((person, app), grant);
-        self.check_login_tokens(world, &door, person, app, login, &answer);
+        self.grants.insert((user, app), grant);
+        self.check_login_tokens(world, &door, user, app, login, &answer);
         true
     }
 
@@ -195,7 +193,7 @@ impl Doors {
         &mut self,
         world: &World,
         door: &str,
-        person: Key,
+        user: Key,
         app: Key,
         login: Login,
         answer: &Value,
@@ -215,7 +213,7 @@ impl Doors {
                 world,
                 door,
                 Some(Token {
-                    account: person,
+                    account: user,
                     client: app,
                     api,
                     origin,
@@ -233,13 +231,13 @@ impl Doors {
         }
     }
 
-    async fn check_proxy(&mut self, world: &World, person: Key) {
-        let mut visitor = Visitor::new(world.browser(person));
-        let Some(grant) = self.grants.get_mut(&(person, "gitea")) else {
+    async fn check_proxy(&mut self, world: &World, user: Key) {
+        let mut visitor = Visitor::new(world.browser(user));
+        let Some(grant) = self.grants.get_mut(&(user, "gitea")) else {
             let response = visitor.ask(PAGE, &[]).await;
             assert!(
                 !response.status().is_success(),
-                "the proxy lets {person} pass"
+                "the proxy lets {user} pass"
             );
             if let Some(login) = response.headers().get(LOCATION) {
                 let path = login.to_str().expect("text").trim_start_matches(ISSUER);
@@ -247,7 +245,7 @@ impl Doors {
                 assert_eq!(
                     parameter(&end, "code"),
                     None,
-                    "login of {person} at the proxy"
+                    "login of {user} at the proxy"
                 );
             }
             return;
@@ -256,8 +254,8 @@ impl Doors {
             visitor.log_in(PAGE).await;
         }
         let response = grant.visitor.get_or_insert(visitor).ask(PAGE, &[]).await;
-        assert_eq!(response.status(), 200, "{person} at the proxy");
-        assert_eq!(response.headers()["remote-user"], world.model.name(person));
+        assert_eq!(response.status(), 200, "{user} at the proxy");
+        assert_eq!(response.headers()["remote-user"], world.model.name(user));
     }
 
     async fn check_client_credentials(&mut self, world: &World, client: Key, api: Key) -> bool {
@@ -343,10 +341,7 @@ impl Grant {
     }
 
     async fn check_refused(&self, world: &World, fault: &str) {
-        let fault = format!(
-            "the login of {} to {} {fault}",
-            self.person, self.session.app
-        );
+        let fault = format!("the login of {} to {} {fault}", self.user, self.session.app);
         let (status, _) = world.site.http().user_info(&self.access_token).await;
         assert_eq!(status, 401, "userinfo: {fault}");
         if let Some(answer) = self.refresh(world).await {
@@ -374,15 +369,15 @@ async fn check_introspection(world: &World, token: &Token, jwt: &Value) {
     }
 }
 
-async fn check_saml(world: &World, person: Key, app: Key) -> bool {
-    let door = format!("SAML login of {person}");
+async fn check_saml(world: &World, user: Key, app: Key) -> bool {
+    let door = format!("SAML login of {user}");
     let model = &world.model;
     let end = world
-        .browser(person)
+        .browser(user)
         .open(&format!("/saml/start?app={}", model.name(app)))
         .await;
     let response = parameter(&end, "SAMLResponse");
-    let expected = model.login(person, app);
+    let expected = model.login(user, app);
     assert_eq!(response.is_some(), expected.is_some(), "{door}: {end:?}");
     let Some((response, login)) = response.zip(expected) else {
         return false;
@@ -395,7 +390,7 @@ async fn check_saml(world: &World, person: Key, app: Key) -> bool {
     let claims =
         json!({ "sub": element_texts(&xml, "<saml:NameID").first(), "roles": attribute("roles") });
     assert_claims(world, &door, &claims, &login.app);
-    let groups = model.groups(person);
+    let groups = model.groups(user);
     let names: BTreeSet<_> = groups
         .keys()
         .map(|group| model.name(group).to_owned())
@@ -414,14 +409,14 @@ async fn check_saml(world: &World, person: Key, app: Key) -> bool {
     true
 }
 
-async fn check_preview(world: &World, person: Key, app: Key) {
-    if !world.model.exists(person) || !world.model.exists(app) {
+async fn check_preview(world: &World, user: Key, app: Key) {
+    if !world.model.exists(user) || !world.model.exists(app) {
         return;
     }
-    let door = format!("preview of {person} at {app}");
+    let door = format!("preview of {user} at {app}");
     let request = PreviewClaimsRequest {
         app: world.resource(app),
-        account: world.resource(person),
+        account: world.resource(user),
         scope: scope(app),
         resource: resource(app),
     };
@@ -429,7 +424,7 @@ async fn check_preview(world: &World, person: Key, app: Key) {
         .preview_claims(request)
         .await;
     let preview = preview.expect("a preview").into_inner();
-    let expected = world.model.preview(person, app);
+    let expected = world.model.preview(user, app);
     assert_eq!(
         preview.refusal.is_empty(),
         expected.is_some(),
@@ -462,23 +457,23 @@ async fn check_deliveries(world: &World, app: Key) {
         .await;
     let plan = plan.expect("a plan").into_inner().deliveries;
     let created = plan.iter().filter(|delivery| delivery.action == "create");
-    let expected = PERSONS
+    let expected = USERS
         .into_iter()
-        .filter(|person| world.model.is_delivered(person, app));
+        .filter(|user| world.model.is_delivered(user, app));
     assert_eq!(
         created
             .map(|delivery| delivery.name.as_str())
             .collect::<BTreeSet<_>>(),
         expected
-            .map(|person| world.model.name(person))
+            .map(|user| world.model.name(user))
             .collect::<BTreeSet<_>>(),
         "deliveries to {app}"
     );
 }
 
-/// Sends a person's browser through a login, and consents if asked.
-async fn authorize(world: &World, person: Key, app: Key) -> End {
-    let mut browser = world.browser(person);
+/// Sends a user's browser through a login, and consents if asked.
+async fn authorize(world: &World, user: Key, app: Key) -> End {
+    let mut browser = world.browser(user);
     let path = world
         .client(app)
         .authorization(&[("scope", &scope(app)), ("resource", &resource(app))]);

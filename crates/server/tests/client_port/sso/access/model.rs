@@ -8,7 +8,7 @@ use super::steps::Step;
 pub(super) type Key = &'static str;
 
 /// Ana has a password. The provider has created Ben.
-pub(super) const PERSONS: [Key; 2] = ["ana", "ben"];
+pub(super) const USERS: [Key; 2] = ["ana", "ben"];
 /// `gitea` is also behind a proxy, `portal` and `agent` ask for an API, and `crm` uses SAML.
 pub(super) const APPS: [Key; 4] = ["gitea", "portal", "agent", "crm"];
 /// `orders` exchanges its tokens for those of `billing`.
@@ -84,27 +84,26 @@ pub(super) struct Model {
 
 /// Decisions.
 impl Model {
-    /// What a person gets who is logged in and opens an app.
-    pub(super) fn preview(&self, person: Key, app: Key) -> Option<Login> {
+    /// What a user gets who is logged in and opens an app.
+    pub(super) fn preview(&self, user: Key, app: Key) -> Option<Login> {
         if !self.has_flow(app, "authorization_code") {
             return None;
         }
-        let access = self.access(person, app, None)?;
+        let access = self.access(user, app, None)?;
         let mut api = None;
         if let Some((asked, scopes)) = asked_api(app) {
-            api = Some(self.call(person, app, asked, scopes)?.limit(access.until_s));
+            api = Some(self.call(user, app, asked, scopes)?.limit(access.until_s));
         }
         Some(Login { app: access, api })
     }
 
-    pub(super) fn login(&self, person: Key, app: Key) -> Option<Login> {
-        self.preview(person, app)
-            .filter(|_| self.has_session(person))
+    pub(super) fn login(&self, user: Key, app: Key) -> Option<Login> {
+        self.preview(user, app).filter(|_| self.has_session(user))
     }
 
     /// Whether a login goes on that was valid before the last step.
-    pub(super) fn keeps_login(&self, person: Key, app: Key, subject: Subject) -> bool {
-        self.login(person, app)
+    pub(super) fn keeps_login(&self, user: Key, app: Key, subject: Subject) -> bool {
+        self.login(user, app)
             .is_some_and(|login| login.app.subject == subject)
     }
 
@@ -152,11 +151,11 @@ impl Model {
         (self.now_s < token.access.until_s).then(|| access.limit(token.access.until_s))
     }
 
-    /// Whether a person is an active user at the SCIM receiver of an app.
-    pub(super) fn is_delivered(&self, person: Key, app: Key) -> bool {
-        self.is_active(person)
-            && self.open_until(&self.groups(person), app).is_some()
-            && self.subject(person, app).is_some()
+    /// Whether a local user is an active user at the SCIM receiver of an app.
+    pub(super) fn is_delivered(&self, user: Key, app: Key) -> bool {
+        self.is_active(user)
+            && self.open_until(&self.groups(user), app).is_some()
+            && self.subject(user, app).is_some()
     }
 
     /// Whether a step that was just taken may give an account access. A change of a group concerns only its members.
@@ -261,7 +260,7 @@ impl Model {
 
     fn subject(&self, account: Key, service: Key) -> Option<Subject> {
         match self.values(service, "subject") {
-            _ if !PERSONS.contains(&account) => Some(Subject::Id(account)),
+            _ if !USERS.contains(&account) => Some(Subject::Id(account)),
             ["mail"] => self
                 .values(account, "mail")
                 .first()
@@ -283,8 +282,8 @@ impl Model {
         }
     }
 
-    pub(super) fn has_session(&self, person: Key) -> bool {
-        self.is_active(person) && !(person == "ben" && self.is_ben_refused)
+    pub(super) fn has_session(&self, user: Key) -> bool {
+        self.is_active(user) && !(user == "ben" && self.is_ben_refused)
     }
 
     fn is_active(&self, account: Key) -> bool {

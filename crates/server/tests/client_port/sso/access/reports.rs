@@ -7,7 +7,7 @@ use quorid_api::proto::{
 };
 
 use super::{
-    model::{APPS, Key, MACHINES, NEVER, PERSONS, SCOPES, asked_api},
+    model::{APPS, Key, MACHINES, NEVER, SCOPES, USERS, asked_api},
     world::World,
 };
 
@@ -97,9 +97,9 @@ fn check_doors(world: &World, entries: &[AccessEntry], admitted: &BTreeSet<(Key,
                     .any(|scope| scopes.contains(&scope.as_str()))
         })
     };
-    for person in PERSONS {
+    for user in USERS {
         for app in APPS {
-            let entry = find(person, app);
+            let entry = find(user, app);
             let reported = entry.map(|entry| {
                 let end_s = entry
                     .end_time
@@ -110,20 +110,19 @@ fn check_doors(world: &World, entries: &[AccessEntry], admitted: &BTreeSet<(Key,
                 )
             });
             let expected = model
-                .access(person, app, None)
+                .access(user, app, None)
                 .filter(|_| model.has_flow(app, "authorization_code"));
             assert_eq!(
                 reported,
                 expected.map(|access| (access.rights, access.until_s)),
-                "report of {person} at {app}"
+                "report of {user} at {app}"
             );
-            let has_api =
-                asked_api(app).is_none_or(|(api, scopes)| calls(person, app, api, scopes));
-            let gets_in = entry.is_some() && has_api && model.has_session(person);
+            let has_api = asked_api(app).is_none_or(|(api, scopes)| calls(user, app, api, scopes));
+            let gets_in = entry.is_some() && has_api && model.has_session(user);
             assert_eq!(
                 gets_in,
-                admitted.contains(&(person, app)),
-                "report and door of {person} at {app}"
+                admitted.contains(&(user, app)),
+                "report and door of {user} at {app}"
             );
         }
     }

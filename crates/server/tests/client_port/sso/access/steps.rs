@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use rand::{RngExt as _, SeedableRng as _, rngs::StdRng};
 
-use super::model::{APIS, APPS, GROUPS, Key, Login, Model, PERSONS, SCOPES, name_attribute};
+use super::model::{APIS, APPS, GROUPS, Key, Login, Model, SCOPES, USERS, name_attribute};
 
 const STEPS: usize = 140;
 /// Number of plans that are drawn at most. About every second one has all rare cases.
@@ -268,7 +268,7 @@ fn random_step(rng: &mut StdRng, model: &Model) -> Step {
             Step::Set(pick(rng, &CLIENTS), "client_flow", flows)
         }
         18 => {
-            // An app without any API would ignore the address of a deleted one, and log people in without it.
+            // An app without any API would ignore the address of a deleted one, and log users in without it.
             let (client, _) = pick(rng, &CALLS);
             Step::Set(client, "calls_api", vec!["archive"])
         }
@@ -304,7 +304,7 @@ fn pick<T: Clone>(rng: &mut StdRng, choices: &[T]) -> T {
     choices[rng.random_range(0..choices.len())].clone()
 }
 
-/// A model, and the logins that it allows, with person and app.
+/// A model, and the logins that it allows, with user and app.
 struct State {
     model: Model,
     logins: Vec<(Key, Key, Login)>,
@@ -312,11 +312,11 @@ struct State {
 
 impl State {
     fn new(model: Model) -> Self {
-        let pairs = PERSONS
+        let pairs = USERS
             .into_iter()
-            .flat_map(|person| APPS.map(|app| (person, app)));
+            .flat_map(|user| APPS.map(|app| (user, app)));
         let logins = pairs
-            .filter_map(|(person, app)| Some((person, app, model.login(person, app)?)))
+            .filter_map(|(user, app)| Some((user, app, model.login(user, app)?)))
             .collect();
         Self { model, logins }
     }
@@ -337,15 +337,14 @@ impl State {
 
     /// The logins with tokens that the other state lacks, or has under another subject.
     fn logins_beyond(&self, other: &Self) -> Vec<(Key, Key)> {
-        let identify =
-            |(person, app, login): &(Key, Key, Login)| (*person, *app, login.app.subject);
+        let identify = |(user, app, login): &(Key, Key, Login)| (*user, *app, login.app.subject);
         let others: Vec<_> = other.logins.iter().map(identify).collect();
         let own = self
             .logins
             .iter()
             .map(identify)
             .filter(|login| !others.contains(login));
-        own.filter_map(|(person, app, _)| (app != "crm").then_some((person, app)))
+        own.filter_map(|(user, app, _)| (app != "crm").then_some((user, app)))
             .collect()
     }
 }
@@ -410,15 +409,15 @@ fn rare_cases(before: &State, step: &Step, after: &State) -> Vec<(&'static str, 
             is_time
                 && lost
                     .iter()
-                    .any(|(person, _)| new.groups(person).len() < old.groups(person).len()),
+                    .any(|(user, _)| new.groups(user).len() < old.groups(user).len()),
         ),
         (
             "a person expires",
-            is_time && lost.iter().any(|&(person, _)| has_expired(person)),
+            is_time && lost.iter().any(|&(user, _)| has_expired(user)),
         ),
         (
             "a token ends with its person",
-            PERSONS.into_iter().any(token_ends_with),
+            USERS.into_iter().any(token_ends_with),
         ),
         (
             "a token ends with its API",
@@ -443,9 +442,8 @@ fn rare_cases(before: &State, step: &Step, after: &State) -> Vec<(&'static str, 
             "an API returns",
             is_undo
                 && !ends_login
-                && gained.iter().any(|(person, app)| {
-                    old.has_flow(app, "authorization_code")
-                        && old.access(person, app, None).is_some()
+                && gained.iter().any(|(user, app)| {
+                    old.has_flow(app, "authorization_code") && old.access(user, app, None).is_some()
                 }),
         ),
         (

@@ -15,7 +15,7 @@ use serde_json::{Value, json};
 use tonic::{Response, Status};
 
 use super::{
-    model::{APIS, GROUPS, Key, Model, PERSONS, SCOPES, Subject},
+    model::{APIS, GROUPS, Key, Model, SCOPES, Subject, USERS},
     steps::Step,
 };
 use crate::{
@@ -25,7 +25,7 @@ use crate::{
         browser::SsoTestBrowser as Browser,
         factors::assert_page,
         forward_auth,
-        providers::{LOGIN, Site, assert_is, person, with},
+        providers::{LOGIN, Site, assert_is, upstream_user, with},
         testbed::{
             CALLBACK, SsoTestAppCredentials as Client, create, create_secret, document, encoded,
             verified,
@@ -42,7 +42,7 @@ pub(super) struct World {
     pub(super) model: Model,
     ids: BTreeMap<Key, String>,
     secrets: BTreeMap<Key, String>,
-    /// The last session of each person, which may have ended.
+    /// The last session of each user, which may have ended.
     browsers: BTreeMap<Key, Browser>,
     keys: Value,
     /// Unix time of the model's time 0.
@@ -88,8 +88,8 @@ impl World {
             effects: Cell::default(),
             site,
         };
-        for person in PERSONS {
-            world.begin_session(person).await;
+        for user in USERS {
+            world.begin_session(user).await;
         }
         // Ben comes from the provider, and gitea is also behind a proxy.
         world.site.set("ben", "confirmed_login_name", "ben").await;
@@ -118,7 +118,7 @@ impl World {
             self.secrets
                 .insert(client, create_secret(operator, client).await);
         }
-        for key in self.secrets.keys().copied().chain(PERSONS).chain(["crm"]) {
+        for key in self.secrets.keys().copied().chain(USERS).chain(["crm"]) {
             self.ids
                 .insert(key, self.site.account(key).await.expect("an account").id);
         }
@@ -158,9 +158,9 @@ impl World {
         }
         // A restored app may be told of its former logins at any time. New sessions keep its next logins apart.
         let deletes_service = matches!(step, Step::Delete(key) if self.secrets.contains_key(key));
-        for person in PERSONS {
-            if self.model.has_session(person) && (!old.has_session(person) || deletes_service) {
-                self.begin_session(person).await;
+        for user in USERS {
+            if self.model.has_session(user) && (!old.has_session(user) || deletes_service) {
+                self.begin_session(user).await;
             }
         }
     }
@@ -327,18 +327,18 @@ impl World {
             .map(to_revision)
     }
 
-    /// Logs a person in, in a new browser. Ben brings the claim that leaves his groups as they are.
-    async fn begin_session(&mut self, person: Key) {
+    /// Logs a user in, in a new browser. Ben brings the claim that leaves his groups as they are.
+    async fn begin_session(&mut self, user: Key) {
         let mut browser = self.site.browser();
-        let name = self.model.name(person);
-        let end = if person == "ben" {
-            let claims = ben(self.model.membership("guests", person).is_some());
+        let name = self.model.name(user);
+        let end = if user == "ben" {
+            let claims = ben(self.model.membership("guests", user).is_some());
             self.site.log_in_at(&mut browser, LOGIN, &claims).await
         } else {
             browser.log_in(LOGIN, name).await
         };
         assert_is(end, name);
-        self.browsers.insert(person, browser);
+        self.browsers.insert(user, browser);
     }
 
     /// Waits until the leader has removed the members whose time is over, so that the next step does not race with it.
@@ -382,8 +382,8 @@ impl World {
         }
     }
 
-    pub(super) fn browser(&self, person: Key) -> Browser {
-        self.browsers[person].clone()
+    pub(super) fn browser(&self, user: Key) -> Browser {
+        self.browsers[user].clone()
     }
 
     pub(super) fn claims(&self, token: &Value) -> Value {
@@ -421,7 +421,7 @@ pub(super) fn address(api: Key) -> String {
 /// Ben's claims at the provider.
 fn ben(has_claim: bool) -> Value {
     with(
-        person("ben"),
+        upstream_user("ben"),
         json!({ "groups": has_claim.then_some(["guests"]) }),
     )
 }

@@ -134,7 +134,7 @@ async fn hints_and_logout_notices_have_the_chosen_subject_and_nobody_logs_in_wit
     ];
     browser.open(&apis.gitea.authorization(&hint)).await.code();
 
-    apis.create_person("ben").await;
+    apis.create_user("ben").await;
     let (status, page) = apis
         .browser()
         .log_in(&apis.gitea.authorization(&[]), "ben")
@@ -151,8 +151,8 @@ async fn hints_and_logout_notices_have_the_chosen_subject_and_nobody_logs_in_wit
 #[tokio::test(flavor = "multi_thread")]
 async fn the_preview_says_why_there_are_no_tokens() {
     let apis = Apis::start().await;
-    apis.create_person("ben").await;
-    apis.create_person("gone").await;
+    apis.create_user("ben").await;
+    apis.create_user("gone").await;
     apis.set("gone", "disabled", "true").await;
     apis.replace_of_group("readers", "opens_app", &["cli"])
         .await;

@@ -112,7 +112,7 @@ async fn the_token_of_a_machine_expires_with_its_secret() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn losing_one_of_two_apis_does_not_log_the_person_out_of_the_app() {
+async fn losing_one_of_two_apis_does_not_log_the_user_out_of_the_app() {
     let apis = Apis::start().await;
     // It never answers, so a notice would stay stored.
     let _listener = listen(&apis, "gitea").await;

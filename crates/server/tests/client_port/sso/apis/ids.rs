@@ -51,12 +51,12 @@ async fn only_a_refresh_token_that_was_issued_revokes_its_grant() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn wrong_secrets_with_a_seen_id_hold_up_neither_the_person_nor_the_machine() {
+async fn wrong_secrets_with_a_seen_id_hold_up_neither_the_user_nor_the_machine() {
     let apis = Apis::start().await;
     crate::sso::devices::allow_devices(&apis).await;
     let mut browser = apis.browser_of_ana().await;
     let tokens = apis.tokens(&apis.cli, &mut browser, &[]).await;
-    let person = apis.claims(&tokens).await;
+    let user = apis.claims(&tokens).await;
     let machine = apis
         .claims(&apis.machine_token(&[("resource", BILLING)]).await)
         .await;
@@ -70,11 +70,11 @@ async fn wrong_secrets_with_a_seen_id_hold_up_neither_the_person_nor_the_machine
         .as_deref()
         .and_then(|cookie| cookie.split_once('='))
         .expect("a cookie");
-    stranger.cookie = Some(format!("{name}={}", made_up(&person["sid"], 0)));
+    stranger.cookie = Some(format!("{name}={}", made_up(&user["sid"], 0)));
     let silent = apis.cli.authorization(&[("prompt", "none")]);
     assert_eq!(stranger.open(&silent).await.error(), "login_required");
     stranger.open("/oauth2/logout").await;
-    for id in [&machine["credential_id"], &person["sid"]] {
+    for id in [&machine["credential_id"], &user["sid"]] {
         for guess in 0..10 {
             let client = Client {
                 client_id: "reports",

@@ -1,4 +1,4 @@
-//! Tokens for an API that an app gets by the login of a person.
+//! Tokens for an API that an app gets by the login of a user.
 
 use quorid_api::proto::{Account, UpdateAccountRequest};
 use serde_json::{Value, json};
@@ -98,9 +98,9 @@ async fn an_app_without_apis_may_send_any_scope_and_resource_but_not_a_registere
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_person_without_a_grant_logs_in_but_gets_no_token_for_the_api() {
+async fn a_user_without_a_grant_logs_in_but_gets_no_token_for_the_api() {
     let apis = Apis::start().await;
-    apis.create_person("ben").await;
+    apis.create_user("ben").await;
     let mut ben = apis.browser();
     let named = [("resource", BILLING)];
     let (status, page) = ben
@@ -273,7 +273,7 @@ async fn an_api_that_needs_a_second_factor_refuses_a_login_by_password_but_no_ma
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_device_gets_a_token_for_the_api_that_the_person_has_seen() {
+async fn a_device_gets_a_token_for_the_api_that_the_user_has_seen() {
     let apis = Apis::start().await;
     crate::sso::devices::allow_devices(&apis).await;
     let begin = async |client, scope| {

@@ -158,7 +158,7 @@ async fn claims_get_other_names_and_paths_but_replace_none_of_the_protocol() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn one_login_serves_the_apis_that_it_named_and_that_the_person_has() {
+async fn one_login_serves_the_apis_that_it_named_and_that_the_user_has() {
     let apis = Apis::start().await;
     let app = &apis.gitea;
     let scope = ("scope", "openid billing:read read");
@@ -214,7 +214,7 @@ async fn one_login_serves_the_apis_that_it_named_and_that_the_person_has() {
         "invalid_target"
     );
 
-    apis.create_person("ben").await;
+    apis.create_user("ben").await;
     let (status, _) = apis
         .browser()
         .log_in(&app.authorization(&BOTH), "ben")
@@ -243,7 +243,7 @@ async fn each_api_of_a_login_gets_its_consent_and_its_second_factor() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_refresh_that_names_no_api_gets_one_that_the_person_still_has() {
+async fn a_refresh_that_names_no_api_gets_one_that_the_user_still_has() {
     let apis = Apis::start().await;
     let app = &apis.gitea;
     let tokens = apis

@@ -1,4 +1,4 @@
-//! Tests of the gRPC service `Factors` with persons who have second factors.
+//! Tests of the gRPC service `Factors` with users who have second factors.
 
 use quorid_api::proto::{
     ListFactorsRequest, ListFactorsResponse, ResetFactorsRequest, ResetFactorsResponse,

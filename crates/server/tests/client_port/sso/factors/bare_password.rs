@@ -1,4 +1,4 @@
-//! Tests of what the password of a person with a second factor can do without that factor.
+//! Tests of what the password of a user with a second factor can do without that factor.
 
 use ldap3_proto::proto::LdapResultCode;
 use quorid_api::proto::{
@@ -29,7 +29,7 @@ async fn start() -> (SsoTestbed, SsoTestBrowser) {
     testbed
         .create_group("admins", Some("operator"), "ana")
         .await;
-    testbed.create_person("ben").await;
+    testbed.create_user("ben").await;
     (testbed, browser)
 }
 

@@ -274,7 +274,7 @@ async fn help_desk_at_ana(
     ana: &mut SsoTestBrowser,
     action: &str,
 ) -> (SsoTestBrowser, String) {
-    testbed.create_person("helper").await;
+    testbed.create_user("helper").await;
     testbed
         .create_group("helpers", Some("help_desk"), "helper")
         .await;

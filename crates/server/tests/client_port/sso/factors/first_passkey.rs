@@ -1,4 +1,4 @@
-//! Tests of a passkey instead of a first password, and of the person who then has nothing else.
+//! Tests of a passkey instead of a first password, and of the user who then has nothing else.
 
 use quorid_api::proto::{
     Account, CreateAccountRequest, ResetFactorsRequest, factors_client::FactorsClient,
@@ -22,7 +22,7 @@ const SUBMIT: &str = "Set password and log in";
 const INVALID: &str = "This link is no longer valid";
 const AGAIN: &str = "again, to confirm your identity";
 
-/// Creates a person, and returns the path of a link for them.
+/// Creates a user, and returns the path of a link for them.
 async fn invite(testbed: &SsoTestbed, names: [&str; 2], password: &str) -> String {
     let request = CreateAccountRequest {
         account: Some(Account {

@@ -106,14 +106,14 @@ async fn a_refused_password_has_its_real_reason_and_an_unknown_name_is_only_coun
             "not_yet_valid",
         ),
     ] {
-        testbed.create_person(name).await;
+        testbed.create_user(name).await;
         testbed.set(name, attribute, value).await;
         bind(server, name, "sesame").await;
         let expected = format!("ldap password {reason} 1");
         assert_eq!(lines(&testbed, name).await, [expected]);
     }
     bind(server, "later", "sesame").await;
-    testbed.create_person("later").await;
+    testbed.create_user("later").await;
     assert_eq!(lines(&testbed, "later").await, [""; 0]);
     assert_eq!(totals(&testbed).await, (0, 4));
 
@@ -163,7 +163,7 @@ async fn a_password_and_its_second_factor_are_one_login() {
 async fn refusals_by_apps_and_of_secrets_have_their_reasons() {
     let testbed = SsoTestbed::start().await;
     testbed.set("gitea", "subject", "mail").await;
-    testbed.create_person("ben").await;
+    testbed.create_user("ben").await;
     let authorization = testbed.gitea.authorization(&[]);
     let (status, _) = testbed.browser().log_in(&authorization, "ben").await.page();
     assert_eq!(status, 403);
@@ -219,10 +219,10 @@ async fn the_logins_of_all_servers_are_merged_and_a_stopped_server_is_named() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_help_desk_sees_no_addresses_and_ends_sessions_which_other_persons_cannot() {
+async fn the_help_desk_sees_no_addresses_and_ends_sessions_which_other_users_cannot() {
     let testbed = SsoTestbed::start().await;
     for name in ["hedy", "xena"] {
-        testbed.create_person(name).await;
+        testbed.create_user(name).await;
     }
     testbed
         .create_group("desk", Some("help_desk"), "hedy")

@@ -121,7 +121,7 @@ async fn a_member_of_a_group_that_needs_a_second_factor_adds_one_before_anything
 }
 
 #[tokio::test]
-async fn programs_need_a_token_instead_of_the_password_of_a_person_who_needs_a_second_factor() {
+async fn programs_need_a_token_instead_of_the_password_of_a_user_who_needs_a_second_factor() {
     let (testbed, ..) = ana_with_totp(SsoTestbed::start().await).await;
     let server = &testbed.servers[0];
     let mut bound_earlier = LdapTestClient::stranger(server).await;

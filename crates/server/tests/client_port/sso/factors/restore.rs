@@ -82,7 +82,7 @@ async fn a_restore_ends_all_logins_and_keeps_keys_and_factors() {
         let offline = bed
             .tokens(&gitea, &mut ana, &[("scope", "openid offline_access")])
             .await;
-        bed.create_person("ben").await;
+        bed.create_user("ben").await;
         let link = link(&bed, "ben").await;
         bed.set("gitea", "redirect_uri", CALLBACK).await;
         let mut visitor = Visitor::new(ana.clone());

@@ -180,9 +180,9 @@ async fn a_link_confirms_factors_only_together_with_one_of_them() {
 }
 
 #[tokio::test]
-async fn a_link_of_the_account_itself_or_of_another_person_confirms_nothing() {
+async fn a_link_of_the_account_itself_or_of_another_user_confirms_nothing() {
     let testbed = SsoTestbed::start().await;
-    testbed.create_person("ben").await;
+    testbed.create_user("ben").await;
     let mut browser = testbed.browser();
     browser.use_link(&link(&testbed, "ben").await).await;
     assert!(browser.receipt.is_some());

@@ -2,7 +2,7 @@
 
 use serde_json::json;
 
-use super::{LOGIN, Mock, Site, SsoTestbed, assert_is, assert_page, person, with};
+use super::{LOGIN, Mock, Site, SsoTestbed, assert_is, assert_page, upstream_user, with};
 use crate::sso::testbed::{document, verified};
 
 #[tokio::test(flavor = "multi_thread")]
@@ -14,7 +14,7 @@ async fn a_login_to_an_app_begins_at_one_server_and_ends_at_others() {
         .await;
     browser.http = site.http[1].clone();
     let code = browser
-        .open(&site.approve(at_provider, &person("ben")))
+        .open(&site.approve(at_provider, &upstream_user("ben")))
         .await
         .code();
     let (_, tokens) = site.gitea.redeem(&site.http[2], &code).await;
@@ -28,7 +28,7 @@ async fn a_login_to_an_app_begins_at_one_server_and_ends_at_others() {
     assert_eq!((&*ben.real_name, ben.has_password), ("Some One", false));
     assert_is(
         site.log_in(&with(
-            person("ben"),
+            upstream_user("ben"),
             json!({ "email": "renamed@example.org" }),
         ))
         .await,
@@ -37,7 +37,7 @@ async fn a_login_to_an_app_begins_at_one_server_and_ends_at_others() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_wrong_token_or_person_gets_a_page_with_the_cause_and_no_account() {
+async fn a_wrong_token_or_user_gets_a_page_with_the_cause_and_no_account() {
     let site = Site::start().await;
     let mut audit = site.servers[0].audit();
     for (changes, status, cause) in [
@@ -67,7 +67,7 @@ async fn a_wrong_token_or_person_gets_a_page_with_the_cause_and_no_account() {
     ] {
         let mut browser = site.browser();
         assert_page(
-            site.log_in_at(&mut browser, LOGIN, &with(person("ben"), changes))
+            site.log_in_at(&mut browser, LOGIN, &with(upstream_user("ben"), changes))
                 .await,
             status,
             cause,
@@ -80,13 +80,13 @@ async fn a_wrong_token_or_person_gets_a_page_with_the_cause_and_no_account() {
         ("RS256", "not signed by any key"),
     ] {
         site.acme.state().header = Some(json!({ "alg": algorithm }));
-        assert_page(site.log_in(&person("ben")).await, 424, cause);
+        assert_page(site.log_in(&upstream_user("ben")).await, 424, cause);
     }
     site.acme.state().header = None;
     site.change(|settings| settings.admits = vec!["department=Sales".to_owned()])
         .await;
     let unverified = with(
-        person("ben"),
+        upstream_user("ben"),
         json!({ "email_verified": false, "preferred_username": "ben" }),
     );
     assert_page(
@@ -96,7 +96,7 @@ async fn a_wrong_token_or_person_gets_a_page_with_the_cause_and_no_account() {
     );
     site.save(site.settings(), "wrong").await.expect("saved");
     assert_page(
-        site.log_in(&person("ben")).await,
+        site.log_in(&upstream_user("ben")).await,
         424,
         "rejected the client id or its secret",
     );
@@ -129,7 +129,7 @@ async fn a_callback_works_once_in_its_own_browser_and_for_its_own_provider() {
     .await;
     let mut browser = site.browser();
     let at_provider = site.depart(&mut browser, LOGIN).await;
-    let callback = site.approve(at_provider, &person("ben"));
+    let callback = site.approve(at_provider, &upstream_user("ben"));
 
     let mut victim = site.browser();
     site.depart(&mut victim, LOGIN).await;
@@ -183,7 +183,7 @@ async fn a_code_of_another_login_is_useless_and_an_attempt_expires() {
     let site = Site::start().await;
     let (mut ben, mut thief) = (site.browser(), site.browser());
     let at_provider = site.depart(&mut ben, LOGIN).await;
-    let callback = site.approve(at_provider, &person("ben"));
+    let callback = site.approve(at_provider, &upstream_user("ben"));
     let own = site.depart(&mut thief, LOGIN).await.app();
     let (with_code, _) = callback.split_once("&state=").expect("a state");
     thief
@@ -198,19 +198,19 @@ async fn a_code_of_another_login_is_useless_and_an_attempt_expires() {
 #[tokio::test(flavor = "multi_thread")]
 async fn new_keys_are_fetched_at_once_but_only_once_a_minute() {
     let site = Site::start().await;
-    assert_is(site.log_in(&person("ben")).await, "ben");
+    assert_is(site.log_in(&upstream_user("ben")).await, "ben");
     let fetches = site.acme.state().key_fetches;
     site.acme.state().key = 1;
-    assert_is(site.log_in(&person("ben")).await, "ben");
+    assert_is(site.log_in(&upstream_user("ben")).await, "ben");
     site.acme.state().key = 2;
     assert_page(
-        site.log_in(&person("ben")).await,
+        site.log_in(&upstream_user("ben")).await,
         424,
         "not signed by any key",
     );
     assert_eq!(site.acme.state().key_fetches, fetches + 1);
     site.pass_s(60);
-    assert_is(site.log_in(&person("ben")).await, "ben");
+    assert_is(site.log_in(&upstream_user("ben")).await, "ben");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -230,7 +230,7 @@ async fn a_provider_that_is_down_keeps_nobody_else_out() {
     site.acme.state().is_down = true;
     assert_page(
         browser
-            .open(&site.approve(at_provider, &person("ben")))
+            .open(&site.approve(at_provider, &upstream_user("ben")))
             .await,
         424,
         "is not responding",
@@ -290,9 +290,13 @@ async fn google_and_entra_are_restricted_by_their_own_claims() {
             ("google".to_owned(), vec!["hd=example.org".to_owned()])
     })
     .await;
-    assert_page(site.log_in(&person("ben")).await, 403, "no claim “hd”");
+    assert_page(
+        site.log_in(&upstream_user("ben")).await,
+        403,
+        "no claim “hd”",
+    );
     assert_is(
-        site.log_in(&with(person("ben"), json!({ "hd": "example.org" })))
+        site.log_in(&with(upstream_user("ben"), json!({ "hd": "example.org" })))
             .await,
         "ben",
     );

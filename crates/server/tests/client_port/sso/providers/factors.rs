@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use super::{Browser, LOGIN, Site, assert_is, assert_page, person, with};
+use super::{Browser, LOGIN, Site, assert_is, assert_page, upstream_user, with};
 use crate::sso::{
     factors::TestTotpApp,
     testbed::{document, verified},
@@ -23,7 +23,7 @@ async fn amr(site: &Site, browser: &mut Browser) -> Value {
 }
 
 fn with_mfa() -> Value {
-    with(person("ana"), json!({ "amr": ["pwd", "mfa"] }))
+    with(upstream_user("ana"), json!({ "amr": ["pwd", "mfa"] }))
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -60,11 +60,12 @@ async fn the_provider_replaces_the_password_and_not_the_second_factor() {
 
     browser.cookie = None;
     assert_is(
-        site.log_in_at(&mut browser, LOGIN, &person("ana")).await,
+        site.log_in_at(&mut browser, LOGIN, &upstream_user("ana"))
+            .await,
         "ana",
     );
     assert_page(
-        site.log_in_at(&mut browser, "/console/login?again=", &person("ana"))
+        site.log_in_at(&mut browser, "/console/login?again=", &upstream_user("ana"))
             .await,
         200,
         SECOND_PAGE,
@@ -76,7 +77,8 @@ async fn the_second_page_ends_with_its_provider() {
     let site = Site::start().await;
     let (app, mut browser) = (ana_with_app(&site).await, site.browser());
     let page = assert_page(
-        site.log_in_at(&mut browser, LOGIN, &person("ana")).await,
+        site.log_in_at(&mut browser, LOGIN, &upstream_user("ana"))
+            .await,
         200,
         SECOND_PAGE,
     );
@@ -100,7 +102,7 @@ async fn a_required_factor_is_added_before_the_app_opens() {
         .log_in_at(
             &mut browser,
             &site.gitea.authorization(&[]),
-            &with(person("ben"), json!({ "amr": ["mfa"] })),
+            &with(upstream_user("ben"), json!({ "amr": ["mfa"] })),
         )
         .await;
     assert_page(end, 200, "Add a passkey");
@@ -116,11 +118,11 @@ async fn a_trusted_amr_is_a_second_factor_but_changes_none() {
     site.set("gitea", "needs_second_factor", "true").await;
     let mut ana = site.browser();
     ana.log_in(LOGIN, "ana").await;
-    site.link(&mut ana, &person("ana")).await;
+    site.link(&mut ana, &upstream_user("ana")).await;
     TestTotpApp::add(&site, &mut ana, "/console/factors/totp").await;
 
     assert_page(
-        site.log_in(&with(person("ana"), json!({ "amr": ["pwd"] })))
+        site.log_in(&with(upstream_user("ana"), json!({ "amr": ["pwd"] })))
             .await,
         200,
         SECOND_PAGE,
@@ -144,7 +146,8 @@ async fn an_app_that_wants_a_new_login_gets_one_at_the_provider() {
     let site = Site::start().await;
     let mut browser = site.browser();
     assert_is(
-        site.log_in_at(&mut browser, LOGIN, &person("ben")).await,
+        site.log_in_at(&mut browser, LOGIN, &upstream_user("ben"))
+            .await,
         "ben",
     );
     site.pass_s(600);
@@ -153,14 +156,14 @@ async fn an_app_that_wants_a_new_login_gets_one_at_the_provider() {
         site.depart(&mut browser, &path).await.app()["prompt"],
         "login"
     );
-    let at = |time_s| with(person("ben"), json!({ "auth_time": time_s }));
+    let at = |time_s| with(upstream_user("ben"), json!({ "auth_time": time_s }));
     assert_page(
         site.log_in_at(&mut browser, &path, &at(site.now_s() - 600))
             .await,
         424,
         "ignored prompt=login",
     );
-    let unknown = with(person("ben"), json!({ "auth_time": null }));
+    let unknown = with(upstream_user("ben"), json!({ "auth_time": null }));
     assert_page(
         site.log_in_at(&mut browser, &path, &unknown).await,
         424,
@@ -176,7 +179,7 @@ async fn an_old_session_at_the_provider_gives_no_fresh_login() {
     let site = Site::start().await;
     let (mut browser, silent) = (
         site.browser(),
-        with(person("ben"), json!({ "auth_time": null })),
+        with(upstream_user("ben"), json!({ "auth_time": null })),
     );
     let asking = site.gitea.authorization(&[("max_age", "3600")]);
     assert_is(site.log_in_at(&mut browser, LOGIN, &silent).await, "ben");
@@ -198,25 +201,26 @@ async fn an_old_session_at_the_provider_gives_no_fresh_login() {
         site.depart(&mut browser, &usual).await.app()["prompt"],
         "login"
     );
-    site.log_in_at(&mut browser, &usual, &person("ben"))
+    site.log_in_at(&mut browser, &usual, &upstream_user("ben"))
         .await
         .code();
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_second_page_ends_when_the_provider_refuses_the_person_elsewhere() {
+async fn the_second_page_ends_when_the_provider_refuses_the_user_elsewhere() {
     let site = Site::start().await;
     let app = ana_with_app(&site).await;
     let mut browser = site.browser();
     let page = assert_page(
-        site.log_in_at(&mut browser, LOGIN, &person("ana")).await,
+        site.log_in_at(&mut browser, LOGIN, &upstream_user("ana"))
+            .await,
         200,
         SECOND_PAGE,
     );
     site.change(|settings| settings.admits = vec!["groups=staff".to_owned()])
         .await;
     assert_page(
-        site.log_in(&person("ana")).await,
+        site.log_in(&upstream_user("ana")).await,
         403,
         "not allowed to log in",
     );

@@ -6,7 +6,7 @@ use quorid_api::proto::{
 use serde_json::{Value, json};
 use tonic::Status;
 
-use super::{BUTTON, LOGIN, Site, assert_is, assert_page, person, with};
+use super::{BUTTON, LOGIN, Site, assert_is, assert_page, upstream_user, with};
 use crate::{rights::join, sso::browser::between};
 
 pub(in crate::sso) async fn set(
@@ -39,7 +39,7 @@ async fn groups_after(site: &Site, claim: Value) -> String {
 async fn groups_with(site: &Site, claims: Value) -> String {
     let mut browser = site.browser();
     assert_is(
-        site.log_in_at(&mut browser, LOGIN, &with(person("ben"), claims))
+        site.log_in_at(&mut browser, LOGIN, &with(upstream_user("ben"), claims))
             .await,
         "ben",
     );
@@ -109,16 +109,16 @@ async fn a_refusal_ends_sessions_grants_and_the_memberships_that_follow_claims()
         .await;
 
     let withheld = with(
-        person("ana"),
+        upstream_user("ana"),
         json!({ "_claim_names": { "groups": "src1" } }),
     );
-    for claims in [withheld, person("eve")] {
+    for claims in [withheld, upstream_user("eve")] {
         assert_page(site.log_in(&claims).await, 403, "not allowed to log in");
         assert_page(browser.open("/console/account").await, 200, "foreign, web");
         assert_eq!(site.http().user_info(&tokens["access_token"]).await.0, 200);
     }
 
-    let left = with(person("ana"), json!({ "groups": ["web"] }));
+    let left = with(upstream_user("ana"), json!({ "groups": ["web"] }));
     assert_page(site.log_in(&left).await, 403, "not allowed to log in");
     assert_page(browser.open("/console/account").await, 200, BUTTON);
     assert_eq!(

@@ -7,7 +7,9 @@ use quorid_api::proto::{
 use quorid_runtime::access::AccessMode;
 use serde_json::json;
 
-use super::{BUTTON, LINKS, LOGIN, Mock, Site, SsoTestbed, assert_is, assert_page, person, with};
+use super::{
+    BUTTON, LINKS, LOGIN, Mock, Site, SsoTestbed, assert_is, assert_page, upstream_user, with,
+};
 use crate::{
     changes::create_without_password,
     support::{TestServer, accounts, with_login},
@@ -41,18 +43,18 @@ async fn an_equal_mail_address_or_name_never_links() {
     site.set("ana", "mail", "lima@example.org").await;
     for name in ["ana", "lima", "LIMA"] {
         assert_page(
-            site.log_in(&person(name)).await,
+            site.log_in(&upstream_user(name)).await,
             409,
             "log in with another method and link",
         );
     }
     assert_page(
-        site.log_in(&person("Root")).await,
+        site.log_in(&upstream_user("Root")).await,
         424,
         "a valid username can be derived",
     );
     site.change(|settings| settings.creates = false).await;
-    assert_page(site.log_in(&person("lima")).await, 403, NOT_LINKED);
+    assert_page(site.log_in(&upstream_user("lima")).await, 403, NOT_LINKED);
     assert_eq!(
         (
             site.values("ana", "provider_link").await.len(),
@@ -71,7 +73,7 @@ async fn a_provider_that_is_disabled_meanwhile_neither_links_nor_logs_in() {
     for name in ["ana", "ben"] {
         let mut browser = site.browser();
         let at_provider = site.depart(&mut browser, LOGIN).await;
-        waiting.push((browser, site.approve(at_provider, &person(name))));
+        waiting.push((browser, site.approve(at_provider, &upstream_user(name))));
     }
     site.set("acme", "disabled", "true").await;
     for (mut browser, callback) in waiting {
@@ -95,26 +97,26 @@ async fn a_link_opens_one_account_for_one_subject_of_one_issuer() {
     let site = Site::start().await;
     site.change(|settings| settings.creates = false).await;
     site.linked_ana().await;
-    assert_is(site.log_in(&person("ana")).await, "ana");
+    assert_is(site.log_in(&upstream_user("ana")).await, "ana");
     assert_page(
-        site.log_in(&with(person("ana"), json!({ "sub": "ID-ANA" })))
+        site.log_in(&with(upstream_user("ana"), json!({ "sub": "ID-ANA" })))
             .await,
         403,
         NOT_LINKED,
     );
 
-    site.create_person("ben").await;
+    site.create_user("ben").await;
     let mut ben = site.browser();
     ben.log_in(LOGIN, "ben").await;
     assert_page(
-        site.link(&mut ben, &person("ana")).await,
+        site.link(&mut ben, &upstream_user("ana")).await,
         409,
         "linked to another account here",
     );
 
     site.set("ana", "disabled", "true").await;
     assert_page(
-        site.log_in(&person("ana")).await,
+        site.log_in(&upstream_user("ana")).await,
         403,
         "cannot log in to your account",
     );
@@ -128,7 +130,7 @@ async fn a_link_opens_one_account_for_one_subject_of_one_issuer() {
         site.change(|settings| settings.creates = false).await.links,
         0
     );
-    assert_page(site.log_in(&person("ana")).await, 403, NOT_LINKED);
+    assert_page(site.log_in(&upstream_user("ana")).await, 403, NOT_LINKED);
     site.linked_ana().await;
     assert_eq!(site.values("ana", "provider_link").await.len(), 1);
 }
@@ -147,7 +149,7 @@ async fn linking_needs_a_recent_session_that_lasts_until_the_callback() {
     browser.press(&page, "Log out", &[]).await;
     assert_page(
         browser
-            .open(&site.approve(at_provider, &person("ana")))
+            .open(&site.approve(at_provider, &upstream_user("ana")))
             .await,
         403,
         "",
@@ -186,24 +188,28 @@ async fn a_password_link_links_a_newcomer_once_and_nobody_else() {
     assert_eq!(forged.status(), 200);
 
     assert_is(
-        first.open(&site.approve(at_first, &person("nina"))).await,
+        first
+            .open(&site.approve(at_first, &upstream_user("nina")))
+            .await,
         "newcomer",
     );
     assert_page(
-        second.open(&site.approve(at_second, &person("eve"))).await,
+        second
+            .open(&site.approve(at_second, &upstream_user("eve")))
+            .await,
         403,
         "",
     );
     assert_page(site.browser().open(&link).await, 410, "");
     assert_eq!(site.account("eve").await, None);
 
-    // A link would bypass the second factor of a person who can log in.
+    // A link would bypass the second factor of a user who can log in.
     let (link, mut browser) = (password_link(&site, "ana").await, site.browser());
     assert!(!browser.open(&link).await.page().1.contains(BUTTON));
     let at_provider = browser.open(&format!("{link}?provider=acme")).await;
     assert_page(
         browser
-            .open(&site.approve(at_provider, &person("eve")))
+            .open(&site.approve(at_provider, &upstream_user("eve")))
             .await,
         403,
         "is not allowed to do this",
@@ -222,31 +228,34 @@ async fn an_external_id_of_the_named_client_links_an_account_without_a_role() {
         ("dora", "okta:ID-DORA"),
         ("boss", "okta:id-boss"),
     ] {
-        site.create_person(name).await;
+        site.create_user(name).await;
         site.set(name, "external_id", id).await;
     }
     site.create_group("help", Some("help_desk"), "boss").await;
-    assert_is(site.log_in(&person("ben")).await, "ben");
+    assert_is(site.log_in(&upstream_user("ben")).await, "ben");
     for name in ["cleo", "dora", "boss"] {
-        assert_page(site.log_in(&person(name)).await, 403, NOT_LINKED);
+        assert_page(site.log_in(&upstream_user(name)).await, 403, NOT_LINKED);
         assert_eq!(site.values(name, "provider_link").await, [""; 0]);
     }
     site.set("ben", "external_id", "okta:id-eve").await;
     assert_page(
-        site.log_in(&person("eve")).await,
+        site.log_in(&upstream_user("eve")).await,
         403,
         "linked to a different account at this provider",
     );
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_person_keeps_the_last_way_in_and_the_help_desk_removes_it() {
+async fn a_user_keeps_the_last_way_in_and_the_help_desk_removes_it() {
     let site = Site::start().await;
     site.set("acme", "provider_allows_local_logins", "true")
         .await;
     let provider_id = site.change(|_| {}).await.id;
     let mut ben = site.browser();
-    assert_is(site.log_in_at(&mut ben, LOGIN, &person("ben")).await, "ben");
+    assert_is(
+        site.log_in_at(&mut ben, LOGIN, &upstream_user("ben")).await,
+        "ben",
+    );
     let page = assert_page(ben.open(LINKS).await, 200, "ben@example.org");
     assert_page(
         ben.press(&page, "Unlink", &[]).await,
@@ -272,7 +281,7 @@ async fn a_person_keeps_the_last_way_in_and_the_help_desk_removes_it() {
         .await
         .expect("removed");
     assert_page(ben.open(LINKS).await, 200, BUTTON);
-    assert_page(site.log_in(&person("ben")).await, 409, "already");
+    assert_page(site.log_in(&upstream_user("ben")).await, 409, "already");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -282,7 +291,10 @@ async fn a_first_password_makes_the_link_removable() {
         .await;
     let (mut ben, mut elsewhere) = (site.browser(), site.browser());
     for browser in [&mut ben, &mut elsewhere] {
-        assert_is(site.log_in_at(browser, LOGIN, &person("ben")).await, "ben");
+        assert_is(
+            site.log_in_at(browser, LOGIN, &upstream_user("ben")).await,
+            "ben",
+        );
     }
     let (_, page) = ben.open("/console/password").await.page();
     assert_is(
@@ -304,14 +316,14 @@ async fn a_first_password_makes_the_link_removable() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_deleted_person_gets_no_new_account() {
+async fn a_deleted_user_gets_no_new_account() {
     let site = Site::start().await;
-    assert_is(site.log_in(&person("ben")).await, "ben");
+    assert_is(site.log_in(&upstream_user("ben")).await, "ben");
     accounts(&site.operator)
         .delete_account(deletion("ben"))
         .await
         .expect("deleted");
-    let renamed = with(person("ben"), json!({ "email": "ben2@example.org" }));
+    let renamed = with(upstream_user("ben"), json!({ "email": "ben2@example.org" }));
     assert_page(
         site.log_in(&renamed).await,
         403,
@@ -325,9 +337,13 @@ async fn a_stranger_cannot_take_a_linked_account_in_an_open_directory() {
     let site =
         Site::with(SsoTestbed::with(vec![TestServer::start(AccessMode::Open).await]).await).await;
     let mut ben = site.browser();
-    site.log_in_at(&mut ben, &site.gitea.authorization(&[]), &person("ben"))
-        .await
-        .code();
+    site.log_in_at(
+        &mut ben,
+        &site.gitea.authorization(&[]),
+        &upstream_user("ben"),
+    )
+    .await
+    .code();
     create_without_password(&site.operator, "unused").await;
     let mut stranger = accounts(&site.servers[0].connect_without_certificate().await);
     stranger
@@ -348,7 +364,8 @@ async fn the_pages_of_a_bound_account_say_why_it_gets_no_password_and_no_keys() 
     let site = Site::start().await;
     let mut browser = site.browser();
     assert_is(
-        site.log_in_at(&mut browser, LOGIN, &person("ubuntu")).await,
+        site.log_in_at(&mut browser, LOGIN, &upstream_user("ubuntu"))
+            .await,
         "ubuntu",
     );
     let (_, profile) = browser.open("/console/account").await.page();

@@ -6,7 +6,7 @@ use quorid_api::proto::{
 };
 use tonic::Code;
 
-use super::{LOGIN, Mock, Site, SsoTestbed, assert_is, assert_page, mock, person};
+use super::{LOGIN, Mock, Site, SsoTestbed, assert_is, assert_page, mock, upstream_user};
 use crate::support::{accounts, with_login};
 
 #[tokio::test(flavor = "multi_thread")]
@@ -175,7 +175,7 @@ async fn an_operator_adds_tests_and_removes_a_provider_in_the_console() {
         200,
         "has read the provider",
     );
-    assert_is(site.log_in(&person("ben")).await, "ben");
+    assert_is(site.log_in(&upstream_user("ben")).await, "ben");
 
     assert_eq!(site.values("ben", "confirmed_login_name").await, ["ben"]);
     let ben = site.account("ben").await.expect("created").id;

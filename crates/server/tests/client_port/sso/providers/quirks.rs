@@ -2,13 +2,13 @@
 
 use serde_json::json;
 
-use super::{End, LOGIN, Site, assert_is, assert_page, person, with};
+use super::{End, LOGIN, Site, assert_is, assert_page, upstream_user, with};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_userinfo_endpoint_that_refuses_stops_logins_until_an_operator_leaves_it_out() {
     let site = Site::start().await;
     site.acme.state().refuses_userinfo = true;
-    assert_page(site.log_in(&person("ben")).await, 424, "no_userinfo");
+    assert_page(site.log_in(&upstream_user("ben")).await, 424, "no_userinfo");
     assert!(site.account("ben").await.is_none());
 
     let saved = site
@@ -20,10 +20,13 @@ async fn a_userinfo_endpoint_that_refuses_stops_logins_until_an_operator_leaves_
         [saved.preset, saved.scopes.concat()],
         ["oidc", "allatclaims"]
     );
-    assert_is(site.log_in(&person("ben")).await, "ben");
+    assert_is(site.log_in(&upstream_user("ben")).await, "ben");
     assert_page(
-        site.log_in(&with(person("eve"), json!({"email": "eve@example.net"})))
-            .await,
+        site.log_in(&with(
+            upstream_user("eve"),
+            json!({"email": "eve@example.net"}),
+        ))
+        .await,
         403,
         "provider_admits",
     );
@@ -37,7 +40,7 @@ async fn a_login_without_auth_time_is_fresh_only_by_the_quirk_and_an_old_one_nev
         site.log_in_at(
             &mut site.browser(),
             &request,
-            &with(person("ben"), json!({"auth_time": time})),
+            &with(upstream_user("ben"), json!({"auth_time": time})),
         )
         .await
     };
@@ -65,7 +68,9 @@ async fn an_answer_by_a_form_logs_in_only_the_browser_that_began() {
     let mut browser = site.browser();
     let asked = site.depart(&mut browser, LOGIN).await.app();
     assert_eq!(asked["response_mode"], "form_post");
-    let callback = site.acme.approve(&asked, &person("ben"), site.now_s());
+    let callback = site
+        .acme
+        .approve(&asked, &upstream_user("ben"), site.now_s());
     let (path, form) = callback.split_once('?').expect("a query");
 
     assert_eq!(
@@ -76,12 +81,12 @@ async fn an_answer_by_a_form_logs_in_only_the_browser_that_began() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_refused_person_chooses_another_account_and_reaches_the_app_with_the_longest_request() {
+async fn a_refused_user_chooses_another_account_and_reaches_the_app_with_the_longest_request() {
     let site = Site::start().await;
     let state = "s".repeat(4_096);
     let mut browser = site.browser();
     let private = with(
-        person("ben"),
+        upstream_user("ben"),
         json!({"sub": "private", "email": "ben@example.net"}),
     );
     let refusal = site
@@ -104,7 +109,7 @@ async fn a_refused_person_chooses_another_account_and_reaches_the_app_with_the_l
         cookies.len()
     );
     let answer = browser
-        .open(&site.approve(at_provider, &person("ben")))
+        .open(&site.approve(at_provider, &upstream_user("ben")))
         .await
         .app();
     assert_eq!(answer["state"], state);

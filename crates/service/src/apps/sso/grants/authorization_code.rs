@@ -44,7 +44,7 @@ impl Deref for VerifiedCode {
 }
 
 impl Sso<'_> {
-    /// Encrypts an authorization request for the time in which the person logs in. The request proves nothing, so a
+    /// Encrypts an authorization request for the time in which the user logs in. The request proves nothing, so a
     /// stale issuer will do.
     #[must_use]
     pub fn seal_authorization(self, sso: &Issuer, pending: &PendingAuthorization) -> String {
@@ -57,7 +57,7 @@ impl Sso<'_> {
         PendingAuthorization::open(&sso.secret, sealed, self.service.clock.now().0).ok()
     }
 
-    /// Returns a code for a person who is logged in. The rules check the person's access when it is redeemed.
+    /// Returns a code for a user who is logged in. The rules check the user's access when it is redeemed.
     #[must_use]
     pub fn issue_code(
         self,
@@ -106,7 +106,7 @@ impl Sso<'_> {
         Ok(VerifiedCode(code))
     }
 
-    /// Redeems a verified code: creates a grant that gives the app access to the person's data.
+    /// Redeems a verified code: creates a grant that gives the app access to the user's data.
     ///
     /// Ids and secrets are derived from the code, so two servers that get it create only one grant. A retry within a few
     /// seconds returns the same grant. A later one means that the code was stolen, so it ends the grant.

@@ -32,7 +32,7 @@ impl Sso<'_> {
         Ok(response)
     }
 
-    /// Decides the access of a machine. For an API, scopes of OpenID Connect are left out: there is no person.
+    /// Decides the access of a machine. For an API, scopes of OpenID Connect are left out: there is no user.
     pub(in crate::apps::sso) fn machine_access(
         self,
         client: &AuthenticatedClient,

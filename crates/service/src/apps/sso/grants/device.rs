@@ -1,8 +1,8 @@
-//! Logins for devices without a browser (RFC 8628). The device shows a code, and a person approves
+//! Logins for devices without a browser (RFC 8628). The device shows a code, and a user approves
 //! the login in a browser on another machine.
 //!
 //! For each device that waits for a login, the directory stores a token of the device's app. When a
-//! person approves the login, a grant takes its place. The id and the secret of the grant are derived from the random
+//! user approves the login, a grant takes its place. The id and the secret of the grant are derived from the random
 //! digest of that token, which the device code carries, so that every server can find the grant.
 
 use std::{collections::HashMap, time::Duration};
@@ -66,7 +66,7 @@ impl DeviceLoginPollTimes {
     }
 }
 
-/// Pending login of a device, for the page on which a person approves or refuses it.
+/// Pending login of a device, for the page on which a user approves or refuses it.
 pub struct PendingDeviceLogin {
     /// App that requests the login on the device.
     pub app: SsoApp,
@@ -132,7 +132,7 @@ impl Sso<'_> {
         Ok((code, SecretFromOauthClient::new(sealed)))
     }
 
-    /// Finds a device's pending login by the code that a person has typed. Returns none if the code has expired or was
+    /// Finds a device's pending login by the code that a user has typed. Returns none if the code has expired or was
     /// used. Wrong codes are delayed like wrong passwords, for the session and its address (RFC 8628, section 5.1).
     pub async fn waiting_device(
         self,
@@ -141,7 +141,7 @@ impl Sso<'_> {
         user: &SessionUser,
         code: &DeviceLoginUserCode,
     ) -> Result<Option<PendingDeviceLogin>, ServiceError> {
-        // Apps know the session's id, and wrong tokens with it are counted too. They must not hold the person up.
+        // Apps know the session's id, and wrong tokens with it are counted too. They must not hold the user up.
         let counter = sso.derive_id("device code guesses", user.session.as_bytes());
         let target = LoginTarget::of_token(counter);
         self.service.passwords().check_delay(caller, target)?;

@@ -92,7 +92,7 @@ pub enum GrantError {
     /// The refresh token leads to no grant.
     #[error("the refresh token was rejected: {0}")]
     RefreshToken(GrantRefusal),
-    /// The app asks for no scope, or for one that the person has not allowed.
+    /// The app asks for no scope, or for one that the user has not allowed.
     #[error("the requested scopes are not part of the grant")]
     Scopes,
     /// The device code cannot be decrypted, or was issued to another app.
@@ -107,7 +107,7 @@ pub enum GrantError {
     /// The device polls more often than allowed.
     #[error("the device is polling too often")]
     TooSoon,
-    /// A person has refused the device's login.
+    /// A user has refused the device's login.
     #[error("the user denied the device login")]
     Denied,
     /// The server could not execute the request.
@@ -133,7 +133,7 @@ pub enum GrantRefusal {
     /// The token is the result of too many exchanges.
     #[error("it was exchanged too many times")]
     TooManyActors,
-    /// The person has no access to the grant's API.
+    /// The user has no access to the grant's API.
     #[error(transparent)]
     Api(Refusal),
     /// The grant is invalid.
@@ -142,7 +142,7 @@ pub enum GrantRefusal {
     /// The access that an access token gave has ended.
     #[error("its access was revoked or has expired")]
     Ended,
-    /// The grant has `offline_access`, and the person no longer may have that scope.
+    /// The grant has `offline_access`, and the user no longer may have that scope.
     #[error("the user no longer has the role for offline access")]
     NotOffline,
     /// The grant belongs to another app.

@@ -98,7 +98,7 @@ impl Sso<'_> {
         Ok((redeemed, api))
     }
 
-    /// The first API of a login that the person may still call.
+    /// The first API of a login that the user may still call.
     fn remaining_api(
         self,
         client: &AuthenticatedClient,

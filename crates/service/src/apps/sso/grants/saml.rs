@@ -1,4 +1,4 @@
-//! Logins to apps by SAML. Each stores a grant, as a login by OpenID Connect does, so the same rules admit the person.
+//! Logins to apps by SAML. Each stores a grant, as a login by OpenID Connect does, so the same rules admit the user.
 
 mod attributes;
 pub(in crate::apps::sso) mod logout;
@@ -23,7 +23,7 @@ use crate::{
     apps::sso::{CurrentIssuer, Issuer, Sso, SsoApp, apps::to_sso_app},
 };
 
-/// Reason why a person gets no assertion.
+/// Reason why a user gets no assertion.
 #[derive(Debug, thiserror::Error)]
 pub enum SamlError {
     /// No operator has made a key yet.

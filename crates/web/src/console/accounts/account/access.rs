@@ -27,7 +27,7 @@ pub(super) async fn section(
     visit: &Visit,
     user: &DirectoryObject,
 ) -> Result<Option<PageSection>, ServiceError> {
-    if !visit.has(Role::Auditor) || user.kind != ObjectKind::Person {
+    if !visit.has(Role::Auditor) || user.kind != ObjectKind::User {
         return Ok(None);
     }
     let language = visit.language;

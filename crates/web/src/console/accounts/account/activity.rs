@@ -42,9 +42,9 @@ pub(super) async fn read(
     subject: &Subject,
 ) -> Result<Activity, ServiceError> {
     let (account, allowed) = (&subject.object, &subject.allowed);
-    let is_person = account.kind == ObjectKind::Person;
+    let is_user = account.kind == ObjectKind::User;
     let mut activity = Activity::default();
-    if is_person && (allowed.logins || !visit.visitor.roles.is_empty()) {
+    if is_user && (allowed.logins || !visit.visitor.roles.is_empty()) {
         activity.methods = Some(credentials(visit, account).await?);
         activity
             .security
@@ -56,7 +56,7 @@ pub(super) async fn read(
     activity
         .security
         .insert(0, super::logins::section(page, visit, account).await?);
-    if !is_person {
+    if !is_user {
         return Ok(activity);
     }
     let (service, caller) = (visit.service(), &visit.caller);

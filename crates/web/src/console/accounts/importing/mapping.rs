@@ -57,7 +57,7 @@ pub(super) fn columns(
             (Some(field), _) => field.name(),
             _ if rules.ignores(&name) => IGNORED,
             (None, Some(_)) => AUTOMATIC,
-            // Ignoring such a column could let in people who have left, so it takes a decision.
+            // Ignoring such a column could let in users who have left, so it takes a decision.
             (None, None) if may_limit_logins(&name) => "",
             (None, None) => IGNORED,
         };
@@ -135,7 +135,7 @@ pub(super) fn form(schema: &Schema, columns: &[ImportColumn]) -> PageForm {
             Some(label) => (AUTOMATIC, label.as_str()),
             None => ("", "choose"),
         };
-        let names = AccountField::of_persons(schema)
+        let names = AccountField::of_users(schema)
             .filter(|field| ![AccountField::Id, AccountField::TotpSeed].contains(field));
         let mut names: Vec<_> = names.map(AccountField::name).collect();
         // The form for the upload may have named a field of services.

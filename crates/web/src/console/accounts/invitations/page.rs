@@ -180,7 +180,7 @@ fn row(
     };
     let may_repeat = visit.web.mail().is_some() && !InvitationStage::QUEUED.contains(&stage);
     vec![
-        HtmlTableCell::link(&shown.login_name, path(ObjectKind::Person, id).into()),
+        HtmlTableCell::link(&shown.login_name, path(ObjectKind::User, id).into()),
         HtmlTableCell::text(&shown.invitation.address),
         HtmlTableCell::badge(tone.badge(state)),
         HtmlTableCell::lines(details),

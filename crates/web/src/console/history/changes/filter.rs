@@ -18,9 +18,7 @@ const PARAMETERS: [&str; 5] = ["object", "by", "kind", "change", "before"];
 type Choice<T> = (&'static str, &'static str, fn(&T) -> bool);
 
 const KINDS: [Choice<HistoryRecord>; 4] = [
-    ("person", "users", |record| {
-        is_of(record, ObjectKind::Person)
-    }),
+    ("person", "users", |record| is_of(record, ObjectKind::User)),
     ("group", "groups", |record| is_of(record, ObjectKind::Group)),
     ("service", "apps and services", |record| {
         is_of(record, ObjectKind::Service)

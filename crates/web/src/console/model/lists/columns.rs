@@ -70,10 +70,10 @@ impl ListColumn {
         let shows_logins = Role::ALL.into_iter().any(|role| visit.has(role));
         let is_visible = |column: &Self| match (column, column.attribute()) {
             (Self::RealName | Self::Department | Self::Mfa, _) if kind != ListKind::Users => false,
-            (_, Some(attribute)) => reading.shows_of_persons(attribute),
+            (_, Some(attribute)) => reading.shows_of_users(attribute),
             (Self::LastLogin, _) => shows_logins,
-            (Self::State, _) => reading.shows_of_persons(DISABLED),
-            (Self::Mfa, _) => reading.shows_of_persons(SECOND_FACTORS),
+            (Self::State, _) => reading.shows_of_users(DISABLED),
+            (Self::Mfa, _) => reading.shows_of_users(SECOND_FACTORS),
             _ => true,
         };
         Ok(Self::OF_ACCOUNTS.into_iter().filter(is_visible).collect())

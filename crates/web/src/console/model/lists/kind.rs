@@ -27,7 +27,7 @@ impl ListKind {
 
     pub(super) fn object_kinds(self) -> &'static [ObjectKind] {
         match self {
-            Self::Users => ObjectKind::PERSONS,
+            Self::Users => ObjectKind::USERS,
             Self::ServiceAccounts => ObjectKind::SERVICES,
             Self::Groups => ObjectKind::GROUPS,
         }

@@ -183,7 +183,7 @@ impl ListQuery {
                     attribute: row.number,
                     like: word.clone(),
                 };
-                if kinds != ObjectKind::PERSONS || reading.shows_of_persons(row.number) {
+                if kinds != ObjectKind::USERS || reading.shows_of_users(row.number) {
                     return like;
                 }
                 // Only the visitor can match by a hidden attribute. Saying so lets the search use the index.

@@ -13,7 +13,7 @@ use tempfile::TempDir;
 use super::*;
 
 const NOW: Time = Time(1_800_000_000_000);
-const PEOPLE: Range<u64> = 1..1_300;
+const ACCOUNTS: Range<u64> = 1..1_300;
 /// The members of `STAFF`, who take two steps. `STAFF` is in `USERS`.
 const MANY: Range<u64> = 1..1_200;
 /// The members of `TEAM`.
@@ -47,21 +47,21 @@ impl Site {
             revision: 0,
             _folder: folder,
         };
-        for number in PEOPLE {
+        for number in ACCOUNTS {
             let edits = vec![
                 AttributeEdit::login_name(&LoginName::parse(&format!("p{number}")).unwrap()),
                 AttributeEdit::real_name(&RealName::parse("Some One").unwrap()),
             ];
             site.run(Operation::Create {
                 id: id(number),
-                kind: ObjectKind::Person,
+                kind: ObjectKind::User,
                 edits,
                 verifier: None,
                 members: Vec::new(),
             });
         }
         let mut grants =
-            PEOPLE.map(|number| StateChangeEvent::TokenStored(Box::new(grant(number))));
+            ACCOUNTS.map(|number| StateChangeEvent::TokenStored(Box::new(grant(number))));
         site.store
             .write(|state| grants.try_for_each(|event| state.record(&event)))
             .unwrap();
@@ -182,7 +182,7 @@ fn a_change_visits_those_whom_it_concerns_also_across_a_failover() {
     let mut sweep = site.new_leader();
     assert_eq!(
         site.visited(&mut sweep),
-        ids(1_025..PEOPLE.end),
+        ids(1_025..ACCOUNTS.end),
         "the pass continues"
     );
 
@@ -220,8 +220,8 @@ fn a_change_visits_those_whom_it_concerns_also_across_a_failover() {
         (delete(TEAM), FEW),
         (delete(STAFF), MANY),
         (outer, 0..0),
-        (delete(USERS), PEOPLE),
-        (Operation::Configure(vec![setting]), PEOPLE),
+        (delete(USERS), ACCOUNTS),
+        (Operation::Configure(vec![setting]), ACCOUNTS),
     ] {
         site.run(change);
         assert_eq!(site.visited(&mut sweep), ids(concerned));

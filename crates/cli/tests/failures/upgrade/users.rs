@@ -1,4 +1,4 @@
-//! People who are logged in while the servers are upgraded, and people who must stay out.
+//! Users who are logged in while the servers are upgraded, and users who must stay out.
 //!
 //! Each login alternates between two servers, as behind a load balancer.
 
@@ -19,23 +19,23 @@ use tokio::time::sleep;
 
 use crate::{PATIENCE, commands::OperatorCliTestRunner};
 
-pub(super) struct People {
+pub(super) struct Users {
     operator: OperatorCliTestRunner,
     /// App with a client secret, which takes logout notices.
     notes: App,
     /// Public app on a device. Its refresh token is replaced at each use.
     cli: App,
     notices: Notices,
-    /// Login names of all persons.
+    /// Login names of all users.
     names: Vec<String>,
-    /// Persons with a second factor that no login has used. A code works once in 30 s, so each check takes another.
+    /// Users with a second factor that no login has used. A code works once in 30 s, so each check takes another.
     unused: Vec<(String, EnrolledTotpApp)>,
     /// Oldest first.
     active: Vec<Login>,
     ended: Vec<Login>,
 }
 
-/// All that a person has after logging in to each app.
+/// All that a user has after logging in to each app.
 struct Login {
     name: String,
     browser: Browser,
@@ -45,7 +45,7 @@ struct Login {
     wiki: Visit,
 }
 
-impl People {
+impl Users {
     /// Sets up single sign-on, and a second factor for each of the next `checks`.
     pub(super) async fn set_up(
         cluster: &Testbed,
@@ -82,7 +82,7 @@ impl People {
                 sleep(Duration::from_millis(20)).await;
             }
         }
-        let mut people = Self {
+        let mut users = Self {
             operator,
             notes,
             cli,
@@ -93,13 +93,13 @@ impl People {
             ended: Vec::new(),
         };
         for _ in 0..checks {
-            let person = people.enrol([Server(cluster, 0); 2]).await;
-            people.unused.push(person);
+            let user = users.enrol([Server(cluster, 0); 2]).await;
+            users.unused.push(user);
         }
-        people
+        users
     }
 
-    /// A new person adds a second factor, and logs in to all apps.
+    /// A new user adds a second factor, and logs in to all apps.
     pub(super) async fn log_in(&mut self, route: [Server<'_>; 2]) {
         let [first, second] = route;
         let (name, factor) = self.enrol(route).await;
@@ -129,14 +129,14 @@ impl People {
         self.active.push(login);
     }
 
-    /// The person with the newest login logs out.
+    /// The user with the newest login logs out.
     pub(super) async fn log_out(&mut self, at: Server<'_>) {
         let login = self.active.pop().expect("a login");
         login.browser.log_out(at).await;
         self.await_notice(login).await;
     }
 
-    /// The person with the newest login is disabled.
+    /// The user with the newest login is disabled.
     pub(super) async fn disable(&mut self) {
         let login = self.active.pop().expect("a login");
         self.operator.succeed(&["disable", &login.name]).await;
@@ -176,7 +176,7 @@ impl People {
         }
     }
 
-    /// Deletes the persons and the apps.
+    /// Deletes the users and the apps.
     pub(super) async fn remove(self) {
         for name in &self.names {
             self.operator.succeed(&["delete", name]).await;
@@ -186,7 +186,7 @@ impl People {
         }
     }
 
-    /// Creates a person, who adds an authenticator app.
+    /// Creates a user, who adds an authenticator app.
     async fn enrol(&mut self, route: [Server<'_>; 2]) -> (String, EnrolledTotpApp) {
         let name = format!("person{}", self.names.len());
         let password = format!("--password={PASSWORD}");

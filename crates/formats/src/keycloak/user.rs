@@ -19,7 +19,7 @@ use crate::{
     columns::{AccountField, ImportColumnRules},
 };
 
-/// Attributes that a person loses here when Keycloak no longer has them.
+/// Attributes that a user loses here when Keycloak no longer has them.
 const MIRRORED: [&str; 3] = ["given_name", "family_name", "mail"];
 
 /// Required actions that decide how an account arrives.
@@ -35,7 +35,7 @@ pub(super) const ADDED_PREFIX: &str = "keycloak_";
 pub const CLAIMED_VALUES_MAX: usize = 64;
 
 /// All that decides how users become accounts.
-pub struct PersonRules {
+pub struct UserRules {
     /// The translated realm.
     pub site: Arc<Site>,
     /// The schema, and the options `--map` and `--ignore` for the attributes of users.
@@ -53,14 +53,14 @@ pub struct PersonRules {
 }
 
 /// A user, translated.
-pub struct Person {
+pub struct TranslatedUser {
     /// The user's id in Keycloak.
     pub subject: String,
-    /// The account. Its `left_out` says what the person loses.
+    /// The account. Its `left_out` says what the user loses.
     pub account: ParsedAccount,
     /// Indexes into [`Site::groups`].
     pub groups: Vec<usize>,
-    /// Whether the person had a second factor or had to add one, and has none here.
+    /// Whether the user had a second factor or had to add one, and has none here.
     pub needs_factor: bool,
     /// The user's attributes and required actions that were not read.
     pub unread: Vec<String>,
@@ -79,7 +79,7 @@ impl User {
     }
 }
 
-impl PersonRules {
+impl UserRules {
     /// Whether an attribute of the site was added for a claim, by this run or an earlier one.
     fn is_added(&self, name: &str) -> bool {
         let row = self.columns.schema.by_name(name);
@@ -87,7 +87,7 @@ impl PersonRules {
     }
 
     /// Translates a user.
-    pub fn person(&self, user: &User) -> Person {
+    pub fn translate(&self, user: &User) -> TranslatedUser {
         let mut account = ParsedAccount {
             login_name: user.username.clone(),
             service: Some(false),
@@ -133,7 +133,7 @@ impl PersonRules {
             "the user is disabled: email verification was pending in Keycloak".to_owned()
         }));
         let wants_factor = user.has_factor() || must("CONFIGURE_TOTP") || must("webauthn-register");
-        Person {
+        TranslatedUser {
             subject: user.id.clone(),
             needs_factor: wants_factor
                 && credentials.totp_seed.is_empty()
@@ -185,7 +185,7 @@ impl PersonRules {
                 .map(str::to_owned)
                 .collect();
             let mut fields = self.columns.mapped(name);
-            // People edit their attributes in Keycloak, so only `--map` lets one decide anything here.
+            // Users edit their attributes in Keycloak, so only `--map` lets one decide anything here.
             let row = schema
                 .by_name(if name == "phoneNumber" { "phone" } else { name })
                 .ok();
@@ -353,7 +353,7 @@ fn real_name(account: &mut ParsedAccount) -> String {
         })
 }
 
-impl Person {
+impl TranslatedUser {
     /// Keeps the login name that the account has here, because another account has the new one.
     pub fn keep_name(&mut self, login_name: &str, why: &str) {
         let new = std::mem::replace(&mut self.account.login_name, login_name.to_owned());
@@ -383,7 +383,7 @@ impl Person {
 
     /// Value of `migrated_state`: short digests of the names and attributes, of `enabled`, of the password, and of the
     /// other credentials. A password in clear text is not in it, because the digest would help to guess it. A fifth part has a
-    /// letter for each of the names and the address that the person lacks.
+    /// letter for each of the names and the address that the user lacks.
     pub fn state(&self) -> String {
         let (account, credentials) = (&self.account, &self.credentials);
         let mut passkeys: Vec<_> = credentials
@@ -423,7 +423,7 @@ impl Person {
 
     /// The line that creates the account, or that brings an existing one up to date. `stored` is that one's
     /// `migrated_state`. A part that has not changed in Keycloak stays as it is, also if it was changed here.
-    pub fn into_line(self, rules: &PersonRules, stored: Option<&str>) -> ParsedAccount {
+    pub fn into_line(self, rules: &UserRules, stored: Option<&str>) -> ParsedAccount {
         let state = self.state();
         let (mut line, mut credentials) = (self.account, self.credentials);
         let was_migrated = stored.is_some_and(|stored| !stored.is_empty());
