@@ -5,7 +5,7 @@
 use std::{fs, path::Path, time::Duration};
 
 use anyhow::Context as _;
-use quorid_net::tls::{OPERATOR_UNIT, SERVER_UNIT, peer_server_name};
+use quorid_net::tls::{ADMIN_UNIT, SERVER_UNIT, peer_server_name};
 use rcgen::{
     BasicConstraints, CertificateParams, DistinguishedName, DnType, ExtendedKeyUsagePurpose, IsCa,
     Issuer, KeyPair, KeyUsagePurpose, PKCS_ED25519, SerialNumber,
@@ -16,7 +16,7 @@ use tempfile::TempDir;
 pub(crate) struct SimCertificateFolder(TempDir);
 
 impl SimCertificateFolder {
-    /// Creates a certificate authority, a certificate for each server, and one for an operator.
+    /// Creates a certificate authority, a certificate for each server, and one for an admin.
     pub(crate) fn make(servers: &[&str]) -> anyhow::Result<Self> {
         // The folder's name contains the process id, so that concurrent runs use different names. If the name existed,
         // tempfile would draw more random numbers from the seed, which would change the run.
@@ -43,9 +43,9 @@ impl SimCertificateFolder {
             ];
             folder.sign(name, leaf, &issuer)?;
         }
-        let mut operator = params("operator", OPERATOR_UNIT, 100);
-        operator.extended_key_usages = vec![ExtendedKeyUsagePurpose::ClientAuth];
-        folder.sign("operator", operator, &issuer)?;
+        let mut admin = params("operator", ADMIN_UNIT, 100);
+        admin.extended_key_usages = vec![ExtendedKeyUsagePurpose::ClientAuth];
+        folder.sign("operator", admin, &issuer)?;
         Ok(folder)
     }
 

@@ -1,6 +1,6 @@
 //! A simulated machine that gets tokens for an API by the client credentials grant, over HTTP.
 //!
-//! In each round an operator gives the machine a client secret or a key, and revokes it again. The machine asks for tokens
+//! In each round an admin gives the machine a client secret or a key, and revokes it again. The machine asks for tokens
 //! before, during and after the revocation, and sends one client assertion to several servers.
 
 use std::time::Duration;
@@ -35,7 +35,7 @@ const FORWARDED_FOR: &str = "X-Forwarded-For: 192.0.2.8";
 const LIFETIMES_S: [u64; 3] = [3, 60, LONG_LIFETIME_S];
 /// A lifetime that exceeds every error of a clock.
 const LONG_LIFETIME_S: u64 = 600;
-/// Pause before the operator repeats a request.
+/// Pause before the admin repeats a request.
 const RETRY_PAUSE: Duration = Duration::from_millis(100);
 
 /// Names of the report's counters for machines. None of them may be 0 after simulating many seeds.
@@ -82,13 +82,13 @@ impl Answer {
     }
 }
 
-/// The simulated machine, and the operator who creates and revokes its credentials.
+/// The simulated machine, and the admin who creates and revokes its credentials.
 pub(crate) struct MachineWorkload {
     settings: SimulationSettings,
     observer: SimulationRunRecorder,
     chance: SeededRandomGenerator,
     /// It has a session of its own, so its last revision is that of its last request.
-    operator: Client,
+    admin: Client,
     /// One key serves all rounds, because an unoptimised build is slow to generate one.
     key: JwtSigningKey,
     public_key_pem: String,
@@ -100,7 +100,7 @@ impl MachineWorkload {
     pub(crate) fn new(
         settings: &SimulationSettings,
         observer: &SimulationRunRecorder,
-        operator: &Client,
+        admin: &Client,
     ) -> anyhow::Result<Self> {
         let mut chance = SeededRandomGenerator::new(settings.seed, MACHINE);
         let algorithm = JwtSigningAlgorithm::Es256;
@@ -110,7 +110,7 @@ impl MachineWorkload {
             settings: settings.clone(),
             observer: observer.clone(),
             chance,
-            operator: operator.with_new_session(),
+            admin: admin.with_new_session(),
             key: JwtSigningKey::from_pkcs8(algorithm, &private, SignatureNonces::Repeatable)?,
             public_key_pem: pair.public_key_pem(),
             used: Vec::new(),
@@ -125,8 +125,8 @@ impl MachineWorkload {
             ("open_to", "everybody"),
         ];
         for (name, attributes) in [(API, &api[..]), (MACHINE, &[("calls_api", API)])] {
-            let create = async || create_service(&self.operator, name, attributes).await;
-            until_acknowledged(&self.operator, &create, &there_is_time).await;
+            let create = async || create_service(&self.admin, name, attributes).await;
+            until_acknowledged(&self.admin, &create, &there_is_time).await;
         }
         while there_is_time() {
             self.round(&there_is_time).await;
@@ -137,7 +137,7 @@ impl MachineWorkload {
     /// Simulates the life of one credential. Returns `None` if faults prevent its creation or its revocation.
     async fn round(&mut self, there_is_time: &impl Fn() -> bool) -> Option<()> {
         let credential = self.create_credential(there_is_time).await?;
-        let created = self.operator.last_revision();
+        let created = self.admin.last_revision();
         note!("{MACHINE} has a new credential at revision {created}");
         let mut answers = match &credential {
             Credential::Secret { .. } => self.use_secret(&credential).await,
@@ -185,14 +185,14 @@ impl MachineWorkload {
         if self.chance.percent(50) {
             // A secret whose creation is not acknowledged stays unused.
             let new = NewToken::of(AccountName::meant_by(MACHINE));
-            let created = self.operator.create_client_secret(new).await.ok()?;
+            let created = self.admin.create_client_secret(new).await.ok()?;
             let (id, text) = (created.token?.id, created.text);
             return Some(Credential::Secret { id, text });
         }
-        let request = self.operator.new_request_id();
+        let request = self.admin.new_request_id();
         let edit = AttributeEdit::replace("client_key", [self.public_key_pem.clone()]);
         let add = async || self.edit(edit.clone(), request).await;
-        until_acknowledged(&self.operator, &add, there_is_time).await?;
+        until_acknowledged(&self.admin, &add, there_is_time).await?;
         Some(Credential::Key)
     }
 
@@ -203,15 +203,15 @@ impl MachineWorkload {
         there_is_time: &impl Fn() -> bool,
     ) -> Option<u64> {
         // All attempts have one request id, so that none of them takes effect in a later round.
-        let request = self.operator.new_request_id();
+        let request = self.admin.new_request_id();
         let revoke = async || match credential {
             Credential::Secret { id, .. } => {
                 let secret = TokenName::Id(id.clone());
-                self.operator.revoke_tokens(&secret, Some(request)).await
+                self.admin.revoke_tokens(&secret, Some(request)).await
             }
             Credential::Key => self.edit(AttributeEdit::clear("client_key"), request).await,
         };
-        until_acknowledged(&self.operator, &revoke, there_is_time).await
+        until_acknowledged(&self.admin, &revoke, there_is_time).await
     }
 
     async fn edit(&self, edit: AttributeEdit, request: Uuid) -> Result<(), Error> {
@@ -220,7 +220,7 @@ impl MachineWorkload {
             request_id: Some(request),
             ..UpdateAccount::of(AccountName::meant_by(MACHINE))
         };
-        self.operator.update_account(change).await.map(drop)
+        self.admin.update_account(change).await.map(drop)
     }
 
     /// Sends a valid secret to two servers. Neither may refuse it.
@@ -364,7 +364,7 @@ fn revision_of(response: &str) -> Option<u64> {
 }
 
 async fn create_service(
-    operator: &Client,
+    admin: &Client,
     name: &str,
     attributes: &[(&str, &str)],
 ) -> Result<(), Error> {
@@ -378,23 +378,23 @@ async fn create_service(
         attributes: attributes.collect(),
         ..NewAccount::default()
     };
-    match operator.create_account(service).await {
+    match admin.create_account(service).await {
         // An earlier attempt has created it.
         Err(Error::Rejected(rejection)) if rejection.reason == Reason::LoginNameTaken => Ok(()),
         created => created.map(drop),
     }
 }
 
-/// Repeats a request of the operator until it is acknowledged, and returns its revision. Returns `None` if there is no
+/// Repeats a request of the admin until it is acknowledged, and returns its revision. Returns `None` if there is no
 /// more time.
 async fn until_acknowledged(
-    operator: &Client,
+    admin: &Client,
     request: &impl AsyncFn() -> Result<(), Error>,
     there_is_time: &impl Fn() -> bool,
 ) -> Option<u64> {
     while there_is_time() {
         match request().await {
-            Ok(()) => return Some(operator.last_revision()),
+            Ok(()) => return Some(admin.last_revision()),
             Err(error) => note!("a change for {MACHINE} is not acknowledged: {error}"),
         }
         sleep(RETRY_PAUSE).await;

@@ -31,23 +31,23 @@ pub(crate) enum SimClientTargetServers {
     Own(&'static str),
 }
 
-/// Connects a client with the operator's certificate, which sends its requests to the leader.
+/// Connects a client with the admin's certificate, which sends its requests to the leader.
 pub(crate) fn connect(settings: &SimulationSettings) -> anyhow::Result<Client> {
     connect_as(settings, None, SimClientTargetServers::Leader)
 }
 
-/// Creates a client that logs in with `by`, or uses the operator's certificate if `by` is `None`.
+/// Creates a client that logs in with `by`, or uses the admin's certificate if `by` is `None`.
 pub(crate) fn connect_as(
     settings: &SimulationSettings,
     by: Option<TestClientCredentials>,
     asks: SimClientTargetServers,
 ) -> anyhow::Result<Client> {
-    let operator = by.is_none();
+    let admin = by.is_none();
     let file = |name: &str| settings.certificates.join(name);
     let files = ClientTlsFiles {
         ca: file("ca.crt"),
-        cert: operator.then(|| file("operator.crt")),
-        key: operator.then(|| file("operator.key")),
+        cert: admin.then(|| file("operator.crt")),
+        key: admin.then(|| file("operator.key")),
     };
     let servers = settings.servers.iter();
     let servers = servers.map(|server| format!("{server}:{CLIENT_PORT}"));
@@ -102,7 +102,7 @@ fn habits() -> TestClientOptions {
     TestClientOptions {
         stale_reads: SimInjectedBug::StaleAnswer.is_planted(),
         new_request_ids: SimInjectedBug::RequestIdForgotten.is_planted(),
-        as_operator: true,
+        as_admin: true,
     }
 }
 

@@ -1,6 +1,6 @@
-//! A simulated operator changes the users of an app that gets deliveries. At the end, the app must equal the directory.
+//! A simulated admin changes the users of an app that gets deliveries. At the end, the app must equal the directory.
 //!
-//! Whenever the app delays a request, the operator changes that user for the last time. If the leader is deposed
+//! Whenever the app delays a request, the admin changes that user for the last time. If the leader is deposed
 //! meanwhile, its request arrives after that of the next leader, and only a repetition can repair the user.
 
 mod app;
@@ -35,14 +35,14 @@ pub(crate) const FIGURES: [&str; 4] = [EQUAL, TIMED, app::OVERTAKEN, app::REPEAT
 const EQUAL: &str = "deliveries: users that equal the directory's";
 const TIMED: &str = "deliveries: memberships with an end";
 
-/// The operator of the app.
-pub(crate) struct Operator {
+/// The admin of the app.
+pub(crate) struct Admin {
     pub(crate) client: Client,
     pub(crate) app: App,
     pub(crate) observer: SimulationRunRecorder,
 }
 
-impl Operator {
+impl Admin {
     /// Adds the receivers, and changes users until it is cancelled.
     pub(crate) async fn run(&self, settings: &SimulationSettings) {
         while let Err(error) = self.set_up().await {

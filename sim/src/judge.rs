@@ -1,4 +1,4 @@
-//! A simulated operator, called the judge. While faults are injected, it transfers leadership as
+//! A simulated admin, called the judge. While faults are injected, it transfers leadership as
 //! the fault plan says, and changes the members. Afterwards it checks that the cluster recovers.
 
 use std::{sync::Arc, time::Duration};
@@ -140,7 +140,7 @@ impl SimFinalChecker {
             let (client, app, observer) =
                 (client.clone(), self.receiver.clone(), self.observer.clone());
             let revision = u64::from_str_radix(&last.etag, 16).context("an etag is a revision")?;
-            deliveries::Operator {
+            deliveries::Admin {
                 client,
                 app,
                 observer,

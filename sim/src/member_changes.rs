@@ -1,4 +1,4 @@
-//! A simulated operator who changes the members of the cluster while faults are injected: it adds
+//! A simulated admin who changes the members of the cluster while faults are injected: it adds
 //! two spare servers, replaces one of them with a third, and removes them again.
 //!
 //! Only the replacement goes through joint consensus, and only because the number of voters is odd
@@ -58,7 +58,7 @@ pub(crate) async fn change_members(
             if has_voters && members == wanted {
                 break;
             }
-            // A change of voters that is half made must complete without an operator.
+            // A change of voters that is half made must complete without an admin.
             if voters.len() == 1 {
                 observer.lock().is_changing_members = true;
                 let answer = request(&client, old, new.filter(|_| !has_voters)).await;

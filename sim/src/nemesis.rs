@@ -288,7 +288,7 @@ impl<'a> SimFaultInjector<'a> {
                 self.machines[*server].disk.replace_by_empty();
                 self.power_on(sim, *server);
             }
-            // The judge, a simulated operator (see `judge.rs`), requests the transfer of leadership at the same time.
+            // The judge, a simulated admin (see `judge.rs`), requests the transfer of leadership at the same time.
             // Only the network link is cut here.
             SimFault::Transfer { to, unheard } => {
                 self.calm.disturbed_ms = now_ms;
@@ -355,7 +355,7 @@ impl<'a> SimFaultInjector<'a> {
             }
             SimFault::DiskFull { server } => {
                 self.machines[*server].disk.set_full(false);
-                // The server may have ended because its disk was full. It is restarted, as an operator would do after
+                // The server may have ended because its disk was full. It is restarted, as an admin would do after
                 // freeing space.
                 self.start_again(sim, *server);
             }

@@ -56,9 +56,9 @@ pub(crate) struct RecordedSimulationEvents {
     pub(crate) membership: (u64, MembershipServerIds),
     /// Log index of the last entry that changes the voters, committed or not.
     pub(crate) last_voter_change: u64,
-    /// Whether an operator's request to change the members is under way. It may hand leadership over.
+    /// Whether an admin's request to change the members is under way. It may hand leadership over.
     pub(crate) is_changing_members: bool,
-    /// Servers whose removal an operator has requested, and those of them that have ended because of it.
+    /// Servers whose removal an admin has requested, and those of them that have ended because of it.
     pub(crate) leaving: BTreeSet<&'static str>,
     pub(crate) left: BTreeSet<&'static str>,
     /// Logical clock that orders the requests and answers of all clients.

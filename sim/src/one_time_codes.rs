@@ -63,8 +63,8 @@ pub(crate) struct SimAuthenticatorUsers {
     plan: Vec<ScheduledSimFault>,
     observer: SimulationRunRecorder,
     chance: SeededRandomGenerator,
-    /// Client of the simulated operator, who creates the accounts.
-    operator: Client,
+    /// Client of the simulated admin, who creates the accounts.
+    admin: Client,
 }
 
 impl SimAuthenticatorUsers {
@@ -72,14 +72,14 @@ impl SimAuthenticatorUsers {
         settings: &SimulationSettings,
         plan: &[ScheduledSimFault],
         observer: &SimulationRunRecorder,
-        operator: Client,
+        admin: Client,
     ) -> Self {
         Self {
             settings: settings.clone(),
             plan: plan.to_vec(),
             observer: observer.clone(),
             chance: SeededRandomGenerator::new(settings.seed, "one-time codes"),
-            operator,
+            admin,
         }
     }
 
@@ -108,7 +108,7 @@ impl SimAuthenticatorUsers {
             password: Some(PASSWORD.into()),
             ..NewAccount::default()
         };
-        self.operator.create_account(account).await.ok()?;
+        self.admin.create_account(account).await.ok()?;
         let password = format!("name={user}&password={PASSWORD}");
         let (seed, confirmed_ms) = self.add_authenticator_app(&password).await?;
         note!("{user} has added an authenticator app");

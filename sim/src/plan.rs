@@ -51,7 +51,7 @@ pub(crate) enum SimFault {
     SlowReads { server: usize, wait_ms: u64 },
     /// A server's clock is wrong by `error_ms`.
     ClockError { server: usize, error_ms: i64 },
-    /// An operator transfers leadership to a server. With `unheard`, the old leader receives no messages from the new
+    /// An admin transfers leadership to a server. With `unheard`, the old leader receives no messages from the new
     /// one, and learns of the election from other servers only.
     Transfer { to: usize, unheard: bool },
     /// A server neither sends nor receives messages, and its disk writes nothing until the fault ends. To the other

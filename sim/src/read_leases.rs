@@ -1,6 +1,6 @@
 //! Reads by lease. Right after a change or a login is acknowledged, every server is asked, and none may miss it.
 //!
-//! Meanwhile an operator changes the length of the leases, and switches them off and on. The other workloads use them too.
+//! Meanwhile an admin changes the length of the leases, and switches them off and on. The other workloads use them too.
 
 use std::time::Duration;
 
@@ -47,7 +47,7 @@ pub(crate) fn clock_rate_percent(chance: &mut SeededRandomGenerator) -> u64 {
 pub(crate) struct Workload {
     settings: SimulationSettings,
     observer: SimulationRunRecorder,
-    operator: Client,
+    admin: Client,
     /// A client for each server, also for those that join and leave.
     readers: Vec<(&'static str, Client)>,
 }
@@ -70,7 +70,7 @@ impl Workload {
         Ok(Self {
             settings: settings.clone(),
             observer: observer.clone(),
-            operator: connect(settings)?,
+            admin: connect(settings)?,
             readers,
         })
     }
@@ -91,7 +91,7 @@ impl Workload {
                 value,
             };
             while self
-                .operator
+                .admin
                 .change_settings(vec![change.clone()], None)
                 .await
                 .is_err()
@@ -102,7 +102,7 @@ impl Workload {
             self.observer.count(SWITCHED);
             sleep(Duration::from_millis(chance.in_range(200..=4_000))).await;
             let address = format!("{}:{CLIENT_PORT}", chance.choose(self.settings.servers));
-            let status = self.operator.server_status(&address, false, 0).await;
+            let status = self.admin.server_status(&address, false, 0).await;
             if status.is_ok_and(|status| status.holds_read_lease) {
                 self.observer.count(HOLDERS);
             }
@@ -112,7 +112,7 @@ impl Workload {
 
     async fn change(&self) {
         let account = AccountName::meant_by(&self.create_user("leased").await);
-        let writer = self.operator.with_deadline(ATTEMPT);
+        let writer = self.admin.with_deadline(ATTEMPT);
         for number in 0_u64..=u64::MAX {
             let name = format!("Version {number}");
             let change = UpdateAccount {
@@ -189,7 +189,7 @@ impl Workload {
                 password: Some(PASSWORD.into()),
                 ..NewAccount::default()
             };
-            match self.operator.create_account(user).await {
+            match self.admin.create_account(user).await {
                 Ok(created) => return created.login_name,
                 Err(_) => sleep(ATTEMPT).await,
             }

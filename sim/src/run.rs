@@ -227,23 +227,22 @@ impl SimulationRun {
             let there_is_time = || Instant::now() < until;
             let mut users = SimSsoWorkload::new(&settings, &observer)?;
             users.set_up_when_possible(there_is_time).await;
-            let with_codes =
-                SimAuthenticatorUsers::new(&settings, &plan, &observer, users.operator());
+            let with_codes = SimAuthenticatorUsers::new(&settings, &plan, &observer, users.admin());
             // Logins with codes wait for faults, so they are cancelled when the faults end.
             let with_codes = timeout_at(until, with_codes.run());
-            let machine = MachineWorkload::new(&settings, &observer, &users.operator())?;
+            let machine = MachineWorkload::new(&settings, &observer, &users.admin())?;
             let leases = timeout_at(
                 until,
                 read_leases::Workload::new(&settings, &observer)?.run(),
             );
-            let operator = deliveries::Operator {
-                client: users.operator(),
+            let admin = deliveries::Admin {
+                client: users.admin(),
                 app,
                 observer,
             };
             let deliveries = async {
                 if settings.has_deliveries() {
-                    let _cancelled = timeout_at(until, operator.run(&settings)).await;
+                    let _cancelled = timeout_at(until, admin.run(&settings)).await;
                 }
             };
             let (logins, machine) = (users.run(there_is_time), machine.run(there_is_time));

@@ -40,11 +40,11 @@ const VERIFIER: &str = "dBjftJeZ4CVP-mB92K27uhbUJU1p1r_wW1gFWFOEjXk";
 const CHALLENGE: &str = "E9Melhoa2OwvFrEMTJguCHaoeK1t8URWbuGJSstw-cM";
 /// HTTP method and path of the OAuth token endpoint.
 pub(crate) const TOKEN: &str = "POST /oauth2/token";
-/// Time-out for one attempt of the simulated operator to set up single sign-on.
+/// Time-out for one attempt of the simulated admin to set up single sign-on.
 const SETUP_TIMEOUT: Duration = Duration::from_secs(6);
-/// Deadline for one attempt of a request by the simulated operator, who repeats the request until
+/// Deadline for one attempt of a request by the simulated admin, who repeats the request until
 /// it succeeds.
-const OPERATOR_DEADLINE: Duration = Duration::from_secs(2);
+const ADMIN_DEADLINE: Duration = Duration::from_secs(2);
 
 /// Names of the report's counters for single sign-on. None of them may be 0 after simulating many
 /// seeds.
@@ -69,13 +69,13 @@ struct SimOauthAppTokens {
     refresh: String,
 }
 
-/// Simulated users of single sign-on: the users, the app that they log in to, and the operator who
+/// Simulated users of single sign-on: the users, the app that they log in to, and the admin who
 /// disables them.
 pub(crate) struct SimSsoWorkload {
     settings: SimulationSettings,
     observer: SimulationRunRecorder,
     chance: SeededRandomGenerator,
-    operator: Client,
+    admin: Client,
 }
 
 impl SimSsoWorkload {
@@ -87,13 +87,13 @@ impl SimSsoWorkload {
             settings: settings.clone(),
             observer: observer.clone(),
             chance: SeededRandomGenerator::new(settings.seed, BROWSER_HOST),
-            operator: connect(settings)?.with_deadline(OPERATOR_DEADLINE),
+            admin: connect(settings)?.with_deadline(ADMIN_DEADLINE),
         })
     }
 
-    /// Returns a client of the simulated operator, with a short deadline.
-    pub(crate) fn operator(&self) -> Client {
-        self.operator.clone()
+    /// Returns a client of the simulated admin, with a short deadline.
+    pub(crate) fn admin(&self) -> Client {
+        self.admin.clone()
     }
 
     /// Sets up single sign-on, and retries after failures. Gives up when `there_is_time` returns false.
@@ -123,12 +123,12 @@ impl SimSsoWorkload {
             name: DirectorySetting::RolesNeedSecondFactor.as_str().to_owned(),
             value: Some(0),
         };
-        self.operator.change_settings(vec![waiver], None).await?;
+        self.admin.change_settings(vec![waiver], None).await?;
         let issuer = ChangeSsoRequest {
             issuer: ISSUER.to_owned(),
             ..ChangeSsoRequest::default()
         };
-        self.operator.change_sso(issuer).await?;
+        self.admin.change_sso(issuer).await?;
         let attribute = |name: &str, value: &str| Attribute {
             name: name.to_owned(),
             values: vec![value.to_owned()],
@@ -154,7 +154,7 @@ impl SimSsoWorkload {
             ..NewAccount::default()
         });
         for account in users.into_iter().chain([app]) {
-            match self.operator.create_account(account).await {
+            match self.admin.create_account(account).await {
                 Ok(_) => {}
                 // An earlier attempt of the set-up has already created the account.
                 Err(Error::Rejected(rejection)) if rejection.reason == Reason::LoginNameTaken => {}
@@ -171,8 +171,8 @@ impl SimSsoWorkload {
     /// Simulates one user who logs in to the app, uses it, and is disabled or logged out.
     async fn use_app(&mut self, there_is_time: &impl Fn() -> bool) {
         let user = *self.chance.choose(&USERS);
-        let operator = self.operator.clone();
-        let enable = async || edit(&operator, user, AttributeEdit::clear("disabled")).await;
+        let admin = self.admin.clone();
+        let enable = async || edit(&admin, user, AttributeEdit::clear("disabled")).await;
         let Some(code) = self.log_in(user).await else {
             // The login may have failed because an earlier, timed-out request to disable the user
             // took effect late. So the user is enabled again.
@@ -195,10 +195,10 @@ impl SimSsoWorkload {
         let end_access = async || {
             if disables {
                 let disabled = AttributeEdit::replace("disabled", ["true".to_owned()]);
-                edit(&operator, user, disabled).await
+                edit(&admin, user, disabled).await
             } else {
                 let all = TokenName::Of(AccountName::meant_by(user));
-                operator.revoke_tokens(&all, None).await
+                admin.revoke_tokens(&all, None).await
             }
         };
         let ended = until_done("without access", &end_access, there_is_time);
@@ -342,7 +342,7 @@ async fn tokens(server: &str, form: &str) -> Option<SimOauthAppTokens> {
     })
 }
 
-/// Repeats a request of the operator until it is acknowledged. Returns false if there is no more time.
+/// Repeats a request of the admin until it is acknowledged. Returns false if there is no more time.
 async fn until_done(
     state: &str,
     request: &impl AsyncFn() -> Result<(), Error>,
@@ -361,12 +361,12 @@ async fn until_done(
     false
 }
 
-async fn edit(operator: &Client, user: &str, edit: AttributeEdit) -> Result<(), Error> {
+async fn edit(admin: &Client, user: &str, edit: AttributeEdit) -> Result<(), Error> {
     let change = UpdateAccount {
         edits: vec![edit],
         ..UpdateAccount::of(AccountName::meant_by(user))
     };
-    operator.update_account(change).await.map(drop)
+    admin.update_account(change).await.map(drop)
 }
 
 /// Runs the simulated app's HTTP server, which receives back-channel logout notices. It refuses

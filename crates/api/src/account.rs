@@ -125,13 +125,13 @@ pub struct NewAccount {
     pub service: bool,
     /// Other attributes of the account; docs/reference/attributes.md lists them.
     pub attributes: Vec<Attribute>,
-    /// Whether to assign the directory's next POSIX number to the account. Only for operators.
+    /// Whether to assign the directory's next POSIX number to the account. Only for admins.
     pub assign_posix_number: bool,
     /// Initial password of the account. If the servers have `access = "open"`, every client can
     /// change the account of a user that has neither a password nor a role.
     pub password: Option<Password>,
     /// Hash of the account's password from another program, instead of `password`. Only for
-    /// operators.
+    /// admins.
     pub password_hash: Option<Password>,
     /// Request id from [`Client::fresh_request_id`](crate::Client::fresh_request_id), which all retries
     /// share. With `None`, the library generates one.
@@ -146,7 +146,7 @@ pub enum PasswordChange {
     Keep,
     /// The account gets this new password.
     Set(Password),
-    /// The account gets this password hash, which another program computed. Only for operators.
+    /// The account gets this password hash, which another program computed. Only for admins.
     SetHash(Password),
     /// The account's password is removed.
     Remove,
@@ -168,7 +168,7 @@ pub struct UpdateAccount {
     pub edits: Vec<AttributeEdit>,
     /// Change of the account's password.
     pub password: PasswordChange,
-    /// Current password of the account. Not needed if the client is an operator, has a role that
+    /// Current password of the account. Not needed if the client is an admin, has a role that
     /// allows the change, or is logged in with this password.
     pub current_password: Option<Password>,
     /// Request id from [`Client::fresh_request_id`](crate::Client::fresh_request_id), which all retries
@@ -236,7 +236,7 @@ pub struct DeleteAccount {
     /// Expected etag of the account. The call fails with `ETAG_MISMATCH` if the account has another
     /// etag.
     pub etag: Option<String>,
-    /// Current password of the account. Not needed if the client is an operator, has a role that
+    /// Current password of the account. Not needed if the client is an admin, has a role that
     /// allows the deletion, or is logged in with this password.
     pub current_password: Option<Password>,
     /// Request id from [`Client::fresh_request_id`](crate::Client::fresh_request_id), which all retries

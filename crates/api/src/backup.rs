@@ -22,7 +22,7 @@ pub struct Backup {
 }
 
 impl Client {
-    /// Streams the whole directory as a backup, including password hashes. Only for operators. With
+    /// Streams the whole directory as a backup, including password hashes. Only for admins. With
     /// [`Read::Linearizable`] the backup contains every change that was acknowledged before this
     /// call. A follower sends the backup if possible, so that the leader has less work.
     pub async fn backup(&self, read: Read) -> Result<Backup, Error> {

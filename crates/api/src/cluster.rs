@@ -161,7 +161,7 @@ impl Client {
     }
 
     /// Lets the server at this address send a test mail. The response says whether its mail server
-    /// has accepted it. Only for operators.
+    /// has accepted it. Only for admins.
     pub async fn send_test_mail(
         &self,
         address: &str,

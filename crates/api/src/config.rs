@@ -37,7 +37,7 @@ pub struct ClientConfig {
     /// client finds the other servers and sends calls directly to the leader, which is faster.
     pub any_server: bool,
     /// Account with which the client authenticates. With `None`, the client authenticates as the
-    /// operator that its certificate names, or is unauthenticated if it has no certificate.
+    /// admin that its certificate names, or is unauthenticated if it has no certificate.
     pub credentials: Option<Credentials>,
     /// Opens the connections to servers. `None`: TCP.
     pub connector: Option<Arc<dyn Connector>>,

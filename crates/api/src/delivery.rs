@@ -16,7 +16,7 @@ use crate::{
 };
 
 impl Client {
-    /// Lists all receivers, or those of one app with their failed objects. Only for operators.
+    /// Lists all receivers, or those of one app with their failed objects. Only for admins.
     pub async fn receivers(&self, app: Option<&AccountName>) -> Result<Vec<Receiver>, Error> {
         let app = app.map(ToString::to_string).unwrap_or_default();
         Ok(self
@@ -25,7 +25,7 @@ impl Client {
             .receivers)
     }
 
-    /// Changes the receiver of an app for `scim` or `webhook`. Only for operators.
+    /// Changes the receiver of an app for `scim` or `webhook`. Only for admins.
     pub async fn control_receiver(
         &self,
         app: &AccountName,
@@ -42,7 +42,7 @@ impl Client {
     }
 
     /// Lets the leader send a request that changes nothing at a receiver. The inner error says why that has failed. Only for
-    /// operators.
+    /// admins.
     pub async fn test_receiver(
         &self,
         app: &AccountName,
@@ -67,7 +67,7 @@ impl Client {
             .await
     }
 
-    /// Streams what a receiver would get next. Only for operators.
+    /// Streams what a receiver would get next. Only for admins.
     pub fn planned_deliveries(
         &self,
         app: &AccountName,
@@ -76,7 +76,7 @@ impl Client {
         self.preview(app, protocol, false)
     }
 
-    /// Streams the local users with an active user at an app's SCIM receiver that is not managed from here. Only for operators.
+    /// Streams the local users with an active user at an app's SCIM receiver that is not managed from here. Only for admins.
     pub fn existing_users(
         &self,
         app: &AccountName,
@@ -106,7 +106,7 @@ impl Client {
     }
 
     /// Returns which receivers have confirmed the present state of an account. Waits up to `wait` while one may still do so,
-    /// also through a change of the leader. For user managers and operators.
+    /// also through a change of the leader. For user managers and admins.
     pub async fn receipt(&self, account: &AccountName, wait: Duration) -> Result<Receipt, Error> {
         self.wait_for_receipt(account, wait, false).await
     }
@@ -121,7 +121,7 @@ impl Client {
     }
 
     /// States that a local user who is disabled, expired or deleted is out of an app. `is_done = false` takes that back. For user
-    /// managers and operators.
+    /// managers and admins.
     pub async fn tick_off(
         &self,
         account: &AccountName,

@@ -71,7 +71,7 @@ pub struct NewGroup {
     pub group_name: String,
     /// Other attributes of the group; docs/reference/attributes.md lists them.
     pub attributes: Vec<Attribute>,
-    /// Whether to assign the directory's next POSIX number to the group. Only for operators.
+    /// Whether to assign the directory's next POSIX number to the group. Only for admins.
     pub assign_posix_number: bool,
     /// Request id from [`Client::fresh_request_id`](crate::Client::fresh_request_id), which all retries
     /// share. With `None`, the library generates one.

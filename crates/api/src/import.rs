@@ -1,4 +1,4 @@
-//! Calls that import the credentials of another identity server. Only for operators.
+//! Calls that import the credentials of another identity server. Only for admins.
 
 use crate::{
     Account, AccountName, Client, Error, NewAccount,

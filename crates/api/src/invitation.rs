@@ -1,5 +1,5 @@
-//! Invitations: the token that an operator gives to a new server or operator, and the messages
-//! between the operator's machine and the invited one.
+//! Invitations: the token that an admin gives to a new server or admin, and the messages
+//! between the admin's machine and the invited one.
 //!
 //! The secret in the token never leaves these two machines. Their messages pass through a server,
 //! which can neither forge nor change them: each message contains an HMAC with a key derived from
@@ -168,7 +168,7 @@ impl InvitedRequest {
     }
 }
 
-/// The `Debug` output of an invitation names the invited server or operator, but omits the secret.
+/// The `Debug` output of an invitation names the invited server or admin, but omits the secret.
 impl fmt::Debug for Invitation {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Invitation")
@@ -184,7 +184,7 @@ impl fmt::Debug for Invited {
 }
 
 impl Invited {
-    /// Name of the invited server or operator.
+    /// Name of the invited server or admin.
     pub fn name(&self) -> &str {
         match self {
             Self::Server(name) | Self::Operator(name) => name,
@@ -210,7 +210,7 @@ impl Client {
     }
 
     /// Sends an invited machine's certificate request to the leader, which passes it to the
-    /// inviting operator. Returns the operator's answer if it has already arrived.
+    /// inviting admin. Returns the admin's answer if it has already arrived.
     pub async fn take_invitation(&self, request: TakeRequest) -> Result<TakeResponse, Error> {
         self.read(Read::Linearizable, request).await
     }

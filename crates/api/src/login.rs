@@ -26,7 +26,7 @@ impl Client {
         self.read(read, request).await
     }
 
-    /// Streams the pages of the recent logins of all accounts. For auditors, user managers and operators.
+    /// Streams the pages of the recent logins of all accounts. For auditors, user managers and admins.
     pub fn all_logins(
         &self,
         only_failed: bool,
@@ -43,7 +43,7 @@ impl Client {
         })
     }
 
-    /// Returns the numbers of logins in each of the last 24 hours. For user managers and operators.
+    /// Returns the numbers of logins in each of the last 24 hours. For user managers and admins.
     pub async fn count_logins(&self) -> Result<CountLoginsResponse, Error> {
         self.read(Read::Stale, CountLoginsRequest {}).await
     }

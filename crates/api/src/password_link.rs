@@ -1,4 +1,4 @@
-//! Links with which users set new passwords in the web console. New operators get one, too.
+//! Links with which users set new passwords in the web console. New admins get one, too.
 
 use std::time::Duration;
 
@@ -11,7 +11,7 @@ use crate::{
     proto::{CreatePasswordLinkRequest, CreatePasswordLinkResponse},
 };
 
-/// Name of the group to which new operators are added.
+/// Name of the group to which new admins are added.
 const OPERATORS: &str = "operators";
 
 /// Parameters of a new password link.
@@ -62,15 +62,15 @@ impl Client {
         self.write(request).await
     }
 
-    /// Creates the account of a new operator, and a link to a page on which that user enters a
-    /// login name, real name and password. Only for operators. The account becomes a member of the
+    /// Creates the account of a new admin, and a link to a page on which that user enters a
+    /// login name, real name and password. Only for admins. The account becomes a member of the
     /// group `operators`, which is created if necessary. The servers delete the account if the link
     /// expires unused.
     pub async fn create_operator_link(
         &self,
         lifetime: Option<Duration>,
     ) -> Result<CreatePasswordLinkResponse, Error> {
-        let operators = self.operators().await?;
+        let admins = self.admins().await?;
         let [name, password] =
             [rand::random::<u64>(), rand::random()].map(|half| format!("{half:016x}"));
         // The servers recognise an unused invitation by these two names.
@@ -85,7 +85,7 @@ impl Client {
         let account = self.create_account(account).await?;
         let account = AccountName::meant_by(&account.id);
         self.change_members(ChangeMembers {
-            group: operators,
+            group: admins,
             etag: None,
             add: vec![MemberName::Account(account.clone())],
             remove: Vec::new(),
@@ -100,10 +100,10 @@ impl Client {
         .await
     }
 
-    /// Returns the name of the group `operators`, whose members are operators. Creates the group if
-    /// it does not exist. Fails if a group of that name exists without the operator role, because
+    /// Returns the name of the group `operators`, whose members are admins. Creates the group if
+    /// it does not exist. Fails if a group of that name exists without the admin role, because
     /// it has another purpose.
-    async fn operators(&self) -> Result<GroupName, Error> {
+    async fn admins(&self) -> Result<GroupName, Error> {
         let name = GroupName::Name(OPERATORS.to_owned());
         let role = Attribute {
             name: "role".to_owned(),

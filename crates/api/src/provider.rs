@@ -10,7 +10,7 @@ use crate::{
 };
 
 impl Client {
-    /// Lists all providers, or the one with this name. Only for operators.
+    /// Lists all providers, or the one with this name. Only for admins.
     pub async fn providers(&self, name: Option<&str>) -> Result<Vec<Provider>, Error> {
         let name = name.unwrap_or_default().to_owned();
         Ok(self
@@ -19,7 +19,7 @@ impl Client {
             .providers)
     }
 
-    /// Adds a provider, or replaces all its settings. An empty secret keeps the stored one. Only for operators.
+    /// Adds a provider, or replaces all its settings. An empty secret keeps the stored one. Only for admins.
     pub async fn save_provider(
         &self,
         settings: ProviderSettings,
@@ -35,7 +35,7 @@ impl Client {
             .await
     }
 
-    /// Lets the leader fetch the documents of a provider. The inner error says why that has failed. Only for operators.
+    /// Lets the leader fetch the documents of a provider. The inner error says why that has failed. Only for admins.
     pub async fn test_provider(&self, name: &str) -> Result<Result<(), String>, Error> {
         let request = TestProviderRequest {
             name: name.to_owned(),

@@ -79,7 +79,7 @@ reasons! {
     LevelTooLow = "LEVEL_TOO_LOW",
     /// The account or group was changed after the client read it.
     EtagMismatch = "ETAG_MISMATCH",
-    /// Reading the directory requires a login or an operator's certificate, or the header
+    /// Reading the directory requires a login or an admin's certificate, or the header
     /// `authorization` is malformed.
     LoginNeeded = "LOGIN_NEEDED",
     /// The request needs the password of the account.
@@ -94,7 +94,7 @@ reasons! {
     OutOfScope = "OUT_OF_SCOPE",
     /// The account needs a second factor, so its password alone is not enough. A token works instead.
     SecondFactorNeeded = "SECOND_FACTOR_NEEDED",
-    /// The request needs an operator, or a login with a role.
+    /// The request needs an admin, or a login with a role.
     OperatorNeeded = "OPERATOR_NEEDED",
     /// The client's certificate was revoked.
     CertificateRevoked = "CERTIFICATE_REVOKED",

@@ -19,7 +19,7 @@ pub struct NewAttribute {
 }
 
 impl Client {
-    /// Returns all attributes: the built-in ones and those that operators have added.
+    /// Returns all attributes: the built-in ones and those that admins have added.
     pub async fn list_attributes(&self, read: Read) -> Result<Vec<AttributeDefinition>, Error> {
         let request = ListAttributesRequest {
             read: Some(self.read_options(read)),

@@ -15,12 +15,12 @@ use crate::{
 const LEADER_WAIT: Duration = Duration::from_secs(4);
 
 impl Client {
-    /// Returns the settings for mail and backups, and the state of the backups. Only for operators.
+    /// Returns the settings for mail and backups, and the state of the backups. Only for admins.
     pub async fn site(&self) -> Result<SiteSettings, Error> {
         self.read(Read::Linearizable, GetSiteRequest {}).await
     }
 
-    /// Changes the settings for mail or backups, and returns the new ones. Only for operators.
+    /// Changes the settings for mail or backups, and returns the new ones. Only for admins.
     pub async fn change_site(&self, change: ChangeSiteRequest) -> Result<SiteSettings, Error> {
         // The server first tries the mail server or the bucket.
         let plan = self.long_call_plan(CallTargetServers::Leader, true);

@@ -10,13 +10,13 @@ use crate::{
 
 impl Client {
     /// Returns the configuration of single sign-on. Its issuer is empty if single sign-on is not set
-    /// up. Only for operators.
+    /// up. Only for admins.
     pub async fn sso(&self) -> Result<SsoConfiguration, Error> {
         self.read(Read::Linearizable, GetSsoRequest {}).await
     }
 
     /// Sets up single sign-on or changes its configuration. Returns the new configuration. Only for
-    /// operators.
+    /// admins.
     pub async fn change_sso(&self, change: ChangeSsoRequest) -> Result<SsoConfiguration, Error> {
         // The server may have to generate a signing key, which can take seconds.
         let plan = self.long_call_plan(CallTargetServers::Leader, true);
@@ -25,7 +25,7 @@ impl Client {
     }
 
     /// Returns the claims that an account would get from an app, or why it would get no tokens.
-    /// Issues no token. Only for operators.
+    /// Issues no token. Only for admins.
     pub async fn preview_claims(
         &self,
         request: PreviewClaimsRequest,

@@ -18,7 +18,7 @@ pub(crate) use fingerprint::trusting_fingerprints;
 pub struct ClientTlsFiles {
     /// Certificate of the cluster's certificate authority (CA).
     pub ca: PathBuf,
-    /// Certificate of an operator, with its chain. With `None`, the client has no certificate.
+    /// Certificate of an admin, with its chain. With `None`, the client has no certificate.
     pub cert: Option<PathBuf>,
     /// Private key of the certificate in `cert`.
     pub key: Option<PathBuf>,
@@ -61,7 +61,7 @@ pub enum Remedy {
     Port,
     /// The user must use a valid client certificate from the cluster's authority.
     OwnCertificate,
-    /// The user must use an operator's certificate.
+    /// The user must use an admin's certificate.
     Operator,
 }
 

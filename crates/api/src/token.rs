@@ -65,7 +65,7 @@ impl Client {
 
     /// Creates a client secret, with which an app proves its identity in single sign-on. The account
     /// is the app's service account; the scope has no effect. Only this response contains the text
-    /// of the secret. Only for operators.
+    /// of the secret. Only for admins.
     pub async fn create_client_secret(&self, new: NewToken) -> Result<CreateTokenResponse, Error> {
         self.create_token_for(new, CLIENT_SECRET).await
     }

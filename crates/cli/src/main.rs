@@ -1,4 +1,4 @@
-//! The binary `quorid`: server, client and tools for operators.
+//! The binary `quorid`: server, client and tools for admins.
 
 use std::alloc::System;
 

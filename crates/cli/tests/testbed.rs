@@ -80,13 +80,13 @@ async fn servers_are_started_killed_restarted_and_end_with_the_cluster() {
         .await
         .expect("its election");
 
-    let operator = cluster.operator().expect("a client");
-    operator
+    let admin = cluster.admin().expect("a client");
+    admin
         .create_account(new_account("ana"))
         .await
         .expect("created");
     cluster.kill9(leader).await.expect("killed");
-    operator
+    admin
         .create_account(new_account("bea"))
         .await
         .expect("created");
@@ -96,7 +96,7 @@ async fn servers_are_started_killed_restarted_and_end_with_the_cluster() {
     cluster.wait_ready(PATIENCE).await.expect("ready");
     let digests = cluster.digests(PATIENCE).await.expect("digests");
     assert!(digests.equal() && digests.of.len() == 3, "{digests:?}");
-    let revision = operator.session_revision();
+    let revision = admin.session_revision();
     let held = cluster.accounts_of(leader, revision).await.expect("listed");
     assert_eq!(held.len(), 2);
 
@@ -122,8 +122,8 @@ async fn a_cluster_is_found_again_in_its_directory() {
     let dir = tempfile::tempdir().expect("directory");
     let builder = testbed().servers(1).directory(dir.path());
     let mut cluster = builder.clone().start().await.expect("started");
-    let operator = cluster.operator().expect("a client");
-    operator
+    let admin = cluster.admin().expect("a client");
+    admin
         .create_account(new_account("ana"))
         .await
         .expect("created");
@@ -132,8 +132,8 @@ async fn a_cluster_is_found_again_in_its_directory() {
 
     let cluster = builder.start().await.expect("started again");
     let ana = AccountName::Login("ana".to_owned());
-    let operator = cluster.operator().expect("a client");
-    let account = operator.get_account(&ana, Read::Linearizable).await;
+    let admin = cluster.admin().expect("a client");
+    let account = admin.get_account(&ana, Read::Linearizable).await;
     assert_eq!(account.expect("kept").real_name, "Ana");
 }
 
@@ -247,8 +247,8 @@ async fn health_reports_whether_a_server_is_ready_and_why_not() {
 async fn a_server_ends_when_its_standard_input_is_closed() {
     let cluster = with_a_stopped_server().await;
     let mut server = serve(&cluster).spawn().expect("started");
-    let operator = cluster.operator().expect("a client");
-    operator.cluster().await.expect("it serves");
+    let admin = cluster.admin().expect("a client");
+    admin.cluster().await.expect("it serves");
     drop(server.stdin.take());
     let ended = tokio::task::spawn_blocking(move || server.wait());
     let status = tokio::time::timeout(PATIENCE, ended)

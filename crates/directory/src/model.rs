@@ -275,8 +275,8 @@ impl fmt::Display for CommonName {
 pub enum ChangeAuthor {
     /// The author is an unauthenticated client, or the server: see [`ChangeMetadata::is_by_server`].
     Unauthenticated,
-    /// The author is an operator with a client certificate of this name.
-    Operator(CommonName),
+    /// The author is an admin with a client certificate of this name.
+    Admin(CommonName),
     /// The author is the account with this id. The account may have been deleted since.
     Account(ObjectId),
 }
@@ -286,7 +286,7 @@ impl fmt::Display for ChangeAuthor {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Unauthenticated => f.write_str("anyone"),
-            Self::Operator(name) => write!(f, "operator {name}"),
+            Self::Admin(name) => write!(f, "operator {name}"),
             Self::Account(id) => write!(f, "account {id}"),
         }
     }

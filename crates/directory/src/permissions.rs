@@ -4,13 +4,13 @@
 //! An object is *privileged* if it is a group with a role, or a member of one, directly or through other groups. So
 //! are the groups that may join a privileged one, their members, and its [owners](crate::groups::delegation). All other objects are *ordinary*.
 //!
-//! | | operator | user manager | help desk | the account itself | anyone |
+//! | | admin | user manager | help desk | the account itself | anyone |
 //! | --- | --- | --- | --- | --- | --- |
 //! | create an account | yes | yes | | | in an open directory |
 //! | create a group | yes | yes | | | |
 //! | attributes that the owner changes | yes | of ordinary accounts | | yes | of ordinary accounts without a password |
 //! | attributes that managers change | yes | of ordinary objects | | | |
-//! | attributes that operators change | yes | | | | |
+//! | attributes that admins change | yes | | | | |
 //! | a password: set, or a link to set it | yes | of ordinary accounts | of ordinary accounts | yes | of ordinary accounts without one |
 //! | invite, cancel an invitation | yes | ordinary accounts | ordinary accounts | | |
 //! | a password: remove | yes | of ordinary accounts | | yes | |
@@ -33,12 +33,12 @@
 //! An account with a second factor or a link to a provider counts as having a password. One with a second factor cannot
 //! delete itself. Links are removed like second factors.
 //!
-//! Only operators give a first password or a token to an account that is [bound](crate::providers::bound_to) to a provider.
+//! Only admins give a first password or a token to an account that is [bound](crate::providers::bound_to) to a provider.
 //!
 //! In the first and the last column, an account is a user: user managers create services, and unauthenticated clients
 //! cannot change them.
 //!
-//! Only operators change the login name of a privileged account, although its owner can change other attributes of that
+//! Only admins change the login name of a privileged account, although its owner can change other attributes of that
 //! kind. A directory is open if the server's configuration has `access = "open"`. In a closed directory, the server
 //! itself refuses what needs an open directory, and what the last column allows, because
 //! the state does not contain that configuration.
@@ -218,7 +218,7 @@ pub fn authorize<O: ObjectView>(
 ///
 /// A user manager can add an account to very many groups, which must not make every request of that account slow. So
 /// for members of many groups, the search starts from the groups with roles and follows their nested groups. Only
-/// operators create groups with roles, so there are few.
+/// admins create groups with roles, so there are few.
 pub fn roles_of<O: ObjectView>(objects: &O, id: &ObjectId) -> Result<BTreeSet<Role>, O::Error> {
     let groups = match few_groups_of(objects, id) {
         Ok(groups) => groups,
@@ -394,7 +394,7 @@ fn check_roles<O: ObjectView>(
             // Groups grant scopes and roles by the name of the service. One that its clients know by an address or an
             // alias would keep working under the name of another, with the grants for that one.
             let has_other_name = is_api(target) || !target.values(CLIENT_ALIAS).is_empty();
-            if level < ObjectAccessLevel::Operator && renames && has_other_name {
+            if level < ObjectAccessLevel::Admin && renames && has_other_name {
                 return Err(needed_for(schema.name(LOGIN_NAME), Role::Operator));
             }
             check_edits(schema, level, edits)
@@ -409,7 +409,7 @@ fn check_roles<O: ObjectView>(
             ObjectAccessLevel::Nothing | ObjectAccessLevel::Password => {
                 Err(refused(objects, &asking, target, Role::UserManager)?)
             }
-            ObjectAccessLevel::Owner | ObjectAccessLevel::Manager | ObjectAccessLevel::Operator => {
+            ObjectAccessLevel::Owner | ObjectAccessLevel::Manager | ObjectAccessLevel::Admin => {
                 Ok(())
             }
         },
@@ -417,9 +417,7 @@ fn check_roles<O: ObjectView>(
             let is_itself = principal.account() == Some(target.id);
             let (least, role) = match target.kind {
                 ObjectKind::Service => (ObjectAccessLevel::Manager, Role::UserManager),
-                ObjectKind::User | ObjectKind::Group => {
-                    (ObjectAccessLevel::Operator, Role::Operator)
-                }
+                ObjectKind::User | ObjectKind::Group => (ObjectAccessLevel::Admin, Role::Operator),
             };
             match purpose {
                 // An unauthenticated client may request a password reset link, but never sees it: a server sends the
@@ -445,7 +443,7 @@ fn check_roles<O: ObjectView>(
                 {
                     Ok(())
                 }
-                // Only operators create client secrets, because whoever has an app's secret can
+                // Only admins create client secrets, because whoever has an app's secret can
                 // receive users's logins to the app.
                 TokenPurpose::ClientSecret if asking.has(Role::Operator) => Ok(()),
                 TokenPurpose::ClientSecret => Err(role_needed(Role::Operator)),
@@ -484,7 +482,7 @@ fn check_roles<O: ObjectView>(
                 )),
                 ObjectAccessLevel::Owner
                 | ObjectAccessLevel::Manager
-                | ObjectAccessLevel::Operator => Ok(()),
+                | ObjectAccessLevel::Admin => Ok(()),
             }
         }
         Action::ReadHistory(_) | Action::ExplainAccess
@@ -525,8 +523,8 @@ pub(crate) fn may_set_password<O: ObjectView>(
 #[derive(Debug, PartialEq, Eq)]
 enum ClientWithRoles {
     Anyone,
-    /// A client with an operator's certificate, or an account with the role `operator`.
-    Operator,
+    /// A client with an admin's certificate, or an account with the role `operator`.
+    Admin,
     Account(ObjectId, BTreeSet<Role>),
 }
 
@@ -541,7 +539,7 @@ enum ObjectAccessLevel {
     /// The client can also change the attributes that user managers change.
     Manager,
     /// The client can change all attributes of the object.
-    Operator,
+    Admin,
 }
 
 impl ClientWithRoles {
@@ -554,14 +552,14 @@ impl ClientWithRoles {
     ) -> Result<Self, ExecutionError<O::Error>> {
         let (account, ended) = match principal {
             Principal::Unauthenticated => return Ok(Self::Anyone),
-            Principal::Operator(_) => return Ok(Self::Operator),
+            Principal::Admin(_) => return Ok(Self::Admin),
             Principal::Account { id, .. } => (*id, Rejection::PasswordChanged { account: *id }),
             Principal::Token { id, account } => (*account, Rejection::TokenEnded { token: *id }),
         };
         let object = objects.object(&account)?;
         let has_password = |object: &DirectoryObject| match principal {
             Principal::Account { password, .. } => object.password_version == Some(*password),
-            Principal::Unauthenticated | Principal::Operator(_) | Principal::Token { .. } => true,
+            Principal::Unauthenticated | Principal::Admin(_) | Principal::Token { .. } => true,
         };
         let is_as_checked = |object: &DirectoryObject| {
             object.kind.is_account() && has_password(object) && object.may_log_in(now)
@@ -574,7 +572,7 @@ impl ClientWithRoles {
 
     fn of_account(account: ObjectId, roles: BTreeSet<Role>) -> Self {
         if roles.contains(&Role::Operator) {
-            Self::Operator
+            Self::Admin
         } else {
             Self::Account(account, roles)
         }
@@ -583,14 +581,14 @@ impl ClientWithRoles {
     fn has(&self, role: Role) -> bool {
         match self {
             Self::Anyone => false,
-            Self::Operator => true,
+            Self::Admin => true,
             Self::Account(_, roles) => roles.contains(&role),
         }
     }
 
     fn is(&self, id: &ObjectId) -> bool {
         match self {
-            Self::Anyone | Self::Operator => false,
+            Self::Anyone | Self::Admin => false,
             Self::Account(own, _) => own == id,
         }
     }
@@ -598,7 +596,7 @@ impl ClientWithRoles {
     /// The access level that the client has on objects that it creates.
     fn most(&self) -> ObjectAccessLevel {
         match self {
-            Self::Operator => ObjectAccessLevel::Operator,
+            Self::Admin => ObjectAccessLevel::Admin,
             Self::Anyone | Self::Account(..) => ObjectAccessLevel::Manager,
         }
     }
@@ -618,7 +616,7 @@ impl ClientWithRoles {
                 VisibleAttributes(objects.setting(DirectorySetting::VisibleAttributes)?)
                     .includes_all_groups()
             }
-            Self::Anyone | Self::Operator | Self::Account(..) => true,
+            Self::Anyone | Self::Admin | Self::Account(..) => true,
         })
     }
 
@@ -630,12 +628,12 @@ impl ClientWithRoles {
         let user = target.kind == ObjectKind::User;
         let account = target.kind.is_account();
         let by_role = match self {
-            Self::Operator => return Ok(ObjectAccessLevel::Operator),
+            Self::Admin => return Ok(ObjectAccessLevel::Admin),
             // Otherwise the app, or a user manager, could end its deliveries unnoticed, or enable a provider.
-            _ if is_for_operators(target) && self.is(&target.id) => {
+            _ if is_for_admins(target) && self.is(&target.id) => {
                 return Ok(ObjectAccessLevel::Password);
             }
-            _ if is_for_operators(target) => return Ok(ObjectAccessLevel::Nothing),
+            _ if is_for_admins(target) => return Ok(ObjectAccessLevel::Nothing),
             Self::Account(id, _) if *id == target.id => return Ok(ObjectAccessLevel::Owner),
             Self::Anyone if user && !has_credential(target) => ObjectAccessLevel::Owner,
             Self::Account(..) if self.has(Role::UserManager) => ObjectAccessLevel::Manager,
@@ -650,11 +648,11 @@ impl ClientWithRoles {
 }
 
 /// Whether a service is a provider, or has a receiver.
-fn is_for_operators(object: &DirectoryObject) -> bool {
+fn is_for_admins(object: &DirectoryObject) -> bool {
     is_provider(object) || has_receiver(object)
 }
 
-/// Whether an object has a role, or can get one by joining groups. Only operators change such an object.
+/// Whether an object has a role, or can get one by joining groups. Only admins change such an object.
 pub fn is_privileged<O: ObjectView>(objects: &O, id: &ObjectId) -> Result<bool, O::Error> {
     joining::can_reach_role(objects, id)
 }
@@ -697,7 +695,7 @@ fn check_edits<E>(
         let (least, role) = match row.map(|row| row.changed_by) {
             None | Some(WriteAccess::Owner) => (ObjectAccessLevel::Owner, Role::UserManager),
             Some(WriteAccess::Manager) => (ObjectAccessLevel::Manager, Role::UserManager),
-            Some(WriteAccess::Operator) => (ObjectAccessLevel::Operator, Role::Operator),
+            Some(WriteAccess::Operator) => (ObjectAccessLevel::Admin, Role::Operator),
             Some(WriteAccess::Server) => {
                 return reject(Rejection::SchemaViolation {
                     attribute: schema.name(edit.attribute),
@@ -729,7 +727,7 @@ fn refused<O: ObjectView>(
     }
     Ok(
         if asking.may_learn_roles(objects)?
-            && (is_for_operators(target) || is_privileged(objects, &target.id)?)
+            && (is_for_admins(target) || is_privileged(objects, &target.id)?)
         {
             role_needed(Role::Operator)
         } else {

@@ -5,7 +5,7 @@
 //!
 //! **Invariant:** only a [`Link`] leads from a provider to an account. No step compares names or mail addresses.
 //!
-//! **Invariant:** only an operator gives an account that a provider has created a way to log in without it
+//! **Invariant:** only an admin gives an account that a provider has created a way to log in without it
 //! (`providers/binding.rs`). A name that a stranger chose gets no SSH key before it is confirmed (`name_confirmation.rs`).
 //! docs/decisions/sso.md has the reasons.
 
@@ -43,7 +43,7 @@ pub(crate) use rules::{check_edits, check_linked};
     reason = "an operation has the step in a box"
 )]
 pub enum Step {
-    /// An operator replaces the directory's client secret at a provider.
+    /// An admin replaces the directory's client secret at a provider.
     SetSecret {
         /// The provider's service account.
         provider: ObjectId,
@@ -102,7 +102,7 @@ pub enum Step {
     Revoke(Link),
 }
 
-/// A flag of a provider by which an operator lifts a restriction.
+/// A flag of a provider by which an admin lifts a restriction.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Permission {
     /// The accounts that it has created are not [bound](bound_to) to it.

@@ -108,7 +108,7 @@ pub struct Receiver {
     pub id: ReceiverId,
     /// Revision that added the receiver. Its copies are stored under it, so another SCIM address begins without any.
     pub since: Revision,
-    /// Revision of the last change by an operator. The leader begins its work anew after one.
+    /// Revision of the last change by an admin. The leader begins its work anew after one.
     pub version: Revision,
     /// Revision of the last change of any kind.
     pub revision: Revision,
@@ -132,10 +132,10 @@ pub struct Receiver {
     pub asked: Revision,
 }
 
-/// Reason why a receiver gets nothing until an operator resumes it.
+/// Reason why a receiver gets nothing until an admin resumes it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Pause {
-    /// An operator has paused it.
+    /// An admin has paused it.
     Operator,
     /// The cluster was restored from a backup, perhaps as a test.
     Restored,
@@ -156,9 +156,9 @@ pub struct Progress {
     pub is_comparing: bool,
     /// Time at which the receiver's own lists were last read; `None` if that is due.
     pub read: Option<Time>,
-    /// Number of deactivations that wait for an operator.
+    /// Number of deactivations that wait for an admin.
     pub held: u64,
-    /// Number of deactivations that an operator has allowed to the next comparison.
+    /// Number of deactivations that an admin has allowed to the next comparison.
     pub allowed: u64,
     /// Time of the first request that has failed since the last success.
     pub failing_since: Option<Time>,
@@ -170,9 +170,9 @@ pub struct Progress {
     pub lacks: Features,
     /// Whether a comparison has ended. The brake holds no creation before that.
     pub is_synchronized: bool,
-    /// Number of creations that wait for an operator.
+    /// Number of creations that wait for an admin.
     pub held_creations: u64,
-    /// Number of creations that an operator has allowed to the next comparison.
+    /// Number of creations that an admin has allowed to the next comparison.
     pub allowed_creations: u64,
     /// Revision of the backup from which the cluster was restored. The former cluster may have sent more afterwards.
     pub restored: Revision,
@@ -278,7 +278,7 @@ impl CopyState {
     pub const DIFFERENT: Self = Self::Active(0);
 }
 
-/// An operator's change of a receiver.
+/// An admin's change of a receiver.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Control {
     /// Stops the deliveries.
@@ -330,7 +330,7 @@ pub struct CopyChange {
     pub copy: Option<RemoteCopy>,
 }
 
-/// An operator's request to change a receiver. It changes nothing if the app has no address for the protocol.
+/// An admin's request to change a receiver. It changes nothing if the app has no address for the protocol.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ControlRequest {
     /// The app's service account.

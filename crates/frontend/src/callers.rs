@@ -19,20 +19,20 @@ pub fn caller(remote: &Remote, interface: Interface) -> Result<Caller, ServiceEr
     // The port tells a client on this host from `ClientAddress::server`.
     let address = ClientAddress::parse(&remote.address.to_string())
         .map_err(|error| Fault::new("reading a connection's address", error))?;
-    let operator = match &remote.holder {
-        Holder::Operator(name) => Some(CommonName::of_certificate(name)),
+    let admin = match &remote.holder {
+        Holder::Admin(name) => Some(CommonName::of_certificate(name)),
         Holder::Server(_) | Holder::Other => None,
     };
     let mut caller = Caller::new(address);
-    if operator.is_some() {
+    if admin.is_some() {
         caller.certificate.clone_from(&remote.certificate);
     }
-    caller.operator = operator;
+    caller.admin = admin;
     caller.interface = interface;
     Ok(caller)
 }
 
-/// Identifies the client of a request from a browser or an app. Operators' certificates are ignored, because anybody at
+/// Identifies the client of a request from a browser or an app. Admins' certificates are ignored, because anybody at
 /// an unattended browser could use them.
 pub fn caller_without_certificate(remote: &Remote) -> Result<Caller, ServiceError> {
     Ok(caller(remote, Interface::Web)?.without_certificate())

@@ -99,7 +99,7 @@ impl RequestEnvelope<'_> {
             return Ok(());
         };
         let class = match remote.holder {
-            Holder::Server(_) | Holder::Operator(_) => Class::Operator,
+            Holder::Server(_) | Holder::Admin(_) => Class::Admin,
             Holder::Other if self.method.is_urgent() => Class::Login,
             Holder::Other => Class::Other,
         };

@@ -70,7 +70,7 @@ pub struct Frontend {
     pub apps: quorid_runtime::http_client::Client,
     /// Metrics of this server.
     pub metrics: Arc<Metrics>,
-    /// The networks that may read the metrics without an operator's certificate. `None` for all.
+    /// The networks that may read the metrics without an admin's certificate. `None` for all.
     pub metrics_from: Option<Vec<IpNetwork>>,
     /// Exporter of request traces. `None` if tracing is disabled.
     pub traces: Option<RequestTracer>,

@@ -48,7 +48,7 @@ mod tests {
 
     #[test]
     fn streaming_methods_are_recognized_by_name() {
-        // gRPC streams that only operators and user managers can open.
+        // gRPC streams that only admins and user managers can open.
         const OF_FEW: [&str; 2] = ["quorid.v1.Changes/WatchChanges", "quorid.v1.Cluster/Backup"];
         let metrics = Metrics::new();
         for (service, description) in DESCRIPTORS.into_iter().flat_map(services) {

@@ -45,7 +45,7 @@ pub struct ClusterMemberStatusReport {
 pub struct ServerStatusReport {
     /// The part that every client may see.
     pub status: ServerStatus,
-    /// Mail and backups, for operators only.
+    /// Mail and backups, for admins only.
     pub site: SiteReport,
 }
 

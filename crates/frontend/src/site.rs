@@ -22,7 +22,7 @@ use crate::{Frontend, backups};
 const TEST_TIMEOUT: Duration = Duration::from_secs(12);
 
 impl Frontend {
-    /// Returns the settings to an operator, with the reports of all servers.
+    /// Returns the settings to an admin, with the reports of all servers.
     pub async fn site(&self, caller: &Caller) -> Result<AtRevision<SiteSettings>, ServiceError> {
         let sso = self.service.sso();
         let site = sso.current_site(caller).await?;
@@ -95,7 +95,7 @@ impl Frontend {
             .map_err(|error| invalid(error.key, error))?;
         let mut secret = Zeroizing::default();
         if !mail.user.is_empty() {
-            // Otherwise an operator could have the stored secret sent to a server of their own.
+            // Otherwise an admin could have the stored secret sent to a server of their own.
             let login = |mail: &SiteMail| {
                 [&mail.server, &mail.user, &mail.token_address].map(String::clone)
             };

@@ -1,4 +1,4 @@
-//! Test mail, by which operators check the mail settings of a server. The web console and the API share it.
+//! Test mail, by which admins check the mail settings of a server. The web console and the API share it.
 
 use std::time::Duration;
 
@@ -10,7 +10,7 @@ use tracing::{info, warn};
 
 use super::Frontend;
 
-/// Time limit for a test mail. It is shorter than a client's default deadline, so that the reason reaches the operator.
+/// Time limit for a test mail. It is shorter than a client's default deadline, so that the reason reaches the admin.
 const SENT_WITHIN: Duration = Duration::from_secs(25);
 
 /// Why a test email was not sent.
@@ -31,7 +31,7 @@ pub enum TestMailError {
 }
 
 impl Frontend {
-    /// Sends one mail for an operator, without a retry. The inner error says why the mail server has not accepted it.
+    /// Sends one mail for an admin, without a retry. The inner error says why the mail server has not accepted it.
     pub async fn send_test_mail(
         &self,
         caller: &Caller,

@@ -264,8 +264,8 @@ async fn next_view(
 fn holder(asked: Option<revocation::Holder>) -> Result<HolderName, RequestError> {
     let (name, holder): (_, fn(CommonName) -> _) = match asked {
         Some(revocation::Holder::Server(name)) => (name, HolderName::Server),
-        Some(revocation::Holder::Operator(name)) => (name, HolderName::Operator),
-        None => (String::new(), HolderName::Operator),
+        Some(revocation::Holder::Operator(name)) => (name, HolderName::Admin),
+        None => (String::new(), HolderName::Admin),
     };
     let known = CommonName::of_certificate(&name);
     if name.is_empty() || known.as_str() != name {
@@ -283,7 +283,7 @@ fn revocations(all: &RevocationTimesByHolder) -> Revocations {
     let shown = |(holder, until): (&HolderName, &Time)| proto::Revocation {
         holder: Some(match holder {
             HolderName::Server(name) => revocation::Holder::Server(name.to_string()),
-            HolderName::Operator(name) => revocation::Holder::Operator(name.to_string()),
+            HolderName::Admin(name) => revocation::Holder::Operator(name.to_string()),
         }),
         issued_until_ms: until.0,
     };

@@ -367,7 +367,7 @@ fn denied_as(denied: &AccessDenied) -> GrpcErrorInfo {
         AccessDenied::LoginNeeded | AccessDenied::MalformedLogin => {
             info(Code::Unauthenticated, Reason::LoginNeeded)
         }
-        AccessDenied::OperatorNeeded { .. } => info(Code::PermissionDenied, Reason::OperatorNeeded),
+        AccessDenied::AdminNeeded { .. } => info(Code::PermissionDenied, Reason::OperatorNeeded),
         AccessDenied::HiddenAttribute { attribute, needed } => {
             info(Code::PermissionDenied, Reason::NotPermitted)
                 .with("role", "reader")

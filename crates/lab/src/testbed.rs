@@ -77,7 +77,7 @@ const START_TRIES: usize = 5;
 /// A test cluster whose servers can be started, killed, paused and cut off from the network.
 pub struct Testbed {
     machines: Placement,
-    operator: Client,
+    admin: Client,
 }
 
 /// Where the servers of a test cluster run: on the local machine, or on other hosts or in
@@ -102,10 +102,10 @@ impl Placement {
         }
     }
 
-    fn operator(&self) -> CertPaths {
+    fn admin(&self) -> CertPaths {
         match self {
-            Self::Here(here) => here.layout.operator(),
-            Self::Stage(stage) => stage.operator.clone(),
+            Self::Here(here) => here.layout.admin(),
+            Self::Stage(stage) => stage.admin.clone(),
         }
     }
 
@@ -139,9 +139,9 @@ impl Testbed {
     }
 
     fn new(machines: Placement) -> TestbedResult<Self> {
-        let operator = clients::config(&machines, Some(machines.operator()))?;
+        let admin = clients::config(&machines, Some(machines.admin()))?;
         Ok(Self {
-            operator: Client::new(operator)?,
+            admin: Client::new(admin)?,
             machines,
         })
     }
@@ -244,9 +244,9 @@ impl Testbed {
         self.machines.authority()
     }
 
-    /// Paths of the operator's certificate and key.
-    pub fn operator_files(&self) -> CertPaths {
-        self.machines.operator()
+    /// Paths of the admin's certificate and key.
+    pub fn admin_files(&self) -> CertPaths {
+        self.machines.admin()
     }
 
     /// Command that runs `quorid` as a client on the network of servers on other hosts or in containers. `None` if this
@@ -305,7 +305,7 @@ impl Testbed {
         if let Placement::Here(here) = &mut self.machines {
             here.give_other_ports()?;
         }
-        self.operator = self.operator()?;
+        self.admin = self.admin()?;
         Ok(())
     }
 

@@ -449,8 +449,8 @@ fn actor(
     if stamp.is_by_server() {
         return Ok(vec![tree.server()]);
     }
-    if let ChangeAuthor::Operator(name) = &stamp.actor {
-        return Ok(vec![tree.operator(name.as_str())]);
+    if let ChangeAuthor::Admin(name) = &stamp.actor {
+        return Ok(vec![tree.admin(name.as_str())]);
     }
     let account = reading.actor(&stamp.actor)?;
     let account = account.map(|(kind, name)| tree.entry(kind, &name));

@@ -85,7 +85,7 @@ impl From<ServiceError> for LdapError {
             ServiceError::Rejected { rejection, .. } => rejected(rejection),
             ServiceError::Denied(denied) => match denied {
                 AccessDenied::LoginNeeded
-                | AccessDenied::OperatorNeeded { .. }
+                | AccessDenied::AdminNeeded { .. }
                 | AccessDenied::HiddenAttribute { .. }
                 | AccessDenied::BarePassword
                 | AccessDenied::OwnDeletion
@@ -159,7 +159,7 @@ fn policy(error: &ServiceError) -> Option<PolicyError> {
         } => PolicyError::OldPasswordNeeded,
         ServiceError::Denied(
             AccessDenied::LoginNeeded
-            | AccessDenied::OperatorNeeded { .. }
+            | AccessDenied::AdminNeeded { .. }
             | AccessDenied::HiddenAttribute { .. }
             | AccessDenied::BarePassword,
         )

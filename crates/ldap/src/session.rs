@@ -69,7 +69,7 @@ impl From<ServiceError> for Failure {
 /// Identity as which an LDAP connection is authenticated.
 enum LdapBindIdentity {
     Anonymous,
-    Operator(CommonName),
+    Admin(CommonName),
     /// The LDAP connection is bound to an account: its id, and its credentials without the
     /// password.
     Account(ObjectId, LoginCredentials),
@@ -439,16 +439,16 @@ impl LdapServerSession {
             }
             LdapBindCred::SASL(asked) if asked.mechanism.eq_ignore_ascii_case("EXTERNAL") => {
                 // TLS resumes a session without checking for a revocation, but `caller` checks.
-                let Some(name) = caller(&self.remote, Interface::Ldap)?.operator else {
+                let Some(name) = caller(&self.remote, Interface::Ldap)?.admin else {
                     let why = "EXTERNAL requires an admin certificate on the connection";
                     return Err(LdapError::new(LdapResultCode::InvalidCredentials, why).into());
                 };
-                if !self.names_operator(&asked.credentials, &name) {
+                if !self.names_admin(&asked.credentials, &name) {
                     let why = "EXTERNAL can only authenticate you as the admin named in the \
                         certificate: do not send a different authorization identity";
                     return Err(LdapError::new(LdapResultCode::InvalidCredentials, why).into());
                 }
-                self.identity = LdapBindIdentity::Operator(name);
+                self.identity = LdapBindIdentity::Admin(name);
             }
             LdapBindCred::SASL(_) | LdapBindCred::Unsupported => {
                 let why = "this server supports simple binds and the SASL mechanism EXTERNAL";
@@ -458,11 +458,11 @@ impl LdapServerSession {
         Ok(())
     }
 
-    /// Whether the authorization identity of a SASL bind is empty or names this operator (RFC 4513, 5.2.1.8).
-    fn names_operator(&self, identity: &[u8], operator: &CommonName) -> bool {
-        let own_dn = self.ldap.settings.tree.operator(operator.as_str());
+    /// Whether the authorization identity of a SASL bind is empty or names this admin (RFC 4513, 5.2.1.8).
+    fn names_admin(&self, identity: &[u8], admin: &CommonName) -> bool {
+        let own_dn = self.ldap.settings.tree.admin(admin.as_str());
         match str::from_utf8(identity).map(|text| text.split_once(':')) {
-            Ok(Some(("u", name))) => name == operator.as_str(),
+            Ok(Some(("u", name))) => name == admin.as_str(),
             Ok(Some(("dn", dn))) => {
                 parse(dn).is_ok_and(|dn| eq_normalized(&dn.to_string(), &own_dn))
             }
@@ -478,7 +478,7 @@ impl LdapServerSession {
             return Ok(current.clone());
         }
         Ok(match &self.identity {
-            LdapBindIdentity::Operator(_) => caller,
+            LdapBindIdentity::Admin(_) => caller,
             LdapBindIdentity::Anonymous => caller.without_certificate(),
             LdapBindIdentity::Account(_, login) => {
                 caller.without_certificate().with_login(Some(login.clone()))
@@ -487,11 +487,11 @@ impl LdapServerSession {
     }
 
     /// Id of the account to which the LDAP connection is bound. `None` for anonymous clients and
-    /// operators.
+    /// admins.
     pub(super) fn own_account(&self) -> Option<ObjectId> {
         match &self.identity {
             LdapBindIdentity::Account(account, _) => Some(*account),
-            LdapBindIdentity::Anonymous | LdapBindIdentity::Operator(_) => None,
+            LdapBindIdentity::Anonymous | LdapBindIdentity::Admin(_) => None,
         }
     }
 
@@ -515,7 +515,7 @@ impl LdapServerSession {
         let tree = &self.ldap.settings.tree;
         Ok(match &self.identity {
             LdapBindIdentity::Anonymous => String::new(),
-            LdapBindIdentity::Operator(name) => format!("dn:{}", tree.operator(name.as_str())),
+            LdapBindIdentity::Admin(name) => format!("dn:{}", tree.admin(name.as_str())),
             LdapBindIdentity::Account(account, _) => {
                 let account = self
                     .reading()

@@ -126,8 +126,8 @@ impl LdapTreeLayout {
         .concat()
     }
 
-    /// DN that identifies an operator. Operators have no LDAP entry.
-    pub(super) fn operator(&self, name: &str) -> String {
+    /// DN that identifies an admin. Admins have no LDAP entry.
+    pub(super) fn admin(&self, name: &str) -> String {
         format!("cn={},ou=operators,{}", EscapedDnValue(name), self.text)
     }
 

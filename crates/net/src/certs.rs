@@ -1,5 +1,5 @@
 //! TLS certificates of a cluster: creates the certificate authority, and certificates for servers
-//! and operators.
+//! and admins.
 //!
 //! Each cluster has one certificate authority. The organisational unit of a certificate states its
 //! purpose: `quorid-server` or `quorid-operator`. A server's certificate contains the hosts under
@@ -36,13 +36,13 @@ pub use inspect::{CertificateDetails, CertificatePurpose, InvalidCertificate, fa
 pub use remote_keys::{NewCertificateSubject, check_applicant, key_of};
 pub use renewals::have_same_original;
 
-use crate::tls::{OPERATOR_UNIT, PEER_DOMAIN, SERVER_UNIT, is_host_label, peer_server_name};
+use crate::tls::{ADMIN_UNIT, PEER_DOMAIN, SERVER_UNIT, is_host_label, peer_server_name};
 
 /// Organisational unit in the certificate of a cluster's authority.
 pub const AUTHORITY_UNIT: &str = "quorid-ca";
 /// Default validity of a cluster's certificate authority: ten years, in days.
 pub const AUTHORITY_DAYS: u32 = 3_653;
-/// Default validity of a server's or operator's certificate, in days.
+/// Default validity of a server's or admin's certificate, in days.
 pub const LEAF_DAYS: u32 = 825;
 /// Maximum validity of a certificate: a hundred years, in days.
 pub const DAYS_MAX: u32 = 36_525;
@@ -76,7 +76,7 @@ impl CertPaths {
     }
 }
 
-/// Options for creating a server's or operator's certificate.
+/// Options for creating a server's or admin's certificate.
 #[derive(Clone, Debug)]
 pub struct CertOptions {
     /// Directory with the files `ca.crt` and `ca.key` of the certificate authority.
@@ -180,19 +180,19 @@ fn hosts_before(name: &str, dir: &Path) -> Vec<String> {
     before.into_iter().filter(for_clients).collect()
 }
 
-/// Creates the certificate of the operator `name`. Operators have all rights.
-pub fn make_operator(name: &str, options: &CertOptions) -> Result<CertPaths, CertError> {
-    make_leaf(name, operator(name)?, options)
+/// Creates the certificate of the admin `name`. Admins have all rights.
+pub fn make_admin(name: &str, options: &CertOptions) -> Result<CertPaths, CertError> {
+    make_leaf(name, admin(name)?, options)
 }
 
-/// Creates the unsigned content of an operator's certificate.
-fn operator(name: &str) -> Result<CertificateParams, CertError> {
+/// Creates the unsigned content of an admin's certificate.
+fn admin(name: &str) -> Result<CertificateParams, CertError> {
     let fits = |c: char| c.is_ascii_alphanumeric() || matches!(c, '.' | '_' | '@' | '-');
     let begins_well = name.starts_with(|c: char| c.is_ascii_alphanumeric());
     if name.len() > 63 || !begins_well || !name.chars().all(fits) || name == AUTHORITY_NAME {
         return Err(CertError::CommonName(name.to_owned()));
     }
-    let mut params = params(name, OPERATOR_UNIT, 0);
+    let mut params = params(name, ADMIN_UNIT, 0);
     params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ClientAuth];
     Ok(params)
 }

@@ -44,8 +44,8 @@ use crate::{
 
 /// Organisational unit in the certificate of a server.
 pub const SERVER_UNIT: &str = "quorid-server";
-/// Organisational unit in the certificate of an operator.
-pub const OPERATOR_UNIT: &str = "quorid-operator";
+/// Organisational unit in the certificate of an admin.
+pub const ADMIN_UNIT: &str = "quorid-operator";
 
 const ALPN_H2: &[u8] = b"h2";
 const ALPN_HTTP1: &[u8] = b"http/1.1";
@@ -78,7 +78,7 @@ pub enum TlsSetupError {
         /// Description of the problem with the certificate. It completes a sentence whose subject
         /// is the certificate.
         reason: String,
-        /// Suggestion for the operator on how to get a suitable certificate.
+        /// Suggestion for the admin on how to get a suitable certificate.
         remedy: String,
     },
     /// The TLS library refuses the server's certificates or private key.
@@ -91,9 +91,9 @@ pub enum TlsSetupError {
 pub enum Holder {
     /// The certificate belongs to the server with this name.
     Server(String),
-    /// The certificate belongs to the operator with this name.
-    Operator(String),
-    /// The certificate belongs to no server or operator of the cluster.
+    /// The certificate belongs to the admin with this name.
+    Admin(String),
+    /// The certificate belongs to no server or admin of the cluster.
     Other,
 }
 
@@ -101,7 +101,7 @@ impl std::fmt::Display for Holder {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self {
             Self::Server(name) => write!(f, "server {name}"),
-            Self::Operator(name) => write!(f, "operator {name}"),
+            Self::Admin(name) => write!(f, "operator {name}"),
             Self::Other => f.write_str("nobody in particular"),
         }
     }
@@ -120,13 +120,13 @@ pub fn holder_of(certificate: &CertificateDer<'_>) -> Holder {
     };
     match unit {
         SERVER_UNIT => Holder::Server(name.to_owned()),
-        OPERATOR_UNIT => Holder::Operator(name.to_owned()),
+        ADMIN_UNIT => Holder::Admin(name.to_owned()),
         _ => Holder::Other,
     }
 }
 
 /// Returns the owner and the time of issue of a certificate; none if the certificate belongs to no
-/// server or operator.
+/// server or admin.
 ///
 /// Certificates contain only the start of their validity. Certificates that [`certs`](crate::certs)
 /// creates are valid from an hour before their issue, so that hour is added. A renewal counts as
@@ -135,7 +135,7 @@ pub fn holder_of(certificate: &CertificateDer<'_>) -> Holder {
 pub fn issued(certificate: &CertificateDer<'_>) -> Option<Issuance> {
     let holder = match holder_of(certificate) {
         Holder::Server(name) => HolderName::Server(CommonName::of_certificate(&name)),
-        Holder::Operator(name) => HolderName::Operator(CommonName::of_certificate(&name)),
+        Holder::Admin(name) => HolderName::Admin(CommonName::of_certificate(&name)),
         Holder::Other => return None,
     };
     let parsed = parse(certificate)?;
@@ -467,7 +467,7 @@ impl ServerTls {
 #[derive(Debug)]
 struct ClientCertificateVerifier {
     of_authority: Arc<dyn ClientCertVerifier>,
-    /// True if only certificates of servers are accepted, and those of operators are refused.
+    /// True if only certificates of servers are accepted, and those of admins are refused.
     servers_only: bool,
     revoked: RevocationList,
 }
@@ -475,7 +475,7 @@ struct ClientCertificateVerifier {
 #[derive(Debug, thiserror::Error)]
 enum WrongHolder {
     #[error("the certificate belongs to admin `{0}`; this port is for servers only")]
-    Operator(String),
+    Admin(String),
     #[error("the certificate isn't a server certificate; this port is for servers only")]
     Other,
 }
@@ -506,7 +506,7 @@ impl ClientCertVerifier for ClientCertificateVerifier {
         }
         let refusal = match holder_of(end_entity) {
             Holder::Server(_) => return Ok(verified),
-            Holder::Operator(name) => WrongHolder::Operator(name),
+            Holder::Admin(name) => WrongHolder::Admin(name),
             Holder::Other => WrongHolder::Other,
         };
         Err(rustls::CertificateError::Other(rustls::OtherError(Arc::new(refusal))).into())

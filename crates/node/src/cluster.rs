@@ -22,7 +22,7 @@ use super::{
 pub struct ClusterMember {
     /// Server id of this member, assigned by the cluster and never reused.
     pub id: u64,
-    /// Name and addresses of the member, chosen by the operator.
+    /// Name and addresses of the member, chosen by the admin.
     pub server: NamedServer,
     /// True if the member is a voter. Otherwise it is a learner, which receives every change but has no vote.
     pub voter: bool,

@@ -101,7 +101,7 @@ pub struct ClusterNodeConfig {
     pub supports: FeatureLevel,
     /// Time after its start for which this server keeps the level from rising automatically.
     pub raise_level_after: Duration,
-    /// Path of the data directory, for messages to operators.
+    /// Path of the data directory, for messages to admins.
     pub data_dir: PathBuf,
     /// Minimum free space on the disk of the data directory, in bytes. Below it, the server counts
     /// as low on disk space.

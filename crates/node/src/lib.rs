@@ -129,7 +129,7 @@ use self::{
 /// The compiled protobuf descriptors of messages between servers and of stored data.
 pub const FILE_DESCRIPTOR_SET: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/descriptors.bin"));
 
-/// Status of one server of the cluster, for operators and metrics.
+/// Status of one server of the cluster, for admins and metrics.
 #[derive(Debug, Clone)]
 pub struct ServerStatus {
     /// Role of the server in the cluster.
@@ -466,7 +466,7 @@ impl RaftNode {
         Some(sum.to_string())
     }
 
-    /// The current schema: built-in attributes and the attributes that operators have added.
+    /// The current schema: built-in attributes and the attributes that admins have added.
     pub fn schema(&self) -> Schema {
         self.inner.store.schema()
     }

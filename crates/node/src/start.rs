@@ -106,7 +106,7 @@ impl ServerStartError {
     pub const RESTORE_ADVICE: &str = "move the data directory aside and keep it; restore a backup with quorid \
         restore; if the old directory has a cluster-secrets file, copy it into the new one as cluster-secrets.copy";
 
-    /// Advice for the operator of the server that did not start.
+    /// Advice for the admin of the server that did not start.
     #[must_use]
     pub fn hint(&self) -> Option<String> {
         match self {

@@ -135,7 +135,7 @@ pub(super) async fn note_members(
     }
 }
 
-/// Writes new addresses of members to the log once this server leads. An operator has set the
+/// Writes new addresses of members to the log once this server leads. An admin has set the
 /// addresses while all servers were stopped.
 pub(super) async fn note_moves(
     raft: RaftEngine,
@@ -165,7 +165,7 @@ pub(super) async fn note_moves(
                     event = "members_moved",
                     "recorded the new member addresses in the log"
                 ),
-                // An operator may be changing the cluster's membership at the same time, so the
+                // An admin may be changing the cluster's membership at the same time, so the
                 // server tries again later.
                 Err(error) => debug!("the members' new addresses are not in the log yet: {error}"),
             }
@@ -196,7 +196,7 @@ pub(super) async fn watch_membership(
     fault.send_replace(Some(Fault::new("continuing as a member", why)));
 }
 
-/// Warns the operator if the cluster knows this server at other addresses than those in the server's configuration.
+/// Warns the admin if the cluster knows this server at other addresses than those in the server's configuration.
 fn tell_of_own(known: Option<&NamedServer>, configured: &NamedServer) {
     if let Some(known) = known.filter(|known| *known != configured) {
         let NamedServer {

@@ -247,14 +247,14 @@ pub enum NonRedirectableError {
     UnregisteredRedirectUri {
         /// Redirect URI in the request.
         sent: String,
-        /// The registered redirect URI that is most similar to the requested one. Only operators
+        /// The registered redirect URI that is most similar to the requested one. Only admins
         /// may see it.
         closest: Option<String>,
     },
 }
 
 impl NonRedirectableError {
-    /// A sentence for operators: the first difference between the redirect URI and the most similar registered one.
+    /// A sentence for admins: the first difference between the redirect URI and the most similar registered one.
     pub fn difference(&self) -> Option<String> {
         match self {
             Self::UnregisteredRedirectUri { sent, closest } => closest

@@ -68,9 +68,9 @@ pub struct OidcUserClaims {
     pub groups: Vec<String>,
     /// Time of the account's last change, in seconds since 1970.
     pub updated_at: Option<u64>,
-    /// Claims that an operator has chosen for the app, such as its roles. They need no scope.
+    /// Claims that an admin has chosen for the app, such as its roles. They need no scope.
     pub chosen: Map<String, Value>,
-    /// Claims that an operator has made of the others. They need no scope, and replace those with their names; `null` removes one.
+    /// Claims that an admin has made of the others. They need no scope, and replace those with their names; `null` removes one.
     pub mapped: Map<String, Value>,
     /// Further data that the templates of the service name. They are no claims.
     pub sources: Map<String, Value>,

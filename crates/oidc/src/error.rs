@@ -125,7 +125,7 @@ impl OauthError {
         self.code
     }
 
-    /// Description in English, for the developer or operator of the app.
+    /// Description in English, for the developer or admin of the app.
     pub fn description(&self) -> &str {
         &self.description
     }

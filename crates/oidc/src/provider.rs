@@ -47,7 +47,7 @@ const RESERVED: &AsciiSet = &NON_ALPHANUMERIC
     .remove(b'_')
     .remove(b'~');
 
-/// Reason why a provider's answer is refused. The messages tell an operator what to change, and have no secret.
+/// Reason why a provider's answer is refused. The messages tell an admin what to change, and have no secret.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Error {
     /// No known key verifies the token. The provider may have a new one.

@@ -27,7 +27,7 @@ pub struct ReceiverSpec {
     pub address: String,
     /// Only for SCIM.
     pub scim: ScimOptions,
-    /// Whether nothing is sent before an operator resumes it.
+    /// Whether nothing is sent before an admin resumes it.
     pub paused: bool,
 }
 
@@ -116,7 +116,7 @@ impl ReceiverSpec {
         }
     }
 
-    /// Tests the added receiver if it uses SCIM, and returns what the operator should know.
+    /// Tests the added receiver if it uses SCIM, and returns what the admin should know.
     pub async fn warnings(&self, client: &Client) -> Result<Vec<String>> {
         let mut warnings = Vec::new();
         let app = AccountName::meant_by(&self.app);
@@ -138,7 +138,7 @@ impl ReceiverSpec {
     }
 }
 
-/// The findings at a receiver that works, as lines for the operator.
+/// The findings at a receiver that works, as lines for the admin.
 #[must_use]
 pub fn describe_findings(findings: &TestReceiverResponse) -> Vec<String> {
     let lacks = findings

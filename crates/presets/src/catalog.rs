@@ -1,4 +1,4 @@
-//! Programs whose settings for single sign-on are known. A new app gets their redirect URIs, and the operator their
+//! Programs whose settings for single sign-on are known. A new app gets their redirect URIs, and the admin their
 //! settings.
 //!
 //! In the texts, `{url}` is the app's address without a slash at its end, and `{issuer}`, `{client_id}` and
@@ -28,7 +28,7 @@ pub struct SsoAppPreset {
     pub is_public: bool,
     /// Lifetime of ID tokens, for a program whose sessions end when its ID token expires. Empty for the default.
     pub id_token_lifetime: &'static str,
-    /// Heading that tells the operator where in the program to enter the single sign-on settings.
+    /// Heading that tells the admin where in the program to enter the single sign-on settings.
     pub place: &'static str,
     /// Template of the single sign-on settings, in the program's own configuration format.
     pub settings: &'static str,
@@ -36,7 +36,7 @@ pub struct SsoAppPreset {
     pub disabled: &'static str,
     /// Settings by which an installation may know users by login name, unlike `settings`. It must keep them.
     pub by_name: &'static str,
-    /// Further advice for the operator.
+    /// Further advice for the admin.
     pub note: &'static str,
 }
 

@@ -107,7 +107,7 @@ fn notes(preset: &SsoAppPreset, app: &SnippetValues<'_>) -> Vec<String> {
 }
 
 /// Puts directives into a site block. For a whole host they are not nested, so that they also guard `handle` blocks
-/// that the operator adds.
+/// that the admin adds.
 fn caddy_site(directives: &str, path: &str) -> String {
     let block = |head: &str, body: &str| {
         format!(

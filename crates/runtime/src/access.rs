@@ -61,9 +61,9 @@ pub enum AccessDenied {
          followed by a token"
     )]
     MalformedLogin,
-    /// The client lacks the right that the operation needs. Operators have it.
+    /// The client lacks the right that the operation needs. Admins have it.
     #[error("{what} requires an admin certificate")]
-    OperatorNeeded {
+    AdminNeeded {
         /// Name of the refused operation, as the subject of the error message.
         what: &'static str,
     },

@@ -32,7 +32,7 @@ const CHANGES_MAX: usize = 512;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum Class {
     /// Requests with a certificate of the cluster.
-    Operator,
+    Admin,
     /// Logins and tokens, pages for browsers, and questions about the cluster.
     Login,
     /// All other requests.

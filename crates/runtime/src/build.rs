@@ -1,4 +1,4 @@
-//! Version and source commit of this program, as reported to clients and operators.
+//! Version and source commit of this program, as reported to clients and admins.
 
 use std::sync::OnceLock;
 

@@ -1,6 +1,6 @@
 //! The HTTP client for every request that a server sends to another program.
 //!
-//! Call only addresses that an operator has stored, never one from a request. The client follows no redirects. It
+//! Call only addresses that an admin has stored, never one from a request. The client follows no redirects. It
 //! connects through [`Network`], which `reqwest` would bypass, and with it the simulation.
 
 mod proxy;

@@ -9,7 +9,7 @@ use tokio::sync::watch;
 /// Owner and time of issue of a TLS certificate. They determine whether the certificate is revoked.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Issuance {
-    /// Server or operator that owns the certificate.
+    /// Server or admin that owns the certificate.
     pub holder: HolderName,
     /// Time at which the certificate was issued, rounded to seconds.
     pub at: Time,

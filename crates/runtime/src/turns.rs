@@ -41,7 +41,7 @@ thread_local! {
     pub static REQUESTS: Arc<FairSemaphore> = Arc::new(FairSemaphore::new(1));
     /// Queue for searches that read many objects.
     pub static SEARCHES: Arc<FairSemaphore> = Arc::new(FairSemaphore::new(1));
-    /// Queue for creating long pages of accounts for clients that are not operators. Only one page
+    /// Queue for creating long pages of accounts for clients that are not admins. Only one page
     /// is created at a time, because each needs about a megabyte until it is sent.
     pub static PAGES: Arc<FairSemaphore> = Arc::new(FairSemaphore::new(1));
 }

@@ -32,7 +32,7 @@ impl Certificate {
         ))
     }
 
-    /// Name by which operators choose the key: the beginning of the certificate's SHA-256 fingerprint.
+    /// Name by which admins choose the key: the beginning of the certificate's SHA-256 fingerprint.
     pub fn id(&self) -> String {
         let digest = Sha256::digest(&self.0);
         format!(

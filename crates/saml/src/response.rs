@@ -32,7 +32,7 @@ pub enum NameFormat {
 }
 
 impl NameFormat {
-    /// The formats that an operator can choose.
+    /// The formats that an admin can choose.
     pub(crate) const ALL: [Self; 3] = [Self::Persistent, Self::Mail, Self::Unspecified];
 
     pub(crate) const fn uri(self) -> &'static str {

@@ -184,7 +184,7 @@ impl From<ServiceError> for ScimError {
             ServiceError::Rejected { rejection, .. } => rejected(rejection, detail),
             ServiceError::Denied(denied) => {
                 let status = match denied {
-                    AccessDenied::OperatorNeeded { .. }
+                    AccessDenied::AdminNeeded { .. }
                     | AccessDenied::HiddenAttribute { .. }
                     | AccessDenied::BarePassword
                     | AccessDenied::OwnDeletion

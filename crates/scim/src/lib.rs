@@ -365,8 +365,8 @@ impl ScimRequest {
 
     /// Name under which the external ids of this SCIM client are stored. Each client has its own external ids.
     fn client(&self, reading: &Reader) -> Result<String, ScimError> {
-        if let Some(operator) = &self.caller.operator {
-            return Ok(operator.as_str().to_owned());
+        if let Some(admin) = &self.caller.admin {
+            return Ok(admin.as_str().to_owned());
         }
         Ok(reading.reader()?.unwrap_or_else(|| "scim".to_owned()))
     }
@@ -462,7 +462,7 @@ impl ScimRequest {
     /// Reads the JSON object in the body of a SCIM request.
     async fn body(&self, body: Body) -> Result<Map<String, Json>, ScimError> {
         // This check of the media type prevents cross-site requests: another web page can make a browser send forms or
-        // text with an operator's certificate, but not JSON.
+        // text with an admin's certificate, but not JSON.
         let kind = self.headers.get(header::CONTENT_TYPE);
         let kind = kind
             .and_then(|value| value.to_str().ok())
@@ -486,7 +486,7 @@ impl ScimRequest {
             let login = service
                 .authenticator()
                 .log_in(&self.caller, ReadConsistency::Leased);
-            self.caller.operator.is_some() || login.await.is_ok()
+            self.caller.admin.is_some() || login.await.is_ok()
         };
         let (max, _room) = if is_known {
             let room = self.remote.room(&self.frontend.long_answers).await;

@@ -55,7 +55,7 @@ pub struct OnDiskStateSummary {
 pub struct DataDirectoryProblem {
     /// Description of the problem in the data directory.
     pub what: String,
-    /// Suggestion for the operator on how to repair the data directory.
+    /// Suggestion for the admin on how to repair the data directory.
     pub remedy: String,
 }
 

@@ -86,7 +86,7 @@ pub enum ClusterRecoveryError {
     /// The data directory does not have the addresses of its own server.
     #[error("data directory {0} does not contain the addresses of its server")]
     NoAddress(String),
-    /// Entries after the last checkpoint are damaged, and the operator has not accepted their loss.
+    /// Entries after the last checkpoint are damaged, and the admin has not accepted their loss.
     #[error("nothing was changed, because acknowledged changes may be lost: {0}")]
     Loss(String),
     /// The directory has a higher feature level than this version of the program supports.
@@ -104,7 +104,7 @@ pub enum ClusterRecoveryError {
 }
 
 impl ClusterRecoveryError {
-    /// Suggestion for the operator on how to solve the problem with the recovery, if there is one.
+    /// Suggestion for the admin on how to solve the problem with the recovery, if there is one.
     #[must_use]
     pub fn hint(&self) -> Option<&'static str> {
         match self {

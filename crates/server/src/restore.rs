@@ -154,7 +154,7 @@ pub enum BackupRestoreError {
 }
 
 impl BackupRestoreError {
-    /// Suggestion for the operator on how to solve the problem with the restore, if there is one.
+    /// Suggestion for the admin on how to solve the problem with the restore, if there is one.
     #[must_use]
     pub fn hint(&self) -> Option<&'static str> {
         match self {

@@ -276,7 +276,7 @@ async fn metrics(State(web): State<Arc<Web>>, request: Request) -> Response {
 }
 
 fn may_read_metrics(remote: &Remote, networks: &[IpNetwork]) -> bool {
-    let is_admin = matches!(remote.holder, Holder::Operator(_));
+    let is_admin = matches!(remote.holder, Holder::Admin(_));
     if is_admin && !remote.is_revoked() {
         return true;
     }

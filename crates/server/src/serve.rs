@@ -162,7 +162,7 @@ fn limit_connections(config: &mut ValidatedServerConfig, open_files: u64) {
     }
 }
 
-/// Returns a suggestion for the operator of a server that failed to start, if there is one.
+/// Returns a suggestion for the admin of a server that failed to start, if there is one.
 #[must_use]
 pub fn hint(error: &anyhow::Error) -> Option<String> {
     if error.is::<DiskFullError>() {

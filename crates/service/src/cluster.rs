@@ -407,7 +407,7 @@ impl Cluster<'_> {
         let principal = self
             .service
             .permissions()
-            .authorize_operator(caller, what)
+            .authorize_admin(caller, what)
             .await?;
         let by = principal.actor();
         let now = self.service.clock.now();
@@ -434,7 +434,7 @@ impl Cluster<'_> {
         let service = self.service;
         let principal = service
             .permissions()
-            .authorize_operator(caller, "sending a test email")
+            .authorize_admin(caller, "sending a test email")
             .await?;
         let line = service
             .audit()
@@ -450,7 +450,7 @@ impl Cluster<'_> {
     }
 
     /// Changes the members or the leader of the Raft cluster, after checking that the client is an
-    /// operator.
+    /// admin.
     async fn change_members(
         self,
         caller: &Caller,

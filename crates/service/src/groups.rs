@@ -1,4 +1,4 @@
-//! Groups: clients read those that are visible to them; operators and user managers change them.
+//! Groups: clients read those that are visible to them; admins and user managers change them.
 
 pub mod delegation;
 pub(crate) mod staged_members;
@@ -135,7 +135,7 @@ impl Groups<'_> {
             return self
                 .service
                 .permissions()
-                .authorize_operator(caller, WHAT)
+                .authorize_admin(caller, WHAT)
                 .await;
         }
         self.service.read_barrier(caller).await?;

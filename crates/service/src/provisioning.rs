@@ -1,4 +1,4 @@
-//! Deliveries to apps: what operators read and change, and what the leader's senders need.
+//! Deliveries to apps: what admins read and change, and what the leader's senders need.
 //!
 //! `quorid-outbound` sends the requests. Only this module decrypts the receivers' secrets for it.
 
@@ -224,7 +224,7 @@ impl Deliveries<'_> {
             .wrap(SECRET, self.service.random_bytes(), secret.as_bytes()))
     }
 
-    /// Returns where and with which secrets an operator's test message goes.
+    /// Returns where and with which secrets an admin's test message goes.
     pub async fn test_target(
         self,
         caller: &Caller,
@@ -237,7 +237,7 @@ impl Deliveries<'_> {
             .map_err(|why| Error::Invalid(why.to_owned()))
     }
 
-    /// Checks that the client is an operator, and finds a receiver in the newest state.
+    /// Checks that the client is an admin, and finds a receiver in the newest state.
     async fn find(
         self,
         caller: &Caller,
@@ -247,7 +247,7 @@ impl Deliveries<'_> {
         let principal = self
             .service
             .permissions()
-            .authorize_operator(caller, "managing provisioning")
+            .authorize_admin(caller, "managing provisioning")
             .await?;
         self.service.read_barrier(caller).await?;
         let view = self.service.node.read()?;

@@ -19,8 +19,8 @@ use super::{Interface, ServiceError};
 pub struct Caller {
     /// Network address of the client.
     pub address: ClientAddress,
-    /// Name in the client's verified operator certificate, if the client has one.
-    pub operator: Option<CommonName>,
+    /// Name in the client's verified admin certificate, if the client has one.
+    pub admin: Option<CommonName>,
     /// Certificate of the client, to detect that it was revoked. None if the certificate cannot be
     /// revoked.
     pub certificate: Option<Issuance>,
@@ -51,7 +51,7 @@ impl Caller {
     pub fn new(address: ClientAddress) -> Self {
         Self {
             address,
-            operator: None,
+            admin: None,
             certificate: None,
             login: None,
             principal: None,
@@ -80,20 +80,20 @@ impl Caller {
         }
     }
 
-    /// Ignores the client's operator certificate.
+    /// Ignores the client's admin certificate.
     #[must_use]
     pub fn without_certificate(self) -> Self {
         Self {
-            operator: None,
+            admin: None,
             certificate: None,
             ..self
         }
     }
 
     /// Whether the client authenticates as an account, with a password or token, and has no
-    /// operator's certificate.
+    /// admin's certificate.
     pub(super) fn has_login(&self) -> bool {
-        self.operator.is_none() && self.login.is_some()
+        self.admin.is_none() && self.login.is_some()
     }
 
     /// Returns the client's identity for work that continues long after its request. The server
@@ -408,7 +408,7 @@ impl VisibleObject {
                 Ok(Some(self.object.login_name().to_owned()))
             }
             ChangeAuthor::Account(id) => view.text_of(&id, LOGIN_NAME),
-            ChangeAuthor::Unauthenticated | ChangeAuthor::Operator(_) => Ok(None),
+            ChangeAuthor::Unauthenticated | ChangeAuthor::Admin(_) => Ok(None),
         }
     }
 

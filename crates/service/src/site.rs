@@ -89,7 +89,7 @@ impl<'a> ClusterCertificates<'a> {
     ) -> Result<(), SsoUpdateError> {
         let permissions = self.service.permissions();
         let principal = permissions
-            .authorize_operator(caller, "changing the cluster's certificates")
+            .authorize_admin(caller, "changing the cluster's certificates")
             .await?;
         for _ in 0..TRIES {
             self.service.read_barrier(caller).await?;
@@ -174,7 +174,7 @@ impl<'a> ClusterCertificates<'a> {
 
     /// Remembers the client's admin certificate, for the warning before it expires.
     pub(crate) fn note_caller(self, caller: &Caller) {
-        let (Some(name), Some(certificate)) = (&caller.operator, &caller.certificate) else {
+        let (Some(name), Some(certificate)) = (&caller.admin, &caller.certificate) else {
             return;
         };
         let seen = &self.service.site.0;

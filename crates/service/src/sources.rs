@@ -155,7 +155,7 @@ impl<'a> Sources<'a> {
     pub async fn change(self, caller: &Caller, step: SourceStep) -> Result<Revision, ServiceError> {
         let permissions = self.service.permissions();
         let principal = permissions
-            .authorize_operator(caller, "changing a source")
+            .authorize_admin(caller, "changing a source")
             .await?;
         let operation = Operation::Source(Box::new(step));
         let proposed = self.service.propose_any(caller, principal, None, operation);

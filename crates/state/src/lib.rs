@@ -215,7 +215,7 @@ impl DirectoryStore {
         self.search_index.bytes()
     }
 
-    /// The current schema: built-in attributes and the attributes that operators have added.
+    /// The current schema: built-in attributes and the attributes that admins have added.
     pub fn schema(&self) -> Schema {
         let schema = self.schema.read();
         schema.clone()

@@ -48,8 +48,8 @@ fn login_name(number: u8) -> LoginName {
     LoginName::parse(&format!("name{number}")).expect("valid")
 }
 
-fn operator() -> Principal {
-    Principal::Operator(CommonName::of_certificate("olga"))
+fn admin() -> Principal {
+    Principal::Admin(CommonName::of_certificate("olga"))
 }
 
 fn command(number: u64, operation: Operation) -> Command {
@@ -57,7 +57,7 @@ fn command(number: u64, operation: Operation) -> Command {
         request: request(number),
         time: Time(NOW_MS + number),
         client: ClientAddress::parse("192.0.2.1:40000").expect("valid"),
-        principal: operator(),
+        principal: admin(),
         operation,
     }
 }
@@ -186,7 +186,7 @@ fn operations() -> impl Strategy<Value = Vec<(u8, Principal, Operation)>> {
         (0_u8..4).prop_map(|name| ObjectSelector::GroupName(group_name(name))),
     ];
     let principal = prop_oneof![
-        6 => Just(operator()),
+        6 => Just(admin()),
         1 => Just(Principal::Unauthenticated),
         2 => (0_u8..6, 0_u64..40).prop_map(|(id, at)| Principal::Account {
             id: object_id(id),

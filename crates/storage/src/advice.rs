@@ -1,4 +1,4 @@
-//! Advice for the operator of a server that cannot use its data. None recommends deleting anything, because the data
+//! Advice for the admin of a server that cannot use its data. None recommends deleting anything, because the data
 //! directory may be the only copy.
 
 use std::io;

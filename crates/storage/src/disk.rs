@@ -41,7 +41,7 @@ pub struct ServerIdentity {
     pub cluster_id: String,
     /// Server id, which the cluster has assigned. A server id is never reused.
     pub server_id: u64,
-    /// Name of the server, which the operator has chosen. The server's certificate contains the same name.
+    /// Name of the server, which the admin has chosen. The server's certificate contains the same name.
     pub name: String,
     /// Whether the server has ever written its log or state. If so and both are missing, they were removed, and the
     /// server must not continue under its old id.
@@ -109,7 +109,7 @@ pub struct IdentityFileClusterMember {
     /// it has acknowledged them.
     #[serde(default)]
     pub acknowledged: ExpectedProgress,
-    /// Peer address of this member in the Raft log. It is set if an operator has changed the address while the servers
+    /// Peer address of this member in the Raft log. It is set if an admin has changed the address while the servers
     /// were stopped and the log does not contain the new one yet.
     #[serde(default)]
     pub moved_from: Option<String>,
@@ -172,7 +172,7 @@ pub enum DataDirError {
         action: &'static str,
         /// Error of the operating system for the failed file operation.
         error: io::Error,
-        /// Advice for the operator on how to fix the error.
+        /// Advice for the admin on how to fix the error.
         remedy: &'static str,
     },
 }
@@ -194,7 +194,7 @@ impl DataDirError {
         }
     }
 
-    /// Advice for the operator on how to fix the problem with the data directory.
+    /// Advice for the admin on how to fix the problem with the data directory.
     #[must_use]
     pub fn hint(&self) -> &'static str {
         match self {
@@ -295,10 +295,10 @@ pub(super) const IDENTITY: &str = "identity.json";
 /// Name of the field with the checksum in the JSON file of the server's identity.
 const CHECKSUM: &str = "checksum";
 pub(super) const LOCK: &str = "lock";
-/// Advice for the operator when the data directory itself cannot be used.
+/// Advice for the admin when the data directory itself cannot be used.
 const ACCESS_ADVICE: &str = "check that the directory belongs to the user who runs the server and that its disk has \
     free space";
-/// Advice for the operator when the disk of the data directory is full.
+/// Advice for the admin when the disk of the data directory is full.
 pub const FULL_DISK_ADVICE: &str = "free up space on that disk or enlarge it, and start the server \
     again; do not remove anything from the data directory";
 pub(super) const LOG: &str = "log";

@@ -40,7 +40,7 @@ use super::{
 pub(super) const STATE: &str = "state.redb";
 /// Name to which a damaged state file is renamed.
 pub const DAMAGED_STATE: &str = "damaged.redb";
-/// Name to which a state file is renamed whose rows differ from those of the majority. Only an operator removes it.
+/// Name to which a state file is renamed whose rows differ from those of the majority. Only an admin removes it.
 pub const DIFFERING_STATE: &str = "differing.redb";
 
 /// Maximum number of batches in one transaction.

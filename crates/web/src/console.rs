@@ -471,8 +471,8 @@ fn respond_to(visit: &Visit, outcome: Result<Reply, ServiceError>) -> Response {
     response(answered, visit)
 }
 
-/// Adds the error for visitors who open a page that only operators may use.
-fn for_operators_only(page: Page) -> Page {
+/// Adds the error for visitors who open a page that only admins may use.
+fn for_admins_only(page: Page) -> Page {
     let text = "Only admins can do this. If you need this role, ask an admin.";
     page.error(StatusCode::FORBIDDEN, text)
 }

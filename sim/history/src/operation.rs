@@ -10,7 +10,7 @@ use quorid_directory::{GroupName, LoginName, RequestId};
 pub struct RecordedClientOperation {
     /// Name of the test client that made the call.
     pub client: String,
-    /// Account as which the client logged in. `None` if the client used an operator's certificate.
+    /// Account as which the client logged in. `None` if the client used an admin's certificate.
     pub login: Option<TestClientCredentials>,
     /// Request that the client sent.
     pub request: TestClientRequest,

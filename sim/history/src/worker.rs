@@ -62,9 +62,9 @@ pub struct TestClientOptions {
     pub stale_reads: bool,
     /// Planted bug: a retry gets a new request id.
     pub new_request_ids: bool,
-    /// Whether the client uses an operator's certificate and sends all types of requests. That includes groups, POSIX
+    /// Whether the client uses an admin's certificate and sends all types of requests. That includes groups, POSIX
     /// numbers, logins, the schema, the feature level, and the restoration of deleted accounts.
-    pub as_operator: bool,
+    pub as_admin: bool,
 }
 
 /// A test client that sends random requests one after the other.
@@ -110,7 +110,7 @@ impl<W: TestClientEnvironment> TestClient<W> {
         }
     }
 
-    /// Lets the test client also log in as these accounts. The client uses its operator's
+    /// Lets the test client also log in as these accounts. The client uses its admin's
     /// certificate to give roles to these accounts and to remove them.
     #[must_use]
     pub fn acting_as(mut self, acting: Vec<LoggedInTestClient>) -> Self {
@@ -127,7 +127,7 @@ impl<W: TestClientEnvironment> TestClient<W> {
 
     /// Sends requests one after the other until `there_is_time` returns false.
     pub async fn work(mut self, there_is_time: impl Fn() -> bool) {
-        if self.habits.as_operator {
+        if self.habits.as_admin {
             let request = self.request_id();
             let asked = self.keep(request);
             self.ask(asked).await;
@@ -200,15 +200,15 @@ impl<W: TestClientEnvironment> TestClient<W> {
             self.ids.clear();
         }
         let request = self.request_id();
-        if self.habits.as_operator && self.chance.percent(40) {
-            return self.choose_operator_request(request);
+        if self.habits.as_admin && self.chance.percent(40) {
+            return self.choose_admin_request(request);
         }
         match self.chance.in_range(0..=99) {
             0..=29 => TestClientRequest::Create {
                 request,
                 login_name: self.login_name(),
                 real_name: format!("Person {}", self.chance.in_range(0..=999)),
-                numbered: self.habits.as_operator && self.chance.percent(50),
+                numbered: self.habits.as_admin && self.chance.percent(50),
             },
             30..=49 => TestClientRequest::Rename {
                 request,
@@ -226,8 +226,8 @@ impl<W: TestClientEnvironment> TestClient<W> {
         }
     }
 
-    /// Chooses a request of the types that only an operator sends, such as attributes, groups and settings.
-    fn choose_operator_request(&mut self, request: RequestId) -> TestClientRequest {
+    /// Chooses a request of the types that only an admin sends, such as attributes, groups and settings.
+    fn choose_admin_request(&mut self, request: RequestId) -> TestClientRequest {
         match self.chance.in_range(0..=127) {
             105..=116 => TestClientRequest::Restore {
                 request,
@@ -447,7 +447,7 @@ impl<W: TestClientEnvironment> TestClient<W> {
         let client = client.with_new_session();
         let call = TestClientRequestSender {
             client: client.with_deadline(Duration::from_millis(patience)),
-            with_password: self.habits.as_operator,
+            with_password: self.habits.as_admin,
             stale_reads: self.habits.stale_reads,
         };
         let result = call.make(asked).await;

@@ -26,7 +26,7 @@ const DELAY_MAX_MS: u64 = 3_000;
 pub(super) const OVERTAKEN: &str = "deliveries: late requests that followed newer ones";
 pub(super) const REPEATED: &str = "deliveries: repeated webhooks";
 
-/// The data of the app, which the operator reads too.
+/// The data of the app, which the admin reads too.
 #[derive(Clone, Default)]
 pub(crate) struct App(Arc<Mutex<State>>);
 

@@ -47,7 +47,7 @@ impl RandomSsoCommandGenerator {
         index: Revision,
         chance: &mut SeededRandomGenerator,
     ) -> (Principal, Operation) {
-        let operator = Principal::Operator(CommonName::of_certificate("olga"));
+        let admin = Principal::Admin(CommonName::of_certificate("olga"));
         let in_session = |session| Principal::Token {
             id: session,
             account: USER,
@@ -109,7 +109,7 @@ impl RandomSsoCommandGenerator {
                 }
             }
         };
-        (operator, operation)
+        (admin, operation)
     }
 
     fn new_grant(&mut self, session: TokenId, chance: &mut SeededRandomGenerator) -> NewTokenSpec {

@@ -90,18 +90,16 @@ impl RandomRaftLogEntryGenerator {
             }
             return retry;
         }
-        let operator = Principal::Operator(CommonName::of_certificate("olga"));
+        let admin = Principal::Admin(CommonName::of_certificate("olga"));
         let (principal, operation) = match self.chance.in_range(0..=99) {
             0..20 if !self.made.is_empty() => self.app_logins.next(index, &mut self.chance),
             20..35 if !self.made.is_empty() => self.second_factors.next(index, &mut self.chance),
-            35..55 if !self.made.is_empty() => {
-                (operator, self.staged_changes.next(&mut self.chance))
-            }
+            35..55 if !self.made.is_empty() => (admin, self.staged_changes.next(&mut self.chance)),
             55..60 if !self.made.is_empty() => (
                 Principal::Unauthenticated,
                 assertions::next(time, &mut self.chance),
             ),
-            _ => (operator, self.operation()),
+            _ => (admin, self.operation()),
         };
         let command = Command {
             request: RequestId::new(Revision(0), self.chance.next()),
@@ -174,7 +172,7 @@ impl RandomRaftLogEntryGenerator {
                 name: self.login_name(),
             },
             23 => Operation::Revoke(HolderRevocation {
-                holder: HolderName::Operator(CommonName::of_certificate("olga")),
+                holder: HolderName::Admin(CommonName::of_certificate("olga")),
                 issued_until: Time(self.chance.in_range(0..=99)),
             }),
             17 | 18 => Operation::Revert {

@@ -69,7 +69,7 @@ impl SecondFactorCommandGenerator {
                 factors: Vec::new(),
                 totp: None,
             });
-            return (operator(), create_user(id, chance));
+            return (admin(), create_user(id, chance));
         };
         let account = ObjectSelector::AccountId(user.id);
         let by_password = Principal::Account {
@@ -105,7 +105,7 @@ impl SecondFactorCommandGenerator {
             14 => {
                 self.user = None;
                 let factor = None;
-                (operator(), Operation::RemoveFactors { account, factor })
+                (admin(), Operation::RemoveFactors { account, factor })
             }
             _ => {
                 self.user = None;
@@ -113,7 +113,7 @@ impl SecondFactorCommandGenerator {
                     target: account,
                     expected_version: None,
                 };
-                (operator(), delete)
+                (admin(), delete)
             }
         }
     }
@@ -199,6 +199,6 @@ fn browser_token(purpose: TokenPurpose, chance: &mut SeededRandomGenerator) -> N
     new_token(purpose, digest(chance), chance)
 }
 
-fn operator() -> Principal {
-    Principal::Operator(CommonName::of_certificate("olga"))
+fn admin() -> Principal {
+    Principal::Admin(CommonName::of_certificate("olga"))
 }

@@ -140,7 +140,7 @@ impl ClusterTortureTest {
             // Servers on separate hosts may be configured to refuse clients without a certificate,
             // so in that mode all test clients have one.
             let client = if cluster.has_network() || number % 2 == 0 {
-                cluster.operator()?
+                cluster.admin()?
             } else {
                 cluster.client()?
             };
@@ -290,7 +290,7 @@ impl ClusterTortureTest {
             let why = format!("the servers have different states: {digests:?}");
             self.report.violations.push(why);
         }
-        let client: Client = self.cluster.operator()?;
+        let client: Client = self.cluster.admin()?;
         let accounts = all_accounts(&client).await?;
         self.cluster.stop_all().await?;
         Ok((accounts, digests.revision))

@@ -54,8 +54,8 @@ pub(crate) async fn run(
     let begun = Instant::now();
     let progress = Arc::new(TestWriteProgressCounters::default());
     let mut followers = JoinSet::new();
-    followers.spawn(follow("from the beginning", cluster.operator()?));
-    let (late, so_far) = (cluster.operator()?, Arc::clone(&progress));
+    followers.spawn(follow("from the beginning", cluster.admin()?));
+    let (late, so_far) = (cluster.admin()?, Arc::clone(&progress));
     followers.spawn(async move {
         so_far.reaches(changes / 2).await?;
         follow("begun late", late).await
@@ -66,7 +66,7 @@ pub(crate) async fn run(
     go_to(&moves, &cluster, leader).await?;
     let mut clients = JoinSet::new();
     for number in 1..=CLIENTS {
-        let client = cluster.operator()?.with_deadline(PATIENCE);
+        let client = cluster.admin()?.with_deadline(PATIENCE);
         clients.spawn(change(number, client, changes, Arc::clone(&progress)));
     }
     let mut report = TestRunReport::default();
@@ -84,7 +84,7 @@ pub(crate) async fn run(
         acknowledged.extend(made);
         report.violations.extend(failed);
     }
-    let client = cluster.operator()?.with_deadline(PATIENCE);
+    let client = cluster.admin()?.with_deadline(PATIENCE);
     client.create_account(new_account(LAST)).await?;
     let all = timeout(PATIENCE, followers.join_all()).await;
     let followed = all.context("the subscribers did not receive the last change in time")?;
@@ -165,7 +165,7 @@ async fn go_to(
 ) -> anyhow::Result<()> {
     // The client is configured with the leader's address only. It learns the other servers' addresses before the leader
     // is killed.
-    let mut config = cluster.operator_config()?;
+    let mut config = cluster.admin_config()?;
     config.servers = vec![cluster.client_address(leader).to_owned()];
     let (tell, told) = oneshot::channel();
     moves.send((Client::new(config)?, tell)).await?;

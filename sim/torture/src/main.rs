@@ -233,7 +233,7 @@ async fn torture(options: &TortureTestArgs, stage: Option<PathBuf>) -> anyhow::R
         servers,
         workers: options.workers,
         habits: TestClientOptions {
-            as_operator: false,
+            as_admin: false,
             stale_reads: matches!(options.flaw, Some(PlantedTestClientBug::StaleReads)),
             new_request_ids: matches!(options.flaw, Some(PlantedTestClientBug::NewRequestIds)),
         },

@@ -36,7 +36,7 @@ pub(crate) async fn run(
     let progress = Arc::new(TestWriteProgressCounters::default());
     let mut clients = JoinSet::new();
     for _ in 0..CLIENTS {
-        let client = cluster.operator()?.with_deadline(PATIENCE);
+        let client = cluster.admin()?.with_deadline(PATIENCE);
         clients.spawn(make(client, accounts, Arc::clone(&progress)));
     }
     let mut report = TestRunReport::default();
@@ -54,7 +54,7 @@ pub(crate) async fn run(
         report.violations.extend(failed);
     }
     under_load::check_servers(&mut cluster, &mut report).await?;
-    let listed = list(&cluster.operator()?).await?;
+    let listed = list(&cluster.admin()?).await?;
     report.violations.extend(check(&acknowledged, &listed));
     let count = acknowledged.len() as u64;
     report.add("numbers: accounts acknowledged", count);

@@ -294,8 +294,8 @@ impl ClusterTortureTest {
                 let name = format!("{name} {role}");
                 TestClient::new(name, client, self.seed, self.habits, self.record.clone())
             };
-            let writer = worker("writer", self.cluster.operator()?);
-            let reader = worker("reader", self.cluster.operator_at(leader)?);
+            let writer = worker("writer", self.cluster.admin()?);
+            let reader = worker("reader", self.cluster.admin_at(leader)?);
             let prober = StaleReadProber::new(writer, reader.with_patience(PROBE_MS));
             let (stopped, ready) = (stopped.clone(), Arc::clone(&ready));
             let answered = move || ready.add_permits(1);

@@ -81,10 +81,10 @@ impl RaftTimeoutTestOptions {
     /// Connects the test clients to a cluster.
     pub(crate) fn connect(&self, cluster: &Testbed) -> anyhow::Result<RaftTimeoutTestClients> {
         let connections = 0..self.clients.div_ceil(CLIENTS_PER_CONNECTION);
-        let connections = connections.map(|_| cluster.operator());
+        let connections = connections.map(|_| cluster.admin());
         Ok(RaftTimeoutTestClients {
             connections: LoadTestConnections::new(connections.collect::<Result<_, _>>()?)?,
-            lister: cluster.operator()?,
+            lister: cluster.admin()?,
             count: self.clients,
         })
     }

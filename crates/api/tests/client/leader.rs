@@ -425,7 +425,7 @@ async fn a_refused_membership_change_is_not_reported_as_success() {
         "{refused}"
     );
 
-    // Meanwhile, another operator has added a server with this name at another address.
+    // Meanwhile, another admin has added a server with this name at another address.
     fake.next(2, lost_and_refused(Code::AlreadyExists, "SERVER_EXISTS"));
     let before = fake.calls().len();
     let added = client.add_server(AddServerRequest {

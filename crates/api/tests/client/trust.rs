@@ -123,7 +123,7 @@ async fn refused(client: &Client) -> String {
 }
 
 #[tokio::test]
-async fn servers_and_operators_of_the_same_ca_trust_each_other() {
+async fn servers_and_admins_of_the_same_ca_trust_each_other() {
     let (dir, ca) = (tempfile::tempdir().unwrap(), ca());
     let address = serve(leaf(&ca, "127.0.0.1", false), asks_for(&ca)).await;
     let own = leaf(&ca, "operator", false);

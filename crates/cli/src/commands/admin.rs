@@ -15,7 +15,7 @@ use crate::{
     commands::{backup::BackupDecryptionOptions, cert::ca_key, cluster::invite},
     shared::{
         errors::{CommandFailure, CommandResult, IntoCommandFailure as _},
-        installation::{SYSTEM_DIR, operator::ClientDirOption},
+        installation::{SYSTEM_DIR, admin::ClientDirOption},
         options::ConnectionOptions,
         run::{ClientArgs, OfflineCommandArgs, client, offline},
         terminal::{CliOutputWriter, escape},
@@ -40,8 +40,8 @@ Examples:
 #[derive(Debug, Subcommand)]
 pub(crate) enum AdminCommand {
     /// Invites an admin, and prints the `join` command
-    #[command(after_help = invite::OPERATOR_EXAMPLES)]
-    Invite(ClientArgs<invite::InviteOperatorArgs>),
+    #[command(after_help = invite::ADMIN_EXAMPLES)]
+    Invite(ClientArgs<invite::InviteAdminArgs>),
     /// Creates an admin certificate on a server, using the backup key
     #[command(after_help = RECOVER_EXAMPLES)]
     Recover(OfflineCommandArgs<RecoverArgs>),
@@ -72,7 +72,7 @@ pub(crate) struct RecoverArgs {
 impl AdminCommand {
     pub(crate) fn run(self, outer: ConnectionOptions) -> ExitCode {
         match self {
-            Self::Invite(c) => client(outer, c, invite::operator),
+            Self::Invite(c) => client(outer, c, invite::admin),
             Self::Recover(c) => offline(&outer, c, recover),
             Self::TakeBackupKey(c) => offline(&outer, c, take_backup_key),
         }
@@ -91,7 +91,7 @@ fn recover(args: &RecoverArgs, out: CliOutputWriter) -> CommandResult {
         .name
         .clone()
         .unwrap_or_else(|| format!("admin@{}", config.own.name));
-    certs::check_applicant(&NewCertificateSubject::Operator(&name))?;
+    certs::check_applicant(&NewCertificateSubject::Admin(&name))?;
     let sealed = read_ca_key(&config.data_dir);
     let sealed = sealed.or_failure(CommandFailure::io, "cannot read the encrypted CA key")?;
     if sealed.is_empty() {

@@ -34,8 +34,8 @@ pub(crate) enum CertCliCommand {
     #[command(after_help = SERVER_EXAMPLES)]
     Server(OfflineCommandArgs<ServerCertArgs>),
     /// Creates an admin certificate
-    #[command(name = "admin", after_help = OPERATOR_EXAMPLES)]
-    Operator(OfflineCommandArgs<OperatorCertArgs>),
+    #[command(name = "admin", after_help = ADMIN_EXAMPLES)]
+    Operator(OfflineCommandArgs<AdminCertArgs>),
     /// Turns on CA recovery and automatic server certificate renewal
     #[command(after_help = manage::EXAMPLES)]
     Manage(Box<ClientArgs<manage::ManageArgs>>),
@@ -53,7 +53,7 @@ const SERVER_EXAMPLES: &str = "\
 Examples:
   quorid cert server s1 --host s1.example --host 10.0.0.1 --ca certs --out certs
   quorid cert server s1 --ca certs --force                       renews it, with the same hosts";
-const OPERATOR_EXAMPLES: &str = "\
+const ADMIN_EXAMPLES: &str = "\
 Examples:
   quorid cert admin admin --ca certs
   quorid cluster status --cert certs/admin.crt --key certs/admin.key";
@@ -104,7 +104,7 @@ pub(crate) struct ServerCertArgs {
 }
 
 #[derive(Args, Debug)]
-pub(crate) struct OperatorCertArgs {
+pub(crate) struct AdminCertArgs {
     /// Name of the admin, which appears in logs
     name: String,
     #[command(flatten)]
@@ -130,7 +130,7 @@ impl CertCliCommand {
             }),
             Self::Operator(c) => offline(outer, c, |args, out| {
                 args.leaf
-                    .create(out, |options| certs::make_operator(&args.name, options))
+                    .create(out, |options| certs::make_admin(&args.name, options))
             }),
             Self::Manage(c) => client(outer.clone(), *c, manage::run),
             Self::Show(c) => offline(outer, c, |args, out| {

@@ -1,4 +1,4 @@
-//! `quorid init`: makes a new cluster of one server on this machine, and its first operator.
+//! `quorid init`: makes a new cluster of one server on this machine, and its first admin.
 
 mod authority;
 mod https;
@@ -40,8 +40,8 @@ use crate::{
         errors::{CommandFailure, CommandResult, IntoCommandFailure as _},
         installation::{
             LocalServerInstallation, ServerInstallOptions,
+            admin::{AdminCredentialsFolder, ClientDirOption},
             keepalived::FloatingIp,
-            operator::{ClientDirOption, OperatorCredentialsFolder},
         },
         record::now_ms,
         terminal::CliOutputWriter,
@@ -64,8 +64,8 @@ cluster. If you run it as root on a host with systemd, the server also starts at
 backups every day. The backup key, which also decrypts the cluster's copy of the CA key, is shown only once. Without
 --acme, the CA key is also written to ~/.config/quorid: see docs/operations/certificates.md for where to keep it.";
 
-/// Name of the operator that `quorid init` creates.
-pub(crate) const OPERATOR: &str = "admin";
+/// Name of the admin that `quorid init` creates.
+pub(crate) const ADMIN: &str = "admin";
 const PROXY_PORT: u16 = 7480;
 
 #[derive(Args, Debug)]
@@ -206,10 +206,10 @@ pub(crate) fn run(args: &InitClusterArgs, out: CliOutputWriter) -> CommandResult
     let mail = args.mail.settings(&place)?;
     let has_mail = mail.is_some();
     let keys = args.recovery.backup_keys(source.as_ref())?;
-    let operator = args
+    let admin = args
         .operator
         .begin_or_replace(source.is_some() && place.force);
-    let operator = operator.map_err(|failure| {
+    let admin = admin.map_err(|failure| {
         failure.hints(
             source
                 .as_ref()
@@ -217,7 +217,7 @@ pub(crate) fn run(args: &InitClusterArgs, out: CliOutputWriter) -> CommandResult
         )
     })?;
     let can_seal = !keys.recipients.is_empty() && !place.no_start;
-    let ca = ClusterCa::choose(&operator, source.as_ref(), can_seal, uses_acme, out)?;
+    let ca = ClusterCa::choose(&admin, source.as_ref(), can_seal, uses_acme, out)?;
     // This marks the installation as incomplete until the end.
     let run_id = args.unattended.then(|| format!("init {}", now_ms()));
     let mut installed = LocalServerInstallation::begin(&place, &args.name, run_id.as_deref())?;
@@ -228,7 +228,7 @@ pub(crate) fn run(args: &InitClusterArgs, out: CliOutputWriter) -> CommandResult
 
     // Certificates state their time of issue in whole seconds.
     let before_certificate = Time(now_ms() / 1_000 * 1_000 - 1);
-    let (certificate, authorities) = certify(&applicant, &ca, &installed, &operator)?;
+    let (certificate, authorities) = certify(&applicant, &ca, &installed, &admin)?;
     let mut shared = args.settings(&place, url, keys.recipients.clone());
     // As a setting of the site, mail is in the backups. That needs single sign-on, which only a running server sets up.
     let mut site = None;
@@ -259,7 +259,7 @@ pub(crate) fn run(args: &InitClusterArgs, out: CliOutputWriter) -> CommandResult
         cluster_id,
         server,
         installed: &installed,
-        operator_dir: &operator.dir,
+        admin_dir: &admin.dir,
         url,
         proxy: match url {
             Some(url) if place.proxy_port.is_some() => {
@@ -287,11 +287,11 @@ pub(crate) fn run(args: &InitClusterArgs, out: CliOutputWriter) -> CommandResult
         floating_ip,
     };
     let client = runtime
-        .block_on(setup.run(&operator, &mut report, out))
+        .block_on(setup.run(&admin, &mut report, out))
         .inspect_err(|_| {
             report.save_key(out);
             // The cluster may not have its copy.
-            if ca.is_only_in_cluster && ca.authority.save_key(&operator.dir).is_ok() {
+            if ca.is_only_in_cluster && ca.authority.save_key(&admin.dir).is_ok() {
                 out.warn(&format!(
                     "the CA key was written to {}",
                     ca.files.key.display()
@@ -334,13 +334,13 @@ fn certify(
     applicant: &certs::NewCertificateSubject<'_>,
     ca: &ClusterCa,
     installed: &LocalServerInstallation,
-    operator: &OperatorCredentialsFolder,
+    admin: &AdminCredentialsFolder,
 ) -> CommandResult<(String, String)> {
-    ca.save(operator)?;
+    ca.save(admin)?;
     // An authority that was read from files keeps a copy of each server's certificate beside them.
-    let of_files = certs::Authority::read(&operator.dir).ok();
+    let of_files = certs::Authority::read(&admin.dir).ok();
     let authority = of_files.as_ref().unwrap_or(&ca.authority);
-    authority.issue_admin(OPERATOR, &operator.certificate(OPERATOR), LEAF_DAYS)?;
+    authority.issue_admin(ADMIN, &admin.certificate(ADMIN), LEAF_DAYS)?;
     let public_key = certs::key_of(&installed.certificate().key)?;
     let certificate = authority.sign_for(applicant, &public_key, LEAF_DAYS)?;
     let authorities = std::fs::read_to_string(&ca.files.certificate);
@@ -364,7 +364,7 @@ impl Setup<'_> {
     /// configuration. Returns a client of the running server.
     async fn run(
         self,
-        operator: &OperatorCredentialsFolder,
+        admin: &AdminCredentialsFolder,
         report: &mut Report<'_>,
         out: CliOutputWriter,
     ) -> CommandResult<Option<Client>> {
@@ -372,9 +372,9 @@ impl Setup<'_> {
         let mut running = None;
         if !self.args.place.no_start {
             report.started = Some(report.installed.start()?);
-            let files = operator.certificate(OPERATOR);
+            let files = admin.certificate(ADMIN);
             let tls = tls::load(&ClientTlsFiles {
-                ca: CertPaths::authority(&operator.dir).certificate,
+                ca: CertPaths::authority(&admin.dir).certificate,
                 cert: Some(files.certificate),
                 key: Some(files.key),
             })?;
@@ -383,7 +383,7 @@ impl Setup<'_> {
             done.map_err(|failure| failure.hint(report.installed.log_command()))?;
             running = Some(client);
         }
-        operator.write_config(OPERATOR, &servers)?;
+        admin.write_config(ADMIN, &servers)?;
         Ok(running)
     }
 

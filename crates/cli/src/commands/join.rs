@@ -1,4 +1,4 @@
-//! `quorid join`: uses an invitation to become a server or an operator. The private key is made on this machine and
+//! `quorid join`: uses an invitation to become a server or an admin. The private key is made on this machine and
 //! never leaves it.
 
 use std::{
@@ -32,8 +32,8 @@ use crate::{
     shared::{
         errors::{Cause, CommandFailure, IntoCommandFailure as _},
         installation::{
-            LaunchMethod, LocalServerInstallation, ServerInstallOptions, keepalived::FloatingIp,
-            operator::ClientDirOption,
+            LaunchMethod, LocalServerInstallation, ServerInstallOptions, admin::ClientDirOption,
+            keepalived::FloatingIp,
         },
         terminal::{CliOutputWriter, escape},
     },
@@ -100,12 +100,12 @@ fn read_token() -> Result<String, CommandFailure> {
         .or_failure(CommandFailure::input, "cannot read the token")
 }
 
-/// Fails if the name of the invited server or operator cannot be in a certificate. This is checked before any file is
+/// Fails if the name of the invited server or admin cannot be in a certificate. This is checked before any file is
 /// written, because file names contain the name.
 pub(crate) fn check_invited(invited: &Invited) -> Result<(), CertError> {
     match invited {
         Invited::Server(name) => certs::check_server_name(name),
-        Invited::Operator(name) => certs::check_applicant(&NewCertificateSubject::Operator(name)),
+        Invited::Operator(name) => certs::check_applicant(&NewCertificateSubject::Admin(name)),
     }
 }
 
@@ -125,7 +125,7 @@ async fn join(
     };
     match &invitation.invited {
         Some(Invited::Server(name)) => join_as_server(&guest, name, args, out).await,
-        Some(Invited::Operator(name)) => join_as_operator(&guest, name, args, out).await,
+        Some(Invited::Operator(name)) => join_as_admin(&guest, name, args, out).await,
         None => Err(CommandFailure::usage(
             "the token is not a server or admin invitation",
         )),
@@ -297,7 +297,7 @@ async fn wait_ready(installed: &LocalServerInstallation) -> Result<(), CommandFa
     Ok(())
 }
 
-async fn join_as_operator(
+async fn join_as_admin(
     guest: &InvitedMachineClient<'_>,
     name: &str,
     args: &JoinClusterArgs,
@@ -317,7 +317,7 @@ async fn join_as_operator(
         settled: true,
         ..request
     };
-    // All files of the new operator are written, so it does not matter if this message to the inviting machine is lost.
+    // All files of the new admin are written, so it does not matter if this message to the inviting machine is lost.
     let _ = guest.ask(&settled).await;
     let config = place.dir.join("client.toml");
     if out.is_json() {

@@ -180,11 +180,11 @@ pub fn seeds() -> Vec<Vec<u8>> {
             ..SharedMailSettings::default()
         }),
     };
-    let operator = Invitation::new(Invited::Operator("ana".to_owned()));
+    let admin = Invitation::new(Invited::Operator("ana".to_owned()));
     vec![
         [b"\0", invitation().token().as_bytes()].concat(),
         seed(1, &invitation()),
-        seed(1, &operator),
+        seed(1, &admin),
         seed(2, &request),
         seed(3, &answer),
         seed(4, &shared),

@@ -1,4 +1,4 @@
-//! Fuzz target for the files that operators write and the options that users type. The first byte of an input selects
+//! Fuzz target for the files that admins write and the options that users type. The first byte of an input selects
 //! what is tested.
 
 use std::path::{Path, PathBuf};
@@ -194,7 +194,7 @@ fn certificate(der: &[u8]) {
             ));
             assert_eq!(facts.name, name);
         }
-        (Ok(facts), Holder::Operator(name)) => {
+        (Ok(facts), Holder::Admin(name)) => {
             assert!(matches!(
                 facts.purpose,
                 CertificatePurpose::Operator | CertificatePurpose::Authority
@@ -243,8 +243,8 @@ fn certificates() -> Vec<Vec<u8>> {
     let options = CertOptions::in_dir(folder.path());
     let hosts = ["10.0.0.1", "::1", "s1.example"].map(str::to_owned);
     let server = certs::make_server("s1", &hosts, &options).expect("a server's");
-    let operator = certs::make_operator("ana", &options).expect("an operator's");
-    [authority, server, operator]
+    let admin = certs::make_admin("ana", &options).expect("an operator's");
+    [authority, server, admin]
         .iter()
         .map(|files| std::fs::read(&files.certificate).expect("the file"))
         .collect()

@@ -25,7 +25,7 @@ pub(crate) fn assignment(text: &str) -> Result<AttributeAssignment, String> {
 }
 
 /// Parses the name of an attribute and replaces hyphens by underscores. Only the servers check whether the attribute
-/// exists, because operators can add custom attributes to the schema.
+/// exists, because admins can add custom attributes to the schema.
 pub(crate) fn attribute_name(text: &str) -> Result<String, String> {
     let text = text.trim();
     match text {

@@ -178,7 +178,7 @@ impl Context {
         Ok(Client::new(self.config.clone())?)
     }
 
-    /// Whether the client authenticates, by an operator's certificate or as an account.
+    /// Whether the client authenticates, by an admin's certificate or as an account.
     pub(crate) fn is_authenticated(&self) -> bool {
         self.known
     }

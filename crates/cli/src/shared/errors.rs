@@ -24,7 +24,7 @@ pub(crate) enum CliExitCode {
     Usage = 2,
     /// Exit code if the account, group or server in the command does not exist.
     NotFound = 3,
-    /// Exit code if a login, an operator's certificate or the right password is missing.
+    /// Exit code if a login, an admin's certificate or the right password is missing.
     NotAllowed = 4,
     /// Exit code if the cluster is not available at the moment: the same command may succeed later.
     Unavailable = 5,

@@ -1,10 +1,10 @@
-//! Files that `quorid init` and `quorid join` write on a machine, for a server or an operator.
+//! Files that `quorid init` and `quorid join` write on a machine, for a server or an admin.
 
+pub(crate) mod admin;
 mod configuration;
 mod given_files;
 pub(crate) mod keepalived;
 mod listen;
-pub(crate) mod operator;
 mod start;
 mod user;
 

@@ -23,7 +23,7 @@ async fn start(servers: usize) -> (CliTestCluster, MailServer) {
     (CliTestCluster { cluster }, mail)
 }
 
-/// Splits a command at its spaces, and runs it as an operator. Returns the exit code, the output and the errors.
+/// Splits a command at its spaces, and runs it as an admin. Returns the exit code, the output and the errors.
 fn run(site: &CliTestCluster, command: &str) -> (i32, String, String) {
     ended(&site.run(&command.split(' ').collect::<Vec<_>>()))
 }

@@ -51,7 +51,7 @@ async fn changes_at_other_servers_are_made_once_each_when_the_leader_is_killed()
         let config = ClientConfig {
             any_server: true,
             deadline: PATIENCE,
-            ..cluster.operator_config().expect("a configuration")
+            ..cluster.admin_config().expect("a configuration")
         };
         let config = cluster.reaching_only(server, config);
         Client::new(config.expect("a configuration")).expect("a client")

@@ -59,9 +59,9 @@ impl CliTestCluster {
         self.object("lookup ana")["revision"].clone()
     }
 
-    /// Runs a line in an operator's shell, and returns its output.
+    /// Runs a line in an admin's shell, and returns its output.
     fn paste(&self, line: &str) -> String {
-        let quorid = self.operator(&[]);
+        let quorid = self.admin(&[]);
         let settings = quorid.get_envs();
         let output = Command::new("sh")
             .args(["-c", &format!("quorid() {{ \"$0\" \"$@\"; }}; {line}")])
@@ -204,7 +204,7 @@ async fn wrong_options_change_nothing_and_a_private_key_is_not_shown() {
     let directory = CliTestCluster::with_groups().await;
     directory.printed(&format!("{BILLING} --client-id invoices"));
     let key = directory.write_file("public.pem", CLIENT_KEY);
-    let private = directory.cluster.operator_files().key;
+    let private = directory.cluster.admin_files().key;
     let private_text = std::fs::read_to_string(&private).expect("a key");
     let secret_line = private_text.lines().nth(1).expect("a line of base64");
     let bare = directory.write_file("bare.pem", secret_line);

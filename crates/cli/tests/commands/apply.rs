@@ -256,12 +256,12 @@ async fn runs_that_are_killed_converge() {
             break;
         }
         let mut follower =
-            directory.operator(&["changes", "--since", "0", "--follow", "--output", "json"]);
+            directory.admin(&["changes", "--since", "0", "--follow", "--output", "json"]);
         let mut follower = follower.stdout(Stdio::piped()).spawn().expect("started");
         let mut changes = BufReader::new(follower.stdout.take().expect("a pipe")).lines();
         changes.nth(seen - 1);
         let mut run = directory
-            .operator(&["apply", &file])
+            .admin(&["apply", &file])
             .stdout(Stdio::null())
             .spawn()
             .expect("started");

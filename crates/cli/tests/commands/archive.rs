@@ -43,7 +43,7 @@ impl Site {
 
     /// Runs a command in the cluster's folder. Returns its output or its error, and its notes.
     fn run(&self, line: &str) -> (Option<String>, String) {
-        let mut command = self.0.operator(&words(line));
+        let mut command = self.0.admin(&words(line));
         let output = command
             .current_dir(self.0.file(""))
             .output()

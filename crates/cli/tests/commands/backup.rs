@@ -192,7 +192,7 @@ async fn an_unencrypted_backup_restores_apps_apis_and_machines_and_needs_new_key
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_restored_cluster_delivers_nothing_until_an_operator_resumes() {
+async fn a_restored_cluster_delivers_nothing_until_an_admin_resumes() {
     let mut directory = CliTestCluster::start().await;
     directory.set_up_sso();
     directory.fill();
@@ -342,7 +342,7 @@ async fn a_command_that_is_killed_leaves_nothing_half_done() {
     directory.succeed(&["import", &directory.write_file("some.csv", &some)]);
     let file = directory.path("a.backup");
     let spawn = |directory: &CliTestCluster, arguments: &[&str]| {
-        let mut command = directory.operator(arguments);
+        let mut command = directory.admin(arguments);
         command.stdout(Stdio::null()).stderr(Stdio::null());
         command.spawn().expect("it runs")
     };

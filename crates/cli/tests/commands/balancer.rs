@@ -86,7 +86,7 @@ async fn clients_of_the_balancer_continue_when_the_leader_is_killed() {
             servers: vec![balancer.address.clone()],
             any_server: true,
             deadline: PATIENCE,
-            ..cluster.operator_config().expect("a configuration")
+            ..cluster.admin_config().expect("a configuration")
         };
         Client::new(config).expect("a client")
     };

@@ -79,7 +79,7 @@ impl CliTestCluster {
         }
     }
 
-    /// Creates a client that authenticates with this operator's certificate.
+    /// Creates a client that authenticates with this admin's certificate.
     fn client_of(&self, files: &CertPaths) -> Client {
         let mut config = self.cluster.client_config().expect("a configuration");
         let tls = ClientTlsFiles {
@@ -93,7 +93,7 @@ impl CliTestCluster {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_revoked_operator_is_out_at_once_and_back_with_another_certificate() {
+async fn a_revoked_admin_is_out_at_once_and_back_with_another_certificate() {
     let directory = CliTestCluster::start().await;
     let stolen = directory.certify(&["admin", "ana"]);
     let thief = directory.client_of(&stolen);
@@ -271,11 +271,11 @@ struct BackgroundLoadTestClients {
 
 impl BackgroundLoadTestClients {
     /// Starts test clients that trust the certificate authorities which are in the authority file at this moment.
-    fn begin(name: &str, cluster: &Testbed, operator: &CertPaths) -> Self {
+    fn begin(name: &str, cluster: &Testbed, admin: &CertPaths) -> Self {
         let tls = quorid_api::tls::load(&ClientTlsFiles {
             ca: cluster.authority(),
-            cert: Some(operator.certificate.clone()),
-            key: Some(operator.key.clone()),
+            cert: Some(admin.certificate.clone()),
+            key: Some(admin.key.clone()),
         });
         let config = ClientConfig::new(cluster.client_addresses()).with_tls(tls.expect("files"));
         let stop = Arc::new(AtomicBool::new(false));
@@ -330,8 +330,8 @@ async fn work(name: String, config: ClientConfig, stop: Arc<AtomicBool>) -> (u32
 async fn all_certificates_and_their_authority_are_replaced_while_clients_work_without_an_error() {
     let mut directory = CliTestCluster::on_three().await;
     let authority = directory.cluster.authority();
-    let old_operator = directory.cluster.operator_files();
-    let load = BackgroundLoadTestClients::begin("old", &directory.cluster, &old_operator);
+    let old_admin = directory.cluster.admin_files();
+    let load = BackgroundLoadTestClients::begin("old", &directory.cluster, &old_admin);
 
     let new = directory.file("new-certs");
     let new_certs = new.to_str().expect("text");
@@ -341,7 +341,7 @@ async fn all_certificates_and_their_authority_are_replaced_while_clients_work_wi
     let began = SystemTime::now();
     fs::write(&authority, both.concat()).expect("written");
     directory.all_renewed(began).await;
-    let next = BackgroundLoadTestClients::begin("both", &directory.cluster, &old_operator);
+    let next = BackgroundLoadTestClients::begin("both", &directory.cluster, &old_admin);
     load.end().await;
 
     let began = SystemTime::now();
@@ -362,23 +362,23 @@ async fn all_certificates_and_their_authority_are_replaced_while_clients_work_wi
         fs::copy(made.key, used.key).expect("copied");
     }
     directory.succeed(&["cert", "admin", "operator", "--ca", new_certs]);
-    let new_operator = CertPaths::named(&new, "operator");
+    let new_admin = CertPaths::named(&new, "operator");
     directory.all_renewed(began).await;
-    let load = BackgroundLoadTestClients::begin("new", &directory.cluster, &new_operator);
+    let load = BackgroundLoadTestClients::begin("new", &directory.cluster, &new_admin);
     next.end().await;
 
     let began = SystemTime::now();
     fs::copy(new_authority, &authority).expect("copied");
     directory.all_renewed(began).await;
-    let next = BackgroundLoadTestClients::begin("last", &directory.cluster, &new_operator);
+    let next = BackgroundLoadTestClients::begin("last", &directory.cluster, &new_admin);
     load.end().await;
     next.end().await;
     assert_eq!(directory.cluster.take_ended().expect("told"), []);
 
     // Servers no longer accept certificates of the old certificate authority.
     assert!(!directory.run(&["cluster", "settings"]).status.success());
-    fs::copy(new_operator.certificate, old_operator.certificate).expect("copied");
-    fs::copy(new_operator.key, old_operator.key).expect("copied");
+    fs::copy(new_admin.certificate, old_admin.certificate).expect("copied");
+    fs::copy(new_admin.key, old_admin.key).expect("copied");
     // A restarted server connects to the other servers with the new certificates.
     directory.cluster.kill9(0).await.expect("killed");
     directory.cluster.start(0).await.expect("started");

@@ -74,7 +74,7 @@ async fn changes_are_listed_from_a_revision_on_and_followed() {
     );
 
     let mut follower = directory
-        .operator(&["changes", "--since", &first, "--follow", "--output", "json"])
+        .admin(&["changes", "--since", &first, "--follow", "--output", "json"])
         .stdout(Stdio::piped())
         .spawn()
         .expect("started");

@@ -62,7 +62,7 @@ async fn the_former_setting_is_ignored_in_a_file_and_cannot_be_set() {
 #[cfg_attr(not(target_os = "linux"), ignore = "needs `script` of util-linux")]
 async fn at_a_terminal_a_command_asks() {
     let directory = CliTestCluster::start().await;
-    let operator = directory.operator(&[]);
+    let admin = directory.admin(&[]);
     for (answer, is_done) in [("n\n", false), ("y\n", true)] {
         let output = Command::new("script")
             .args([
@@ -72,7 +72,7 @@ async fn at_a_terminal_a_command_asks() {
             ])
             .env_clear()
             .envs(
-                operator
+                admin
                     .get_envs()
                     .filter_map(|(name, value)| Some((name, value?))),
             )

@@ -53,7 +53,7 @@ async fn a_hyphen_is_standard_output_and_so_is_its_name_under_dev() {
         (&["export"][..], HEADER),
         (&["group", "export"], "{\"group_name\":\"staff\""),
     ] {
-        let mut export = directory.operator(&[command, &["--out", "-"]].concat());
+        let mut export = directory.admin(&[command, &["--out", "-"]].concat());
         let output = export.current_dir(directory.cluster.directory()).output();
         let text = String::from_utf8(output.expect("the command runs").stdout);
         assert!(
@@ -67,7 +67,7 @@ async fn a_hyphen_is_standard_output_and_so_is_its_name_under_dev() {
     // appends to.
     directory.write_file("log", "before\n");
     let log = File::options().append(true).open(directory.file("log"));
-    let mut export = directory.operator(&["export", "--out", "/dev/stdout"]);
+    let mut export = directory.admin(&["export", "--out", "/dev/stdout"]);
     let status = export.stdout(log.expect("a file")).status();
     assert!(status.expect("the command runs").success());
     let log = fs::read_to_string(directory.file("log")).expect("a file");
@@ -102,7 +102,7 @@ async fn rejected_lines_are_never_written_over_the_file_that_is_imported() {
         // The file for rejected lines has the extension `.partial` until the import is complete.
         (&path("new.csv.partial"), &path("new.csv")),
     ] {
-        let mut import = directory.operator(&["import", file, "--rejected", rejected]);
+        let mut import = directory.admin(&["import", file, "--rejected", rejected]);
         let output = import.stdin(File::open(&users).expect("a file")).output();
         let output = output.expect("the command runs");
         let errors = String::from_utf8_lossy(&output.stderr);

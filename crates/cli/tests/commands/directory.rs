@@ -58,14 +58,14 @@ impl CliTestCluster {
         path.to_string_lossy().into_owned()
     }
 
-    /// Runs a `quorid` command that authenticates with the operator's certificate.
+    /// Runs a `quorid` command that authenticates with the admin's certificate.
     pub(crate) fn run(&self, arguments: &[&str]) -> Output {
-        self.operator(arguments).output().expect("the command runs")
+        self.admin(arguments).output().expect("the command runs")
     }
 
-    /// Prepares a `quorid` command that authenticates with the operator's certificate, without starting it.
-    pub(crate) fn operator(&self, arguments: &[&str]) -> Command {
-        let files = self.cluster.operator_files();
+    /// Prepares a `quorid` command that authenticates with the admin's certificate, without starting it.
+    pub(crate) fn admin(&self, arguments: &[&str]) -> Command {
+        let files = self.cluster.admin_files();
         let mut command = self.command(arguments);
         command
             .env("QUORID_CERT", files.certificate)

@@ -51,7 +51,7 @@ async fn full_disks_prevent_new_accounts_and_nothing_else() {
         .await
         .expect("a cluster");
     let mut directory = CliTestCluster { cluster };
-    let client = directory.cluster.operator().expect("a client");
+    let client = directory.cluster.admin().expect("a client");
     let zoe = NewAccount {
         login_name: "zoe".to_owned(),
         real_name: "Zoe".to_owned(),

@@ -270,7 +270,7 @@ async fn an_invalid_change_of_a_group_is_refused_and_changes_nothing() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn only_operators_change_groups_and_a_setting_shows_them_to_everybody() {
+async fn only_admins_change_groups_and_a_setting_shows_them_to_everybody() {
     let directory = directory(&["staff"]).await;
     let password = directory.file("password");
     std::fs::write(&password, "open millet").expect("written");
@@ -297,7 +297,7 @@ async fn only_operators_change_groups_and_a_setting_shows_them_to_everybody() {
 async fn too_many_members_for_one_request_are_refused_with_a_hint() {
     let directory = directory(&["staff"]).await;
     let names: Vec<_> = (0..10_000).map(|i| format!("person{i}")).collect();
-    let mut command = directory.operator(&["group", "add", "staff"]);
+    let mut command = directory.admin(&["group", "add", "staff"]);
     let output = command.args(names).output().expect("the command runs");
     let errors = String::from_utf8_lossy(&output.stderr);
     assert!(!output.status.success(), "{errors}");

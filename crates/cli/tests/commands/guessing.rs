@@ -24,7 +24,7 @@ pub(crate) async fn answer(stranger: &Client, login_name: &str, password: &str) 
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_account_is_locked_at_all_servers_until_an_operator_lifts_that() {
+async fn an_account_is_locked_at_all_servers_until_an_admin_lifts_that() {
     let mut directory = CliTestCluster::on_three().await;
     let since = SystemTime::now();
     let password = directory.write_file("password", RIGHT);

@@ -523,7 +523,7 @@ async fn an_app_is_not_counted_as_a_user_and_its_access_tab_has_its_groups_and_r
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn lines_that_only_operators_may_import_stop_no_import_in_the_console() {
+async fn lines_that_only_admins_may_import_stop_no_import_in_the_console() {
     let site = start().await;
     site.succeed(&["user", "create", "mona", &format!("--password={PASSWORD}")]);
     site.succeed(&words(

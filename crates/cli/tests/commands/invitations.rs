@@ -1,4 +1,4 @@
-//! Tests that invite new servers and operators with invitation tokens.
+//! Tests that invite new servers and admins with invitation tokens.
 
 mod ca_recovery;
 mod from_backup;
@@ -39,7 +39,7 @@ struct InviteCommandTestProcess {
 
 impl InviteCommandTestProcess {
     fn begin(directory: &CliTestCluster, arguments: &[&str]) -> Self {
-        Self::spawn(directory.operator(arguments))
+        Self::spawn(directory.admin(arguments))
     }
 
     fn spawn(mut command: Command) -> Self {
@@ -547,7 +547,7 @@ fn certificates_come_from_the_authority_that_init_has_made() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_link_for_a_new_operator_that_nobody_uses_leaves_no_account() {
+async fn a_link_for_a_new_admin_that_nobody_uses_leaves_no_account() {
     let directory = CliTestCluster::start().await;
     let began = SystemTime::now();
     directory.succeed(&["password-link", "--new-admin", "--expires", "1s"]);

@@ -41,7 +41,7 @@ impl CliTestCluster {
     }
 
     fn migrate_path(&self, name: &str, options: &[&str]) -> Ended {
-        let mut command = self.operator(&["migrate", "keycloak", "--output", "json"]);
+        let mut command = self.admin(&["migrate", "keycloak", "--output", "json"]);
         let ended = command.arg(self.file(name)).args(options).output();
         let ended = ended.expect("the command runs");
         let [stdout, stderr] =

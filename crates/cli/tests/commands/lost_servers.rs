@@ -1,4 +1,4 @@
-//! Tests of the messages that operators see while servers are down.
+//! Tests of the messages that admins see while servers are down.
 
 use std::{fs, io, process::Output, time::SystemTime};
 

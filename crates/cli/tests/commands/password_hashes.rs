@@ -162,7 +162,7 @@ async fn hashes_that_cannot_be_checked_are_refused_and_not_repeated() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn only_operators_give_hashes_even_where_anyone_creates_accounts() {
+async fn only_admins_give_hashes_even_where_anyone_creates_accounts() {
     let cluster = testbed()
         .servers(1)
         .setting("access", "open")
@@ -207,7 +207,7 @@ async fn a_replaced_hash_is_replicated_and_survives_the_leader() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_managers_first_login_may_change_accounts_and_only_operators_set_hashes() {
+async fn a_managers_first_login_may_change_accounts_and_only_admins_set_hashes() {
     let directory = CliTestCluster::start().await;
     let users = directory.write_file("people.csv", &csv());
     directory.succeed(&["import", &users]);

@@ -17,7 +17,7 @@ fn run(directory: &CliTestCluster, command: &str) -> Value {
 fn exit_code(directory: &CliTestCluster, command: &str) -> Option<i32> {
     let words: Vec<_> = command.split(' ').collect();
     directory
-        .operator(&words)
+        .admin(&words)
         .output()
         .expect("the command runs")
         .status

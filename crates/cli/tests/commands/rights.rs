@@ -48,7 +48,7 @@ async fn a_user_manager_makes_and_changes_accounts_and_groups() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_operator_who_names_an_account_by_user_acts_as_that_account() {
+async fn an_admin_who_names_an_account_by_user_acts_as_that_account() {
     let directory = directory().await;
     let password = directory.file("password").to_string_lossy().into_owned();
     let as_ben = ["--user", "ben", "--user-password-file", &password];
@@ -115,7 +115,7 @@ async fn the_help_desk_sets_new_passwords() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn settings_of_the_directory_are_shown_changed_by_operators_and_put_back() {
+async fn settings_of_the_directory_are_shown_changed_by_admins_and_put_back() {
     let directory = directory().await;
     let shown = || {
         let text = directory.succeed(&["cluster", "settings", "--output", "json"]);
@@ -147,7 +147,7 @@ async fn settings_of_the_directory_are_shown_changed_by_operators_and_put_back()
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_account_that_an_operator_creates_does_not_get_the_real_name_of_the_operator() {
+async fn an_account_that_an_admin_creates_does_not_get_the_real_name_of_the_admin() {
     let directory = CliTestCluster::start().await;
     directory.succeed(&["create", "bob"]);
     assert_eq!(directory.lookup("bob")["real_name"], "bob");

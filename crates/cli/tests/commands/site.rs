@@ -44,7 +44,7 @@ impl CliTestCluster {
         self.succeed(&["create", name, "Somebody", "--password-file", &password]);
     }
 
-    async fn operator_in_browser(&self) -> Browser {
+    async fn admin_in_browser(&self) -> Browser {
         self.add_user("olga");
         self.succeed(&words("group create operators --set role=operator"));
         self.succeed(&words("group add operators olga"));
@@ -153,7 +153,7 @@ async fn the_console_sets_mail_and_a_key_for_backups_and_says_what_they_lack() {
     };
     directory.set_up_sso();
     let at = Server(&directory.cluster, 0);
-    let mut browser = directory.operator_in_browser().await;
+    let mut browser = directory.admin_in_browser().await;
 
     let (mail, address) = MailServer::plain().await;
     let form = browser.open(at, "/console/mail/server").await;

@@ -306,7 +306,7 @@ async fn log_in(directory: &CliTestCluster) -> Browser {
 fn run(directory: &CliTestCluster, command: &str) -> Vec<Value> {
     let words: Vec<_> = command.split(' ').chain(["--output", "json"]).collect();
     let output = directory
-        .operator(&words)
+        .admin(&words)
         .current_dir(directory.cluster.directory())
         .output();
     let output = output.expect("the command runs");

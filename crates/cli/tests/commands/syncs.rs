@@ -95,7 +95,7 @@ impl Site {
     }
 
     async fn facts(&self) -> Facts {
-        Facts::read(&self.cluster.cluster.operator().expect("a client")).await
+        Facts::read(&self.cluster.cluster.admin().expect("a client")).await
     }
 }
 

@@ -75,7 +75,7 @@ async fn tokens_end_no_later_than_a_membership_that_they_rely_on() {
     let since = directory.lookup("ana")["revision"].to_string();
     run(&directory, "group remove spare reports");
     run(&directory, "group add admins ana reports --for 1s");
-    let mut follower = directory.operator(&["changes", "--follow", "--since", &since]);
+    let mut follower = directory.admin(&["changes", "--follow", "--since", &since]);
     let mut follower = follower
         .stdout(std::process::Stdio::piped())
         .spawn()
@@ -191,7 +191,7 @@ async fn a_user_joins_in_the_console_only_with_a_confirmed_second_factor() {
         "{history:?}"
     );
 
-    // As an operator now, she adds a webhook.
+    // As an admin now, she adds a webhook.
     let new = browser
         .open(at, "/console/deliveries/new?protocol=webhook")
         .await;

@@ -138,9 +138,9 @@ async fn a_revoked_token_is_refused_by_all_servers_after_the_leader_was_killed()
         let found = client.get_account(&gitea, Read::Linearizable).await;
         found.expect("good");
     }
-    let operator = cluster.operator().expect("a client");
+    let admin = cluster.admin().expect("a client");
     let named = quorid_api::TokenName::Id(id);
-    operator.revoke_tokens(&named, None).await.expect("revoked");
+    admin.revoke_tokens(&named, None).await.expect("revoked");
     cluster.kill9(leader).await.expect("killed");
     for (server, client) in clients
         .iter()

@@ -1,4 +1,4 @@
-//! Only operators read path and query of a webhook's address.
+//! Only admins read path and query of a webhook's address.
 
 use quorid_test_support::{
     browser::{Browser, PASSWORD},
@@ -20,7 +20,7 @@ fn run_as(directory: &CliTestCluster, name: &str, command: &str) -> String {
     String::from_utf8(output.stdout).expect("text")
 }
 
-/// Starts a server with `olga`, an operator, `mona`, a user manager, and `ben` of the help desk.
+/// Starts a server with `olga`, an admin, `mona`, a user manager, and `ben` of the help desk.
 async fn start(access: &str) -> CliTestCluster {
     let cluster = testbed().servers(1).setting("access", access);
     let cluster = cluster.start().await.expect("a cluster");

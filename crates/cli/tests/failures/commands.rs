@@ -21,24 +21,24 @@ use tokio::{process::Command, task::JoinSet, time::sleep};
 const ACCOUNTS_MAX: usize = 5;
 
 /// A `quorid` program, and the environment variables by which its commands connect to a cluster as
-/// an operator.
+/// an admin.
 #[derive(Clone)]
-pub(crate) struct OperatorCliTestRunner {
+pub(crate) struct AdminCliTestRunner {
     program: PathBuf,
     environment: Vec<(&'static str, String)>,
 }
 
-impl OperatorCliTestRunner {
+impl AdminCliTestRunner {
     pub(crate) fn new(program: &Path, cluster: &Testbed, timeout: Duration) -> Self {
-        let operator = cluster.operator_files();
+        let admin = cluster.admin_files();
         let text = |path: &Path| path.display().to_string();
         Self {
             program: program.to_owned(),
             environment: vec![
                 ("QUORID_SERVERS", cluster.client_addresses().join(",")),
                 ("QUORID_CA", text(&cluster.authority())),
-                ("QUORID_CERT", text(&operator.certificate)),
-                ("QUORID_KEY", text(&operator.key)),
+                ("QUORID_CERT", text(&admin.certificate)),
+                ("QUORID_KEY", text(&admin.key)),
                 ("QUORID_TIMEOUT", format!("{}s", timeout.as_secs())),
                 ("QUORID_OUTPUT", "json".to_owned()),
                 ("XDG_CACHE_HOME", text(&cluster.directory().join("cache"))),
@@ -100,9 +100,7 @@ pub(crate) struct BackgroundCliTestClients {
 impl BackgroundCliTestClients {
     /// Starts one test client for each name. The login names of all accounts that the client
     /// creates begin with this name.
-    pub(crate) fn start(
-        clients: impl IntoIterator<Item = (String, OperatorCliTestRunner)>,
-    ) -> Self {
+    pub(crate) fn start(clients: impl IntoIterator<Item = (String, AdminCliTestRunner)>) -> Self {
         let mut all = Self {
             stop: Arc::default(),
             finished: Vec::new(),
@@ -166,7 +164,7 @@ impl BackgroundCliTestClients {
 
 async fn work(
     client: &str,
-    commands: &OperatorCliTestRunner,
+    commands: &AdminCliTestRunner,
     stop: &AtomicBool,
     finished: &AtomicU64,
 ) -> Result<(), String> {
@@ -212,7 +210,7 @@ async fn work(
 }
 
 /// Looks an account up, compares it with the content that was acknowledged, and deletes it.
-async fn delete(commands: &OperatorCliTestRunner, account: &Value) -> Result<(), String> {
+async fn delete(commands: &AdminCliTestRunner, account: &Value) -> Result<(), String> {
     let name = text(account, "login_name");
     expect_same(account, &commands.run(&["lookup", name]).await?)?;
     let etag = text(account, "etag");

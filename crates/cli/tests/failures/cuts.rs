@@ -171,10 +171,7 @@ async fn again_and_again(way: TestNetworkPartitionPattern) {
     let mut cluster = Testbed::on_stage(&PathBuf::from(stage)).expect("a stage");
     cluster.clear().await.expect("nothing of an earlier test");
     cluster.start_all().await.expect("a cluster");
-    let writer = cluster
-        .operator()
-        .expect("a client")
-        .with_deadline(PATIENCE);
+    let writer = cluster.admin().expect("a client").with_deadline(PATIENCE);
     cluster.disable_retention(PATIENCE).await.expect("set");
     let workload = RunningTestWorkload::start(clients(&cluster, CLIENTS), seed);
     let mut probes = Vec::new();
@@ -187,7 +184,7 @@ async fn again_and_again(way: TestNetworkPartitionPattern) {
         // This pause waits for no event. It makes the moment of the network cut random.
         sleep(Duration::from_millis(random.random_range(0..300))).await;
         let prober = way.leaves_old_leader_reachable().then(|| {
-            let at_old = cluster.operator_at(leader).expect("a client");
+            let at_old = cluster.admin_at(leader).expect("a client");
             IsolatedLeaderReadProber::start(writer.clone(), at_old, round)
         });
         let cut = Instant::now();
@@ -315,7 +312,7 @@ async fn probe(
 /// Checks that a leader without a majority refuses linearizable reads, and reports that it does not
 /// lead the cluster.
 async fn no_majority(cluster: &Testbed, leader: usize) {
-    let alone = cluster.operator_at(leader).expect("a client");
+    let alone = cluster.admin_at(leader).expect("a client");
     let answer = alone
         .with_deadline(QUESTION)
         .list_accounts(1, "", Read::Linearizable)

@@ -206,10 +206,7 @@ async fn a_bit_that_flips_on_a_disk_is_found_or_of_no_effect() {
         .start()
         .await
         .expect("a cluster");
-    let client = cluster
-        .operator()
-        .expect("a client")
-        .with_deadline(PATIENCE);
+    let client = cluster.admin().expect("a client").with_deadline(PATIENCE);
     let names: BTreeSet<String> = (0..ACCOUNTS).map(|n| format!("name{n}")).collect();
     let created: Vec<_> = stream::iter(&names)
         .map(|name| client.create_account(account(name)))

@@ -44,12 +44,7 @@ fn testbed() -> TestbedBuilder {
 
 fn clients(cluster: &Testbed, count: usize) -> Vec<Client> {
     (0..count)
-        .map(|_| {
-            cluster
-                .operator()
-                .expect("a client")
-                .with_deadline(PATIENCE)
-        })
+        .map(|_| cluster.admin().expect("a client").with_deadline(PATIENCE))
         .collect()
 }
 
@@ -176,7 +171,7 @@ async fn no_error_reaches_a_client_while_one_server_after_another_is_restarted()
 
 async fn empty(cluster: &Testbed) {
     use futures_util::{StreamExt as _, TryStreamExt as _};
-    let client = cluster.operator().expect("a client");
+    let client = cluster.admin().expect("a client");
     let accounts: Vec<_> = client
         .accounts(Read::Linearizable)
         .try_collect()
@@ -254,7 +249,7 @@ async fn first_changes_work_in_a_restored_cluster_also_while_the_leader_is_kille
             .applied_index
             > 10_000_000_000
     );
-    let quorid = commands::OperatorCliTestRunner::new(program().as_ref(), &cluster, PATIENCE);
+    let quorid = commands::AdminCliTestRunner::new(program().as_ref(), &cluster, PATIENCE);
     for number in 0..20 {
         quorid
             .succeed(&["create", &format!("person{number}"), "Some One"])
@@ -283,7 +278,7 @@ async fn first_changes_work_in_a_restored_cluster_also_while_the_leader_is_kille
 async fn a_retry_after_a_failover_gets_the_first_outcome() {
     let mut cluster = testbed().start().await.expect("a cluster");
     let leader = cluster.wait_ready(PATIENCE).await.expect("a leader");
-    let client = cluster.operator().expect("a client");
+    let client = cluster.admin().expect("a client");
     let new = NewAccount {
         login_name: "ana".to_owned(),
         real_name: "Ana".to_owned(),
@@ -346,7 +341,7 @@ async fn a_client_that_knows_one_server_finds_the_leader_and_all_others() {
     let follower = (leader + 1) % cluster.len();
     let config = ClientConfig {
         servers: vec![cluster.client_address(follower).to_owned()],
-        ..cluster.operator_config().expect("a configuration")
+        ..cluster.admin_config().expect("a configuration")
     };
     let client = Client::new(config).expect("a client");
     let new = |name: &str| NewAccount {

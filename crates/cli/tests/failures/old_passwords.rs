@@ -58,20 +58,15 @@ async fn opens(servers: &[String], password: &str) -> Vec<bool> {
     join_all(servers.iter().map(|server| logs_in(server, password))).await
 }
 
-async fn change(operator: &Client, change: impl FnOnce(&mut UpdateAccount)) {
+async fn change(admin: &Client, change: impl FnOnce(&mut UpdateAccount)) {
     let mut asked = UpdateAccount::of(AccountName::Login("ana".to_owned()));
     change(&mut asked);
-    operator.update_account(asked).await.expect("acknowledged");
+    admin.update_account(asked).await.expect("acknowledged");
 }
 
 /// Replaces the password of the test account or disables the account, again and again, and checks that every server
 /// then refuses the login. Returns the number of refused logins.
-async fn tries(
-    operator: Client,
-    servers: &[String],
-    tries: u64,
-    made: watch::Sender<u64>,
-) -> usize {
+async fn tries(admin: Client, servers: &[String], tries: u64, made: watch::Sender<u64>) -> usize {
     let (mut old, mut refused) = ("sesame 0".to_owned(), 0);
     for number in 1..=tries {
         let new = format!("sesame {number}");
@@ -81,12 +76,12 @@ async fn tries(
                 action: Action::Replace.into(),
                 values: vec![value.to_owned()],
             };
-            change(&operator, |change| change.edits.push(disabled("true"))).await;
+            change(&admin, |change| change.edits.push(disabled("true"))).await;
             assert_eq!(opens(servers, &old).await, [false; 3], "try {number}");
-            change(&operator, |change| change.edits.push(disabled("false"))).await;
+            change(&admin, |change| change.edits.push(disabled("false"))).await;
         } else {
             let set = PasswordChange::Set(new.as_str().into());
-            change(&operator, |change| change.password = set).await;
+            change(&admin, |change| change.password = set).await;
             assert_eq!(opens(servers, &old).await, [false; 3], "try {number}");
             old = new;
         }
@@ -124,11 +119,8 @@ async fn an_old_password_opens_no_holder_of_a_read_lease() {
         name: "read_lease".to_owned(),
         value: Some(2_000),
     };
-    let operator = cluster
-        .operator()
-        .expect("a client")
-        .with_deadline(PATIENCE);
-    operator
+    let admin = cluster.admin().expect("a client").with_deadline(PATIENCE);
+    admin
         .change_settings(vec![lease], None)
         .await
         .expect("changed");
@@ -160,21 +152,18 @@ async fn replace_passwords(mut cluster: Testbed) {
     let servers =
         (0..cluster.len()).map(|server| cluster.ldap_address(server).expect("it speaks LDAP"));
     let servers: Vec<_> = servers.map(str::to_owned).collect();
-    let operator = cluster
-        .operator()
-        .expect("a client")
-        .with_deadline(PATIENCE);
+    let admin = cluster.admin().expect("a client").with_deadline(PATIENCE);
     let ana = NewAccount {
         login_name: "ana".to_owned(),
         real_name: "Ana Lima".to_owned(),
         password: Some("sesame 0".into()),
         ..NewAccount::default()
     };
-    operator.create_account(ana).await.expect("created");
+    admin.create_account(ana).await.expect("created");
     let made = watch::Sender::new(0);
     let watching = made.subscribe();
     let (refused, killed) = tokio::join!(
-        tries(operator, &servers, often, made),
+        tries(admin, &servers, often, made),
         kills(&mut cluster, watching),
     );
     println!("{often} changes, {killed} leaders killed: {refused} logins refused, none let in");

@@ -22,7 +22,7 @@ use tokio::{sync::RwLockWriteGuard, time::sleep};
 use self::users::Users;
 use super::{
     PATIENCE, check, clients,
-    commands::{BackgroundCliTestClients, OperatorCliTestRunner},
+    commands::{AdminCliTestRunner, BackgroundCliTestClients},
     program,
     workload::RunningTestWorkload,
 };
@@ -119,14 +119,14 @@ async fn servers_are_upgraded_and_taken_back_without_an_error_at_any_client() {
         [("released", &*released), ("new", Path::new(program()))].map(|(name, program)| {
             (
                 name.to_owned(),
-                OperatorCliTestRunner::new(program, &cluster, PATIENCE),
+                AdminCliTestRunner::new(program, &cluster, PATIENCE),
             )
         });
-    let operator = OperatorCliTestRunner::new(&released, &cluster, PATIENCE);
+    let admin = AdminCliTestRunner::new(&released, &cluster, PATIENCE);
     let enable_leases = ["cluster", "settings", "--set", "read_lease=2s"];
-    let output = operator.output(&enable_leases).await;
+    let output = admin.output(&enable_leases).await;
     assert!(output.status.success(), "{output:?}");
-    let users = Users::set_up(&cluster, operator, STEPS.len() + ROLLBACK_OF_ALL.len() + 2).await;
+    let users = Users::set_up(&cluster, admin, STEPS.len() + ROLLBACK_OF_ALL.len() + 2).await;
     let mut upgrade = ClusterUpgradeTest {
         workload: RunningTestWorkload::start(clients(&cluster, CLIENTS), 11),
         commands: BackgroundCliTestClients::start(commands),
@@ -253,7 +253,7 @@ impl ClusterUpgradeTest {
         let servers = route.map(|server| Server(&self.cluster, server));
         tokio::join!(self.commands.more(PATIENCE), self.users.check(servers));
         for program in [&*self.released, Path::new(program())] {
-            let commands = OperatorCliTestRunner::new(program, &self.cluster, PATIENCE);
+            let commands = AdminCliTestRunner::new(program, &self.cluster, PATIENCE);
             let deadline = Instant::now() + PATIENCE;
             loop {
                 let output = commands.output(&["cluster", "verify"]).await;
@@ -272,13 +272,13 @@ impl ClusterUpgradeTest {
     }
 
     async fn lead(&mut self, server: usize) {
-        let operator = self.cluster.operator().expect("a client");
+        let admin = self.cluster.admin().expect("a client");
         let name = self.cluster.name(server).to_owned();
         let deadline = Instant::now() + PATIENCE;
         while self.cluster.wait_ready(PATIENCE).await.expect("a leader") != server {
             // The transfer of leadership is refused while the intended new leader lacks log
             // entries.
-            let asked = operator.transfer_leadership(Some(&name)).await;
+            let asked = admin.transfer_leadership(Some(&name)).await;
             assert!(Instant::now() < deadline, "{name} does not lead: {asked:?}");
         }
     }
@@ -316,7 +316,7 @@ impl ClusterUpgradeTest {
 
     /// Has the leader end a membership of the group `on-call`.
     async fn end_membership(&self) {
-        let commands = OperatorCliTestRunner::new(&self.released, &self.cluster, PATIENCE);
+        let commands = AdminCliTestRunner::new(&self.released, &self.cluster, PATIENCE);
         commands.succeed(&["group", "create", "on-call"]).await;
         commands.succeed(&["create", "deputy", "Deputy"]).await;
         commands
@@ -333,7 +333,7 @@ impl ClusterUpgradeTest {
     /// Checks that the commands of both versions show the server as the author of that end.
     async fn check_author_of_end(&self) {
         for program in [&*self.released, Path::new(program())] {
-            let commands = OperatorCliTestRunner::new(program, &self.cluster, PATIENCE);
+            let commands = AdminCliTestRunner::new(program, &self.cluster, PATIENCE);
             let change = commands
                 .succeed(&["history", "group:on-call", "--limit", "1"])
                 .await;
@@ -344,7 +344,7 @@ impl ClusterUpgradeTest {
     /// Creates a group together with a member, with the command of the new version, and checks that a missing member
     /// leaves no group.
     async fn create_group_with_member(&self, name: &str) {
-        let commands = OperatorCliTestRunner::new(Path::new(program()), &self.cluster, PATIENCE);
+        let commands = AdminCliTestRunner::new(Path::new(program()), &self.cluster, PATIENCE);
         let account = format!("{name}-member");
         let created = commands.output(&["create", &account, "Member"]).await;
         assert!(created.status.success(), "{created:?}");
@@ -368,7 +368,7 @@ impl ClusterUpgradeTest {
     /// Raises the directory's feature level to the highest one that all servers support, with the
     /// command of the new version.
     async fn raise_level(&self) {
-        let commands = OperatorCliTestRunner::new(Path::new(program()), &self.cluster, PATIENCE);
+        let commands = AdminCliTestRunner::new(Path::new(program()), &self.cluster, PATIENCE);
         let output = commands.output(&["cluster", "raise-level", "--yes"]).await;
         assert!(output.status.success(), "{output:?}");
         let statuses = self.cluster.statuses().await;

@@ -1,5 +1,5 @@
 //! Invitations of users who cannot log in yet. An invitation is a password link that the leader mails, and that holds
-//! for a week. `invitation.rs` is about the links for new operators instead.
+//! for a week. `invitation.rs` is about the links for new admins instead.
 //!
 //! A client requests an invitation. The leader then issues a link, mails it, and reports the result. A new leader that
 //! finds no report issues another link. The earlier one stays valid, so it does not matter which mail a user opens.

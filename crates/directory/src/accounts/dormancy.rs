@@ -4,7 +4,7 @@
 //! account that somebody enables again gets a new warning.
 //!
 //! **Invariant:** the leader only names accounts that may be dormant, and holds back if they are many. The rules decide
-//! on each: none is disabled without a stored warning, and no operator without another active one.
+//! on each: none is disabled without a stored warning, and no admin without another active one.
 
 use crate::{
     accounts::holds::Hold,

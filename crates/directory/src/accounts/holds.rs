@@ -290,7 +290,7 @@ pub(crate) fn check_last_admin<V: StateView>(
     let adds_hold =
         |edit: &AttributeEdit| edit.attribute == HOLDS && matches!(edit.action, EditAction::Add(_));
     if edits.iter().any(adds_hold)
-        && !matches!(principal, Principal::Operator(name) if !is_source(name))
+        && !matches!(principal, Principal::Admin(name) if !is_source(name))
         && account.may_log_in(now)
         && roles_of(view, &account.id)?.contains(&Role::Operator)
         && !has_permanent_admin(view, now, |admin| Ok(admin.id != account.id))?

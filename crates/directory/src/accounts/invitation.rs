@@ -1,4 +1,4 @@
-//! Accounts that wait for a new operator. The client library creates one with each link for a new operator, with a random
+//! Accounts that wait for a new admin. The client library creates one with each link for a new admin, with a random
 //! password and names that the invited user replaces. If nobody uses the link, the account is deleted.
 
 use crate::{
@@ -13,13 +13,13 @@ use crate::{
     model::{Time, id::ObjectId, object::DirectoryObject, schema::REAL_NAME},
 };
 
-/// Beginning of the login name of an account that waits for a new operator. Eight hexadecimal digits follow.
+/// Beginning of the login name of an account that waits for a new admin. Eight hexadecimal digits follow.
 pub const INVITED_LOGIN_NAME_PREFIX: &str = "operator-";
 const INVITED_REAL_NAME: &str = "New operator";
 /// Time that a client has to create the link after it has created the account, in ms.
 const LINK_CREATED_WITHIN_MS: u64 = 10 * 60 * 1_000;
 
-/// Whether an account was created for a new operator, and nobody can use it any more: it has its first names and
+/// Whether an account was created for a new admin, and nobody can use it any more: it has its first names and
 /// password, has never logged in, was not just restored, and its link has expired or was revoked.
 pub fn is_unused_invitation<V: StateView>(
     view: &V,
@@ -51,7 +51,7 @@ pub fn is_unused_invitation<V: StateView>(
             .is_some_and(|change| change.done == ObjectChangeKind::Created))
 }
 
-/// Whether an account still has the names with which it was created for a new operator.
+/// Whether an account still has the names with which it was created for a new admin.
 pub(crate) fn has_invited_names(account: &DirectoryObject) -> bool {
     let digits = account.login_name().strip_prefix(INVITED_LOGIN_NAME_PREFIX);
     account.text(REAL_NAME) == INVITED_REAL_NAME

@@ -40,7 +40,7 @@ pub(crate) fn check_username<O: ObjectView>(
     let name = after.login_name();
     if !name.contains('@')
         || before.is_some_and(|before| before.login_name() == name)
-        || matches!(author, ChangeAuthor::Operator(admin) if is_source(admin))
+        || matches!(author, ChangeAuthor::Admin(admin) if is_source(admin))
     {
         return Ok(());
     }

@@ -58,7 +58,7 @@ pub enum FlowRefusal {
     /// The flow needs a client with a credential and an API to call.
     #[error("the client is public, or has no API in its calls_api")]
     NoMachine,
-    /// An operator has not allowed the flow.
+    /// An admin has not allowed the flow.
     #[error("the client is not allowed to use the {0} flow")]
     NotAllowed(Flow),
 }

@@ -34,7 +34,7 @@ pub struct SsoConfiguration {
     pub earlier_secrets: Vec<Vec<u8>>,
     /// Signing keys of all algorithms, the oldest first. At most [`KEYS_MAX`](Self::KEYS_MAX).
     pub keys: Vec<SsoSigningKey>,
-    /// Keys that sign SAML, the oldest first. Their public halves are certificates. Only operators add and remove them. At
+    /// Keys that sign SAML, the oldest first. Their public halves are certificates. Only admins add and remove them. At
     /// most [`SAML_KEYS_MAX`](Self::SAML_KEYS_MAX).
     pub saml_keys: Vec<SsoSigningKey>,
     /// Appearance of the login page.
@@ -262,7 +262,7 @@ impl<V: StateView> OperationExecution<'_, V> {
     /// A new cluster secret ends all sessions and grants.
     pub(crate) fn configure_sso(self, new: &SsoConfiguration) -> RuleResult<V> {
         let stored = self.view.sso_configuration()?;
-        // Servers rotate the signing keys by themselves. All other changes need an operator.
+        // Servers rotate the signing keys by themselves. All other changes need an admin.
         let only_rotates = stored.as_ref().is_some_and(|config| {
             (&config.issuer, &config.secret, &config.appearance)
                 == (&new.issuer, &new.secret, &new.appearance)

@@ -91,7 +91,7 @@ pub struct NewSecondFactor {
 /// Passkey that a user chooses at a password link, instead of a first password.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct FirstPasskey {
-    /// Changes of attributes that the user makes with it, such as the names of a new operator.
+    /// Changes of attributes that the user makes with it, such as the names of a new admin.
     pub edits: Vec<AttributeEdit>,
     /// The passkey, which a server has verified.
     pub passkey: NewSecondFactor,

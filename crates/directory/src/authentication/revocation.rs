@@ -5,13 +5,13 @@ use std::fmt;
 
 use crate::model::{CommonName, Time};
 
-/// The server or operator to which a certificate of the cluster was issued.
+/// The server or admin to which a certificate of the cluster was issued.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum HolderName {
     /// The server with this common name in its certificate.
     Server(CommonName),
-    /// The operator with this name in the client certificate.
-    Operator(CommonName),
+    /// The admin with this name in the client certificate.
+    Admin(CommonName),
 }
 
 impl HolderName {
@@ -29,18 +29,18 @@ impl HolderName {
         Self::Server(CommonName::of_certificate("(before the restore)"))
     }
 
-    /// The server's name, unless this is an operator or a pseudo-holder.
+    /// The server's name, unless this is an admin or a pseudo-holder.
     pub fn server(&self) -> Option<&str> {
         match self {
             Self::Server(name) if !name.as_str().starts_with(['(', '+']) => Some(name.as_str()),
-            Self::Server(_) | Self::Operator(_) => None,
+            Self::Server(_) | Self::Admin(_) => None,
         }
     }
 
     /// Common name in the subject of the certificate.
     pub fn name(&self) -> &CommonName {
         match self {
-            Self::Server(name) | Self::Operator(name) => name,
+            Self::Server(name) | Self::Admin(name) => name,
         }
     }
 }
@@ -50,7 +50,7 @@ impl fmt::Display for HolderName {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Server(name) => write!(f, "server {name}"),
-            Self::Operator(name) => write!(f, "operator {name}"),
+            Self::Admin(name) => write!(f, "operator {name}"),
         }
     }
 }

@@ -163,7 +163,7 @@ pub enum Operation {
         /// command.
         definition: Definition,
     },
-    /// Revokes certificates of a server or an operator.
+    /// Revokes certificates of a server or an admin.
     Revoke(HolderRevocation),
     /// Creates a token for an account.
     CreateToken {
@@ -189,7 +189,7 @@ pub enum Operation {
         /// Id of the account that has logged in.
         account: ObjectId,
     },
-    /// Deletes the account that was created for a new operator, if nobody has used its link. Only servers propose this
+    /// Deletes the account that was created for a new admin, if nobody has used its link. Only servers propose this
     /// operation; clients cannot.
     DeleteUnusedInvitation {
         /// Id of the account.
@@ -493,8 +493,8 @@ pub enum TokenSelector {
 pub enum Principal {
     /// An unauthenticated client. The access settings may allow such clients to read or write.
     Unauthenticated,
-    /// A client that has proved its identity with an operator's certificate.
-    Operator(CommonName),
+    /// A client that has proved its identity with an admin's certificate.
+    Admin(CommonName),
     /// A client that has proved the password of an account.
     Account {
         /// Id of the account whose password the client has proved.
@@ -517,17 +517,17 @@ impl Principal {
     pub fn actor(&self) -> ChangeAuthor {
         match self {
             Self::Unauthenticated => ChangeAuthor::Unauthenticated,
-            Self::Operator(name) => ChangeAuthor::Operator(name.clone()),
+            Self::Admin(name) => ChangeAuthor::Admin(name.clone()),
             Self::Account { id, .. } | Self::Token { account: id, .. } => {
                 ChangeAuthor::Account(*id)
             }
         }
     }
 
-    /// Id of the authenticated account; `None` for operators with a certificate and for unauthenticated clients.
+    /// Id of the authenticated account; `None` for admins with a certificate and for unauthenticated clients.
     pub fn account(&self) -> Option<ObjectId> {
         match self {
-            Self::Unauthenticated | Self::Operator(_) => None,
+            Self::Unauthenticated | Self::Admin(_) => None,
             Self::Account { id, .. } | Self::Token { account: id, .. } => Some(*id),
         }
     }

@@ -26,7 +26,7 @@ pub struct FeatureLevel(pub u32);
 impl FeatureLevel {
     /// The lowest feature level, which every directory has at least.
     pub const BASE: Self = Self(1);
-    /// Operators can add custom attributes to the schema.
+    /// Admins can add custom attributes to the schema.
     pub(crate) const SITE_ATTRIBUTES: Self = Self(2);
     /// Accounts can be services and can have external ids.
     pub(crate) const SERVICES: Self = Self(2);
@@ -62,7 +62,7 @@ impl FeatureLevel {
     pub(crate) const YIELDED_NAMES: Self = Self(13);
     /// The directory stores the day of each account's last login.
     pub(crate) const LAST_LOGINS: Self = Self(12);
-    /// The account of an unused link for a new operator is deleted.
+    /// The account of an unused link for a new admin is deleted.
     pub(crate) const UNUSED_INVITATIONS: Self = Self(12);
     /// All spellings of a login name or a mail address have one owner, and lead to it.
     pub(crate) const SPELLINGS: Self = Self(13);
@@ -93,7 +93,7 @@ impl FeatureLevel {
     pub(crate) const BOUND_ACCOUNTS: Self = Self(14);
     /// A login name that a stranger chose needs a confirmation before it gets SSH keys.
     pub(crate) const CONFIRMED_NAMES: Self = Self(14);
-    /// Operators import second factors, links and client secrets.
+    /// Admins import second factors, links and client secrets.
     pub(crate) const IMPORTS: Self = Self(13);
     /// A server's state may have new rows of indexes in a journal. Earlier versions would miss them.
     pub const DEFERRED_ROWS: Self = Self(13);

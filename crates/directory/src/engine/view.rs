@@ -43,7 +43,7 @@ pub trait ObjectView {
     /// Error type for failures to read the state.
     type Error;
 
-    /// The schema in this state, including custom attributes, which operators have added.
+    /// The schema in this state, including custom attributes, which admins have added.
     fn schema(&self) -> &Schema;
 
     /// The object with this id; `None` if it does not exist or was deleted.
@@ -73,7 +73,7 @@ pub trait ObjectView {
     /// The token with this id; `None` if it does not exist.
     fn token(&self, id: &TokenId) -> Result<Option<AccountToken>, Self::Error>;
 
-    /// Revision at which an operator last replaced the keys of single sign-on, or 0. Sessions and grants are valid only in
+    /// Revision at which an admin last replaced the keys of single sign-on, or 0. Sessions and grants are valid only in
     /// the epoch in which they began.
     fn login_epoch(&self) -> Result<Revision, Self::Error>;
 

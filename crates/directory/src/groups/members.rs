@@ -53,7 +53,7 @@ pub enum DirectoryLimit {
     Numbers,
     /// Number of memberships that the server reads to check the new members in one change.
     MembershipsLookedAt,
-    /// Number of custom attributes, which operators add to the schema.
+    /// Number of custom attributes, which admins add to the schema.
     SiteAttributes,
     /// Total size of the attributes of one object, in bytes.
     ObjectBytes,

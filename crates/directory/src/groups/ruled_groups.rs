@@ -2,7 +2,7 @@
 //!
 //! The command that changes a user also changes her memberships. A new rule is applied by a [`RulePass`].
 //!
-//! **Invariant:** a rule adds a user to a privileged group only by an operator's change of the user or of the rule.
+//! **Invariant:** a rule adds a user to a privileged group only by an admin's change of the user or of the rule.
 //!
 //! A user's history record names the groups. Her values select the rules, which the state keeps parsed (`rule_set.rs`).
 
@@ -136,7 +136,7 @@ fn follow_group<V: StateView>(
     }
     // While a group is deleted, nothing keeps a user manager from making somebody match its rule.
     let is_set = change.is_some() && record.done != ObjectChangeKind::Restored;
-    Ok(Some(begin(if is_set && is_operator(view, principal)? {
+    Ok(Some(begin(if is_set && is_admin(view, principal)? {
         RulePassKind::Promoting
     } else {
         RulePassKind::Ordinary
@@ -176,7 +176,7 @@ fn follow_user<V: StateView>(
             continue;
         };
         let membership = membership(id, user.id);
-        if matches && !is_operator(view, principal)? && is_privileged(view, &id)? {
+        if matches && !is_admin(view, principal)? && is_privileged(view, &id)? {
             return refuse(view, SchemaViolation::RulePromotes);
         }
         if record.done != ObjectChangeKind::Created {
@@ -345,8 +345,8 @@ impl<V: StateView> OperationExecution<'_, V> {
     }
 }
 
-fn is_operator<V: StateView>(view: &V, principal: &Principal) -> Result<bool, V::Error> {
-    Ok(matches!(principal, Principal::Operator(_))
+fn is_admin<V: StateView>(view: &V, principal: &Principal) -> Result<bool, V::Error> {
+    Ok(matches!(principal, Principal::Admin(_))
         || roles_in_use(view, principal)?.contains(&Role::Operator))
 }
 

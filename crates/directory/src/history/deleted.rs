@@ -2,7 +2,7 @@
 //!
 //! A deleted object leaves a tombstone for a limited time. Until the tombstone expires, no other object can get the
 //! unique values of the deleted one, and the object can be restored with its id, password, MFA
-//! methods, groups and POSIX number. An operator can erase it earlier. A login name that an account
+//! methods, groups and POSIX number. An admin can erase it earlier. A login name that an account
 //! gives up also stays reserved for that account for a limited time, so that a new owner is not
 //! mistaken for the former one. The times in commands measure both periods, and later commands
 //! remove expired tombstones and reservations.

@@ -35,7 +35,7 @@ pub struct DirectoryWideHistoryRecord {
 pub enum DirectoryWideChange {
     /// Settings of the directory changed. The list has at least one.
     Settings(Vec<SettingDiff>),
-    /// An operator added this custom attribute to the schema.
+    /// An admin added this custom attribute to the schema.
     AttributeDefined(AttributeLabel),
     /// The feature level of the directory was raised.
     LevelRaised {
@@ -44,7 +44,7 @@ pub enum DirectoryWideChange {
         /// Feature level after the change.
         after: FeatureLevel,
     },
-    /// An operator ended the reservation of a former login name early. This record does not contain the name: the
+    /// An admin ended the reservation of a former login name early. This record does not contain the name: the
     /// history of its owner has it, and a purge of the owner removes it there.
     NameFreed {
         /// Id of the account for which the login name was reserved.

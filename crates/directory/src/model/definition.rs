@@ -1,4 +1,4 @@
-//! Definitions of custom attributes, which operators add to the schema.
+//! Definitions of custom attributes, which admins add to the schema.
 
 use std::borrow::Cow;
 
@@ -18,7 +18,7 @@ pub struct Definition {
     row: SchemaAttribute,
 }
 
-/// The properties that an operator chooses for a new custom attribute.
+/// The properties that an admin chooses for a new custom attribute.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct AttributeProperties {
     /// Name of the attribute: `[a-z][a-z0-9_]{0,62}`.
@@ -35,9 +35,9 @@ pub struct AttributeProperties {
     pub unique: bool,
     /// Whether searches for a value of the attribute use an index instead of reading all objects.
     pub indexed: bool,
-    /// Clients that can change the attribute: the account's owner, managers or operators.
+    /// Clients that can change the attribute: the account's owner, managers or admins.
     pub changed_by: WriteAccess,
-    /// Clients that can read the attribute: all, or only operators, accounts with a role and the account itself.
+    /// Clients that can read the attribute: all, or only admins, accounts with a role and the account itself.
     pub read_by: ReadAccess,
 }
 

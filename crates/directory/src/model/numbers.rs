@@ -21,7 +21,7 @@ use crate::{
 /// First POSIX number that the directory assigns. Operating systems use lower numbers for their own accounts.
 pub const NUMBERS_FROM: u64 = 65_536;
 
-/// If an operator chooses a POSIX number at most this far above the counter for automatic numbers,
+/// If an admin chooses a POSIX number at most this far above the counter for automatic numbers,
 /// the counter advances past it.
 const NEAR: u64 = 100_000;
 
@@ -53,7 +53,7 @@ pub(crate) fn next_number<V: StateView>(
 }
 
 /// The event that advances the counter of POSIX numbers after an object got a number; `None` if the
-/// counter stays. A number that an operator chose slightly above the counter advances it too, so
+/// counter stays. A number that an admin chose slightly above the counter advances it too, so
 /// that later searches for a free number need not skip many used ones.
 pub(crate) fn advance_counter<V: StateView>(
     view: &V,

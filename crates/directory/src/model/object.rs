@@ -258,7 +258,7 @@ pub enum SchemaViolation {
          group for exceptions"
     )]
     AgainstRule,
-    /// Somebody other than an operator would make a user match the rule of a privileged group.
+    /// Somebody other than an admin would make a user match the rule of a privileged group.
     #[error(
         "the user would match the rule of a group that grants a role, directly or indirectly; only an admin can make \
          this change"

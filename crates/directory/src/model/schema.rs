@@ -27,7 +27,7 @@ impl AttributeNumber {
     /// Lowest number of a custom attribute. Built-in attributes have lower numbers.
     pub const FIRST_SITE_NUMBER: Self = Self(1000);
 
-    /// Whether this is a custom attribute, which an operator has added. Otherwise it is built in.
+    /// Whether this is a custom attribute, which an admin has added. Otherwise it is built in.
     pub fn is_site_attribute(self) -> bool {
         self >= Self::FIRST_SITE_NUMBER
     }
@@ -66,7 +66,7 @@ impl From<AttributeNumber> for AttributeLabel {
     }
 }
 
-/// All attributes that objects can have: the built-in ones and the custom ones, which operators have added. Cloning a
+/// All attributes that objects can have: the built-in ones and the custom ones, which admins have added. Cloning a
 /// schema is cheap.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Schema {
@@ -142,7 +142,7 @@ impl Schema {
         self.rows.iter().filter(|row| row.has_ldap_name(name))
     }
 
-    /// The custom attributes, which operators have added, in the order of their numbers.
+    /// The custom attributes, which admins have added, in the order of their numbers.
     pub fn site_attributes(&self) -> &[SchemaAttribute] {
         let builtin = self
             .rows
@@ -234,7 +234,7 @@ pub struct SchemaAttribute {
     /// Whether a value stays assigned to its last owner forever, even after the owner's deletion. This is for POSIX
     /// numbers.
     pub never_reused: bool,
-    /// Clients that can change the attribute: the account's owner, managers or operators.
+    /// Clients that can change the attribute: the account's owner, managers or admins.
     pub changed_by: WriteAccess,
     /// Clients that can read the attribute, among those that can read the directory.
     pub read_by: ReadAccess,
@@ -306,11 +306,11 @@ impl SchemaAttribute {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, IntoStaticStr)]
 #[strum(serialize_all = "snake_case")]
 pub enum WriteAccess {
-    /// The account itself, user managers and operators can change the attribute.
+    /// The account itself, user managers and admins can change the attribute.
     Owner,
-    /// User managers and operators can change the attribute.
+    /// User managers and admins can change the attribute.
     Manager,
-    /// Only operators can change the attribute.
+    /// Only admins can change the attribute.
     Operator,
     /// No client can change the attribute. The servers derive it from other data.
     Server,
@@ -355,7 +355,7 @@ impl ReadAccess {
 pub enum ReadAccess {
     /// Every client that can read the directory can read the attribute.
     Everyone,
-    /// The account itself, every account with a role, and operators can read the attribute.
+    /// The account itself, every account with a role, and admins can read the attribute.
     Staff,
 }
 
@@ -365,7 +365,7 @@ pub enum ReadAccess {
 pub struct UnknownAttributeError {
     /// The unknown attribute name, truncated if it is long.
     pub name: String,
-    /// Number of custom attributes, which operators have added. The error message gives only this number, because there
+    /// Number of custom attributes, which admins have added. The error message gives only this number, because there
     /// may be many.
     pub of_site: usize,
 }

@@ -100,7 +100,7 @@ fn is_creator_still_authorized<O: ObjectView>(
     link: &AccountToken,
 ) -> Result<bool, O::Error> {
     Ok(match &link.created.actor {
-        ChangeAuthor::Operator(_) => true,
+        ChangeAuthor::Admin(_) => true,
         ChangeAuthor::Account(id) if *id == link.account => true,
         ChangeAuthor::Account(id) if roles_of(objects, id)?.contains(&Role::Operator) => true,
         ChangeAuthor::Account(_) | ChangeAuthor::Unauthenticated => {

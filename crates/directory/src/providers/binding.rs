@@ -92,7 +92,7 @@ fn depends_on_provider<O: ObjectView>(
     Ok(!providers.is_empty() && !providers.iter().any(allows))
 }
 
-/// Refuses a first password, a link for one, and a token for programs, unless an operator gives them to the bound account.
+/// Refuses a first password, a link for one, and a token for programs, unless an admin gives them to the bound account.
 /// A link that is requested by mail is refused even if the account has a password.
 pub(crate) fn check_new_credential<O: ObjectView>(
     objects: &O,
@@ -123,7 +123,7 @@ pub(crate) fn check_new_credential<O: ObjectView>(
     let is_allowed = if let ChangeAuthor::Account(id) = &author {
         account.password_version.is_some() || roles_of(objects, id)?.contains(&Role::Operator)
     } else {
-        matches!(author, ChangeAuthor::Operator(_))
+        matches!(author, ChangeAuthor::Admin(_))
     };
     if !is_allowed {
         return reject(Rejection::Provider(Refusal::Bound));

@@ -17,7 +17,7 @@ use crate::{
     },
 };
 
-/// Number of deactivations or creations that never wait for an operator.
+/// Number of deactivations or creations that never wait for an admin.
 const FEW: usize = 10;
 
 /// The work that one change causes for a receiver.
@@ -35,7 +35,7 @@ pub struct Consequences {
     pub has_members: bool,
 }
 
-/// Whether so many deactivations or creations wait for an operator: more than ten, and a fifth of all accounts.
+/// Whether so many deactivations or creations wait for an admin: more than ten, and a fifth of all accounts.
 pub fn brakes(count: u64, accounts: u64) -> bool {
     count > FEW as u64 && count * 5 > accounts
 }

@@ -133,7 +133,7 @@ impl Feature {
         self.into()
     }
 
-    /// The fallback for the feature, as text for operators.
+    /// The fallback for the feature, as text for admins.
     pub fn fallback(self) -> &'static str {
         match self {
             Self::Groups => "only users are sent",

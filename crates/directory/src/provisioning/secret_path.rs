@@ -1,4 +1,4 @@
-//! Path and query of a webhook's address. Services for automation put their secret there, so only operators read them.
+//! Path and query of a webhook's address. Services for automation put their secret there, so only admins read them.
 
 use crate::{
     history::recorded::HistoryRecord,
@@ -30,7 +30,7 @@ impl DirectoryObject {
         secret_path(self.text(WEBHOOK_ADDRESS)).is_some()
     }
 
-    /// Removes that path, for a reader who is no operator.
+    /// Removes that path, for a reader who is no admin.
     pub fn hide_secret_path(&mut self) {
         if let Some(values) = self.attributes.get_mut(&WEBHOOK_ADDRESS) {
             hide(values);
@@ -39,7 +39,7 @@ impl DirectoryObject {
 }
 
 impl HistoryRecord {
-    /// Removes the path of the old and the new address of a webhook, for a reader who is no operator.
+    /// Removes the path of the old and the new address of a webhook, for a reader who is no admin.
     pub fn hide_secret_path(&mut self) {
         if let Self::Object(record) = self
             && let Some(change) = record.attributes.get_mut(&WEBHOOK_ADDRESS)

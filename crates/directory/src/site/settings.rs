@@ -173,7 +173,7 @@ impl DirectorySetting {
         DEFINITIONS[self as usize].unit
     }
 
-    /// Value of the setting until an operator changes it.
+    /// Value of the setting until an admin changes it.
     pub const fn default_value(self) -> u64 {
         DEFINITIONS[self as usize].default
     }

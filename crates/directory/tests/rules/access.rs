@@ -11,8 +11,8 @@ use quorid_directory::{
 use crate::{
     levels::log_at,
     support::{
-        CommandExecutingTestDirectory as Log, START, account_id, by_group_name, by_login, change,
-        create, create_group, create_with_password, delete, logged_in, members, number, operator,
+        CommandExecutingTestDirectory as Log, START, account_id, admin, by_group_name, by_login,
+        change, create, create_group, create_with_password, delete, logged_in, members, number,
         rename, restore, set, value,
     },
     tokens::ask_at,
@@ -57,7 +57,7 @@ fn opens_nothing(group: &str) -> Operation {
 
 fn run_all(log: &mut Log, operations: impl IntoIterator<Item = Operation>) {
     for operation in operations {
-        let outcome = ask_at(log, 0, operator(), operation.clone());
+        let outcome = ask_at(log, 0, admin(), operation.clone());
         assert!(outcome.result.is_ok(), "{operation:?}: {outcome:?}");
     }
 }
@@ -189,7 +189,7 @@ fn the_history_of_an_app_leads_through_its_closing() {
 }
 
 #[test]
-fn only_an_operator_opens_an_app_to_everybody_and_a_new_group_restricts_it_again() {
+fn only_an_admin_opens_an_app_to_everybody_and_a_new_group_restricts_it_again() {
     let mut log = site(FeatureLevel::SUPPORTED);
     run_all(
         &mut log,

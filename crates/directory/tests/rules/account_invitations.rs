@@ -11,9 +11,9 @@ use crate::{
     levels::log_at,
     password_links::give,
     support::{
-        CommandExecutingTestDirectory, START, account_id, by_login, change, change_verifier,
-        create, create_token, create_with_password, delete, logged_in, members, new_token,
-        operator, restore, set, token_id, verifier, with_token,
+        CommandExecutingTestDirectory, START, account_id, admin, by_login, change, change_verifier,
+        create, create_token, create_with_password, delete, logged_in, members, new_token, restore,
+        set, token_id, verifier, with_token,
     },
     tokens::ask_at,
 };
@@ -74,7 +74,7 @@ impl Site {
     }
 
     fn run(&mut self, operation: Operation) {
-        self.ask(operator(), operation).expect("accepted");
+        self.ask(admin(), operation).expect("accepted");
     }
 
     fn step(&mut self, principal: Principal, step: InvitationStep) -> Result<(), Rejection> {
@@ -187,14 +187,14 @@ fn strangers_users_without_a_role_and_read_tokens_neither_invite_nor_cancel() {
 }
 
 #[test]
-fn only_operators_invite_an_account_with_a_role_or_cancel_its_invitation() {
+fn only_admins_invite_an_account_with_a_role_or_cancel_its_invitation() {
     let mut site = Site::new();
     give(&mut site.0, 7, Role::Operator, "ana");
     for principal in [ben(), mona()] {
         site.step(principal, request(false)).expect("accepted");
         assert_eq!(site.state(), None);
     }
-    site.step(operator(), request(false)).expect("accepted");
+    site.step(admin(), request(false)).expect("accepted");
     site.send(1);
     let cancel = InvitationStep::Cancel(vec![by_login("ana")]);
     site.step(mona(), cancel).expect("accepted");
@@ -210,7 +210,7 @@ fn accounts_that_can_log_in_are_disabled_or_have_no_address_are_left_out() {
     for operation in [password, set_of("ana", "disabled", "true"), no_address] {
         let mut site = Site::new();
         site.run(operation.clone());
-        site.step(operator(), request(true)).expect("accepted");
+        site.step(admin(), request(true)).expect("accepted");
         assert_eq!(site.state(), None, "{operation:?}");
     }
 }
@@ -219,7 +219,7 @@ fn accounts_that_can_log_in_are_disabled_or_have_no_address_are_left_out() {
 fn rights_are_checked_again_when_the_link_is_issued() {
     let role = members("help_desk", vec![by_login("ana")], vec![]);
     let revocation = Operation::Revoke(HolderRevocation {
-        holder: HolderName::Operator(quorid_directory::CommonName::of_certificate("olga")),
+        holder: HolderName::Admin(quorid_directory::CommonName::of_certificate("olga")),
         issued_until: Time(START + 1_000),
     });
     for (inviter, operation) in [
@@ -230,7 +230,7 @@ fn rights_are_checked_again_when_the_link_is_issued() {
         ),
         (mona(), set_of("mona", "disabled", "true")),
         (mona(), delete(by_login("mona"))),
-        (operator(), revocation),
+        (admin(), revocation),
     ] {
         let mut site = Site::invited_by(inviter);
         site.run(operation.clone());
@@ -261,7 +261,7 @@ fn another_address_or_a_disabled_account_ends_the_invitation_for_good() {
         ("disabled", ["true", "false"], InvitationFailure::Inactive),
     ] {
         for is_sent in [false, true] {
-            let mut site = Site::invited_by(operator());
+            let mut site = Site::invited_by(admin());
             if is_sent {
                 site.send(1);
             }

@@ -1,8 +1,8 @@
 //! Tests of the rules for accounts: names, versions, passwords.
 
 use crate::support::{
-    CommandExecutingTestDirectory, START, TestCommandObjectChange, account_id, by_login, change,
-    change_verifier, create, create_with_password, delete, logged_in, number, operator, rename,
+    CommandExecutingTestDirectory, START, TestCommandObjectChange, account_id, admin, by_login,
+    change, change_verifier, create, create_with_password, delete, logged_in, number, rename,
     request_at, set, set_real_name, value, verifier,
 };
 use quorid_directory::{
@@ -233,7 +233,7 @@ fn one_of_two_writers_with_the_same_version_wins() {
 }
 
 #[test]
-fn a_password_protects_an_account_from_all_but_its_owner_and_operators() {
+fn a_password_protects_an_account_from_all_but_its_owner_and_admins() {
     let right = logged_in(2, 2);
     let outdated = logged_in(2, 1);
     let needed = |id| {
@@ -252,11 +252,11 @@ fn a_password_protects_an_account_from_all_but_its_owner_and_operators() {
     });
     // The account `open` has no password. The account `shut` has had one since revision 2.
     for (name, principal, expected) in [
-        ("open", operator(), None),
+        ("open", admin(), None),
         ("open", Principal::Unauthenticated, None),
         ("open", right.clone(), not_permitted),
         ("open", logged_in(1, 1), changed(1)),
-        ("shut", operator(), None),
+        ("shut", admin(), None),
         ("shut", Principal::Unauthenticated, needed(2)),
         ("shut", right, None),
         ("shut", outdated, changed(2)),
@@ -319,9 +319,9 @@ fn checks_are_in_order_account_right_version_name() {
     assert!(matches!(found, Rejection::NotFound { .. }));
     let found = first_rejection("ana", 9, Principal::Unauthenticated);
     assert!(matches!(found, Rejection::PasswordNeeded { .. }));
-    let found = first_rejection("ana", 9, operator());
+    let found = first_rejection("ana", 9, admin());
     assert!(matches!(found, Rejection::VersionMismatch { .. }));
-    let found = first_rejection("ana", 1, operator());
+    let found = first_rejection("ana", 1, admin());
     assert!(matches!(found, Rejection::ValueTaken { .. }));
 }
 

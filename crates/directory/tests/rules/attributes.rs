@@ -27,7 +27,7 @@ fn clear(name: &str) -> AttributeEdit {
     }
 }
 
-fn by_operator(name: &str, edits: Vec<AttributeEdit>) -> Operation {
+fn by_admin(name: &str, edits: Vec<AttributeEdit>) -> Operation {
     change(by_login(name), edits)
 }
 
@@ -69,9 +69,9 @@ fn edits_do_what_they_say_one_after_the_other() {
         ),
     ] {
         let mut log = ana_and_ben();
-        log.run(by_operator("ana", vec![phone(Add, &["11", "22"])]))
+        log.run(by_admin("ana", vec![phone(Add, &["11", "22"])]))
             .expect("done");
-        let changed = log.run(by_operator("ana", edits)).expect("done");
+        let changed = log.run(by_admin("ana", edits)).expect("done");
         assert_eq!(texts(&changed.object, "phone"), after);
     }
 }
@@ -79,7 +79,7 @@ fn edits_do_what_they_say_one_after_the_other() {
 #[test]
 fn an_edit_that_makes_no_difference_is_no_change() {
     let mut log = ana_and_ben();
-    log.run(by_operator("ana", vec![set("mail", "ana@example.org")]))
+    log.run(by_admin("ana", vec![set("mail", "ana@example.org")]))
         .expect("done");
     for edits in [
         vec![set("mail", "ana@example.org")],
@@ -87,7 +87,7 @@ fn an_edit_that_makes_no_difference_is_no_change() {
         vec![edit("mail", EditAction::Remove, &["ben@example.org"])],
         vec![clear("title")],
     ] {
-        let object = log.run(by_operator("ana", edits)).expect("done").object;
+        let object = log.run(by_admin("ana", edits)).expect("done").object;
         assert_eq!(object.version, Revision(3));
     }
 }
@@ -141,7 +141,7 @@ fn schema_violations_are_refused_and_change_nothing() {
     ] {
         let mut log = ana_and_ben();
         let before = log.directory.objects().clone();
-        let result = log.run(by_operator("ana", vec![set("locale", "pt"), refused]));
+        let result = log.run(by_admin("ana", vec![set("locale", "pt"), refused]));
         let expected = Rejection::SchemaViolation {
             attribute: attribute.into(),
             violation,
@@ -206,8 +206,7 @@ fn a_value_that_moves_within_an_account_stays_its_own() {
     let mut log = ana_and_ben();
     let mails = ["a@example.org", "b@example.org"];
     let turned = ["b@example.org", "A@example.org"];
-    let replace =
-        |mails: &[&str]| by_operator("ana", vec![edit("mail", EditAction::Replace, mails)]);
+    let replace = |mails: &[&str]| by_admin("ana", vec![edit("mail", EditAction::Replace, mails)]);
     log.run(replace(&mails)).expect("done");
     let object = log.run(replace(&turned)).expect("done").object;
     assert_eq!(texts(&object, "mail"), turned);
@@ -232,8 +231,8 @@ fn a_disabled_or_expired_account_cannot_log_in() {
         ("expires", "2023-11-14", false),
         ("expires", "2023-11-15", true),
     ] {
-        let by_operator = |edit| change(by_login("ana"), vec![edit]);
-        log.run(by_operator(set(name, text))).expect("changed");
+        let by_admin = |edit| change(by_login("ana"), vec![edit]);
+        log.run(by_admin(set(name, text))).expect("changed");
         let changed = log.run_as(&logged_in(1, version.0), own_phone()).map(drop);
         let expected = if may {
             Ok(())
@@ -241,7 +240,7 @@ fn a_disabled_or_expired_account_cannot_log_in() {
             Err(Rejection::PasswordChanged { account })
         };
         assert_eq!(changed, expected, "{name}={text}");
-        log.run(by_operator(clear(name))).expect("changed");
+        log.run(by_admin(clear(name))).expect("changed");
     }
 }
 
@@ -252,8 +251,7 @@ fn the_total_size_of_an_objects_attributes_is_limited() {
         number("description"),
         AttributeValue::Text("x".repeat(4_000)),
     );
-    log.run(by_operator("ana", vec![described]))
-        .expect("changed");
+    log.run(by_admin("ana", vec![described])).expect("changed");
     let before = log.directory.objects().clone();
     let keys = (0..9).map(|n| AttributeValue::Text(format!("{n}{}", "x".repeat(8_000))));
     let too_much = AttributeEdit {
@@ -261,7 +259,7 @@ fn the_total_size_of_an_objects_attributes_is_limited() {
         action: EditAction::Add(keys.collect()),
     };
     let limit = quorid_directory::DirectoryLimit::ObjectBytes;
-    let refused = log.run(by_operator("ana", vec![too_much]));
+    let refused = log.run(by_admin("ana", vec![too_much]));
     assert_eq!(refused, Err(Rejection::LimitExceeded { limit }));
     assert_eq!(*log.directory.objects(), before);
 }

@@ -7,7 +7,7 @@ use quorid_directory::{
 
 use crate::{
     sso::{log, run},
-    support::{CommandExecutingTestDirectory, operator},
+    support::{CommandExecutingTestDirectory, admin},
 };
 
 type Edit = fn(&mut Certificates);
@@ -71,7 +71,7 @@ fn only_an_admin_changes_the_ca_key_the_acme_settings_or_adds_renewals() {
             "{denied:?}"
         );
         assert_eq!(stored(&log), before);
-        change(&mut log, &operator(), edit).expect("an admin may");
+        change(&mut log, &admin(), edit).expect("an admin may");
         assert_ne!(stored(&log), before);
     }
     let step: Edit = |all| {
@@ -88,8 +88,8 @@ fn only_an_admin_changes_the_ca_key_the_acme_settings_or_adds_renewals() {
 fn a_change_that_is_based_on_an_older_version_is_ignored() {
     let mut log = log();
     let stale = Operation::ConfigureCertificates(Box::new(stored(&log)));
-    change(&mut log, &operator(), |all| all.renewals = renewals(1)).expect("stored");
-    run(&mut log, &operator(), stale).expect("decided");
+    change(&mut log, &admin(), |all| all.renewals = renewals(1)).expect("stored");
+    run(&mut log, &admin(), stale).expect("decided");
     assert_eq!(stored(&log).renewals, renewals(1));
 }
 
@@ -103,7 +103,7 @@ fn replaced_and_dropped_renewals_are_revoked() {
     ];
     let mut log = log();
     for (edit, expected) in steps {
-        change(&mut log, &operator(), edit).expect("stored");
+        change(&mut log, &admin(), edit).expect("stored");
         assert_eq!(log.directory.revoked_until(&holder), Ok(expected));
     }
 }

@@ -8,8 +8,8 @@ use quorid_directory::{
 use crate::{
     sso::{ANA, GITEA, in_session, log, open_app, run},
     support::{
-        CommandExecutingTestDirectory as Log, account_id, by_group_name, by_login, change, create,
-        create_group, create_with_password, delete, logged_in, members, operator, purge, restore,
+        CommandExecutingTestDirectory as Log, account_id, admin, by_group_name, by_login, change,
+        create, create_group, create_with_password, delete, logged_in, members, purge, restore,
         revoke_tokens, set,
     },
 };
@@ -39,7 +39,7 @@ fn tick(is_done: bool) -> Operation {
 
 fn operate(log: &mut Log, operations: impl IntoIterator<Item = Operation>) {
     for operation in operations {
-        run(log, &operator(), operation).expect("done");
+        run(log, &admin(), operation).expect("done");
     }
 }
 

@@ -8,9 +8,9 @@ use quorid_directory::{
 };
 
 use crate::support::{
-    CommandExecutingTestDirectory, START, account_id, by_group_name, by_login, change,
+    CommandExecutingTestDirectory, START, account_id, admin, by_group_name, by_login, change,
     change_verifier, command, create, create_group, create_token, create_with_password, delete,
-    members, names, new_token, operator, purge, rename, restore, set, verifier, with_token,
+    members, names, new_token, purge, rename, restore, set, verifier, with_token,
 };
 
 const OLGA: u8 = 1;
@@ -71,7 +71,7 @@ impl Site {
 
     #[track_caller]
     pub(crate) fn operate(&mut self, operation: Operation) {
-        assert_eq!(self.run_as(operator(), operation), Ok(()));
+        assert_eq!(self.run_as(admin(), operation), Ok(()));
     }
 
     /// Advances the clock, and does what the leader then does.

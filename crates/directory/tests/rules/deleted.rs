@@ -47,7 +47,7 @@ fn log() -> CommandExecutingTestDirectory {
     log
 }
 
-/// Executes an operator's request with a time that is `ms` milliseconds after the start of the test.
+/// Executes an admin's request with a time that is `ms` milliseconds after the start of the test.
 fn run_at(
     log: &mut CommandExecutingTestDirectory,
     ms: u64,
@@ -153,7 +153,7 @@ fn unique_values_of_a_deleted_object_stay_taken_until_its_tombstone_ends() {
     }
     // The first command after the tombstone has expired removes it. Then all unique values of the
     // deleted account are free, except the login name, which is reserved, and the POSIX number,
-    // which another object gets only if an operator chooses it.
+    // which another object gets only if an admin chooses it.
     let title = |text| change(by_login("ben"), vec![set("title", text)]);
     run_at(&mut log, 100 + KEPT - 1, title("a")).expect("done");
     assert_eq!(log.directory.tombstones().len(), 1);
@@ -195,7 +195,7 @@ fn a_former_login_name_is_reserved_for_its_last_owner() {
 }
 
 #[test]
-fn an_operator_frees_a_name_before_its_time() {
+fn an_admin_frees_a_name_before_its_time() {
     let mut log = log();
     log.run(rename(by_login("ana"), "anna")).expect("renamed");
     let free = |log: &mut CommandExecutingTestDirectory, name: &str| {
@@ -429,7 +429,7 @@ fn a_deletion_is_undone_and_its_undoing_too() {
 }
 
 #[test]
-fn only_operators_restore_an_account_that_would_get_a_role_back() {
+fn only_admins_restore_an_account_that_would_get_a_role_back() {
     let mut log = log();
     let manager = create_with_password(9, "mona", "x");
     log.run(manager).expect("8");
@@ -456,7 +456,7 @@ fn only_operators_restore_an_account_that_would_get_a_role_back() {
 }
 
 #[test]
-fn only_operators_restore_an_account_whose_deleted_group_has_a_role() {
+fn only_admins_restore_an_account_whose_deleted_group_has_a_role() {
     // The deleted account was a member of the group with the role, directly or through a nested group.
     for inner in [None, Some("dev")] {
         let mut log = log();

@@ -105,7 +105,7 @@ fn a_login_an_exemption_or_another_setting_ends_a_warning() {
 }
 
 #[test]
-fn an_operator_is_disabled_only_while_another_is_active() {
+fn an_admin_is_disabled_only_while_another_is_active() {
     for (meanwhile, expected) in [
         (login(BEN), State::Disabled),
         (

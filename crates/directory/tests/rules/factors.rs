@@ -11,9 +11,9 @@ use quorid_directory::{
 };
 
 use crate::support::{
-    CommandExecutingTestDirectory, START, account_id, by_group_name, by_login, change,
+    CommandExecutingTestDirectory, START, account_id, admin, by_group_name, by_login, change,
     change_verifier, command, create_group, create_token, create_with_password, delete, logged_in,
-    members, new_token, operator, restore, revoke_tokens, set, token_id, verifier, with_token,
+    members, new_token, restore, revoke_tokens, set, token_id, verifier, with_token,
 };
 
 const ANA: u8 = 1;
@@ -66,7 +66,7 @@ impl FactorTestDirectory {
 
     #[track_caller]
     fn operate(&mut self, operation: Operation) {
-        assert_eq!(self.run(&operator(), operation), Ok(()));
+        assert_eq!(self.run(&admin(), operation), Ok(()));
     }
 
     fn add(&mut self, session: u8, factors: &[(u8, SecondFactorKind)]) -> Result<(), Rejection> {
@@ -413,7 +413,7 @@ fn recovery_codes_end_with_the_last_other_factor() {
 }
 
 #[test]
-fn the_help_desk_resets_ordinary_accounts_and_operators_privileged_ones() {
+fn the_help_desk_resets_ordinary_accounts_and_admins_privileged_ones() {
     let not_permitted = |role| {
         let attribute = None;
         Err(Rejection::NotPermitted { attribute, role })
@@ -446,7 +446,7 @@ fn the_help_desk_resets_ordinary_accounts_and_operators_privileged_ones() {
 fn the_list_of_factors_is_neither_edited_nor_undone_and_returns_with_its_user() {
     let mut directory = FactorTestDirectory::enrolled();
     let revision = Revision(directory.log.revision);
-    let undone = directory.run(&operator(), Operation::Revert { revision });
+    let undone = directory.run(&admin(), Operation::Revert { revision });
     let why = Irreversible::Token;
     assert_eq!(undone, Err(Rejection::NotReversible { revision, why }));
 
@@ -455,7 +455,7 @@ fn the_list_of_factors_is_neither_edited_nor_undone_and_returns_with_its_user() 
         attribute: SECOND_FACTORS.into(),
         violation: SchemaViolation::ReadOnly,
     };
-    assert_eq!(directory.run(&operator(), edit), Err(read_only));
+    assert_eq!(directory.run(&admin(), edit), Err(read_only));
 
     directory.operate(delete(by_login("ana")));
     directory.operate(restore(by_login("ana")));

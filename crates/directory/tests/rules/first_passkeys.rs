@@ -8,8 +8,8 @@ use quorid_directory::{
 use crate::{
     factors::{factor, token},
     support::{
-        CommandExecutingTestDirectory, account_id, by_login, change, change_verifier, create_token,
-        create_with, names, operator, set, token_id, verifier, with_token,
+        CommandExecutingTestDirectory, account_id, admin, by_login, change, change_verifier,
+        create_token, create_with, names, set, token_id, verifier, with_token,
     },
     tokens::{DAY_MS, ask_at, ids, password_link},
 };
@@ -74,7 +74,7 @@ fn one_command_uses_up_the_link_and_stores_a_confirmed_passkey_and_a_session() {
 
     let revision = Revision(log.revision);
     let why = Irreversible::Token;
-    let reverted = ask_at(&mut log, 2, operator(), Operation::Revert { revision });
+    let reverted = ask_at(&mut log, 2, admin(), Operation::Revert { revision });
     assert_eq!(
         reverted.result,
         Err(Rejection::NotReversible { revision, why })
@@ -105,7 +105,7 @@ fn only_a_valid_link_of_a_newcomer_adds_a_first_passkey() {
     assert_eq!(ask(&mut log, 2, SESSION, add()), out_of_scope);
 
     let mut log = invited("ana", "Ana", None);
-    for principal in [Principal::Unauthenticated, operator()] {
+    for principal in [Principal::Unauthenticated, admin()] {
         assert_eq!(
             ask_at(&mut log, 1, principal, add()).result.map(drop),
             out_of_scope
@@ -127,7 +127,7 @@ fn only_a_valid_link_of_a_newcomer_adds_a_first_passkey() {
 }
 
 #[test]
-fn a_new_operator_loses_the_random_password_and_is_not_swept() {
+fn a_new_admin_loses_the_random_password_and_is_not_swept() {
     let mut log = invited("operator-0a1b2c3d", "New operator", Some("random"));
     assert_eq!(
         ask(&mut log, 1, LINK, first_passkey(0, names("olga", "Olga"))),
@@ -149,11 +149,8 @@ fn a_managers_link_vouches_for_an_account_that_no_stranger_can_take_afterwards()
     let stranger = Principal::Unauthenticated;
     log.run_as(&stranger, create_with(ANA, names("ana", "Ana"), None))
         .expect("made");
-    log.run_as(
-        &operator(),
-        create_token(by_login("ana"), password_link(LINK)),
-    )
-    .expect("created");
+    log.run_as(&admin(), create_token(by_login("ana"), password_link(LINK)))
+        .expect("created");
     assert_eq!(ask(&mut log, 1, LINK, first_passkey(0, vec![])), Ok(()));
     assert_eq!(
         log.directory.objects()[&account_id(ANA)].is_vouched,

@@ -12,9 +12,9 @@ use quorid_directory::{
 };
 
 use crate::support::{
-    CommandExecutingTestDirectory, START, account_id, by_group_name, change, command, create_group,
-    create_token, create_with_password, logged_in, members, new_token, operator, request_seen, set,
-    value,
+    CommandExecutingTestDirectory, START, account_id, admin, by_group_name, change, command,
+    create_group, create_token, create_with_password, logged_in, members, new_token, request_seen,
+    set, value,
 };
 
 const USERS: [u8; 2] = [1, 2];
@@ -218,30 +218,24 @@ impl World {
                 self.grants[grant_at(back)].is_revoked = true;
             }
             Step::Revoke(back) => {
-                if self.run(operator(), revoke(self.grants[grant_at(back)].id)) {
+                if self.run(admin(), revoke(self.grants[grant_at(back)].id)) {
                     self.expect_revocation(grant_at(back));
                 }
             }
             Step::Disable(user) => {
                 for value in ["true", "false"] {
                     let edits = vec![set("disabled", value)];
-                    assert!(self.run(operator(), change(account(user), edits)));
+                    assert!(self.run(admin(), change(account(user), edits)));
                 }
                 self.end_logins_of(user);
                 self.assert_told(|session, _| self.sessions[session].user == user);
             }
             Step::Member(user, true) => {
-                assert!(self.run(
-                    operator(),
-                    members("staff", vec![account(user)], Vec::new())
-                ));
+                assert!(self.run(admin(), members("staff", vec![account(user)], Vec::new())));
                 self.staff.insert(user);
             }
             Step::Member(user, false) => {
-                assert!(self.run(
-                    operator(),
-                    members("staff", Vec::new(), vec![account(user)])
-                ));
+                assert!(self.run(admin(), members("staff", Vec::new(), vec![account(user)])));
                 self.staff.remove(&user);
             }
             Step::Rekey => self.rekey(),
@@ -407,7 +401,7 @@ impl World {
             appearance: LoginPageAppearance::default(),
             version: stored.map_or(Revision(0), |token| token.version),
         };
-        assert!(self.run(operator(), Operation::ConfigureSso(Box::new(sso))));
+        assert!(self.run(admin(), Operation::ConfigureSso(Box::new(sso))));
         for user in USERS {
             self.end_logins_of(user);
         }

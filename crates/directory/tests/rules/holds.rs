@@ -15,8 +15,8 @@ use crate::{
     delegation::{add, configure},
     levels::log_at,
     support::{
-        CommandExecutingTestDirectory, account_id, by_login, change, command, create_group,
-        create_with_password, delete, names, operator, request_at, restore, set, verifier,
+        CommandExecutingTestDirectory, account_id, admin, by_login, change, command, create_group,
+        create_with_password, delete, names, request_at, restore, set, verifier,
     },
 };
 
@@ -77,7 +77,7 @@ impl Site {
 
     #[track_caller]
     fn operate(&mut self, operation: Operation) {
-        assert_eq!(self.run_as(operator(), operation), Ok(()));
+        assert_eq!(self.run_as(admin(), operation), Ok(()));
     }
 
     fn account(&self, id: u8) -> &DirectoryObject {
@@ -171,7 +171,7 @@ fn writers_in_random_order_change_only_their_own_holds() {
                     if let Some((&revision, (was, became))) = recent.nth(random.random_range(0..4))
                     {
                         let revision = Revision(revision);
-                        let undone = site.run_as(operator(), Operation::Revert { revision });
+                        let undone = site.run_as(admin(), Operation::Revert { revision });
                         undos.insert(undone.is_ok());
                         if undone.is_ok() {
                             assert_eq!(&model, became, "seed {seed}, step {step}");
@@ -303,10 +303,7 @@ fn an_admin_can_add_a_hold_to_an_older_flag() {
 #[test]
 fn the_manual_hold_always_fits() {
     let mut site = Site::at(FeatureLevel::SUPPORTED);
-    let added = (0..20).filter(|n| {
-        site.run_as(operator(), hold(&format!("import:{n}")))
-            .is_ok()
-    });
+    let added = (0..20).filter(|n| site.run_as(admin(), hold(&format!("import:{n}"))).is_ok());
     assert_eq!(added.count(), 15);
     site.operate(disable());
     assert!(site.holds().contains("manual"));

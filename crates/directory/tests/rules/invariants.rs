@@ -3,10 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::support::{
-    CommandExecutingTestDirectory, START, account_id, by_group_name, changed, command,
-    create_token, free_name, keep, logged_in, login, names, new_token, number, operator,
-    request_at, request_seen, request_timed, revoke_tokens, set, token_id, value, verifier,
-    with_token,
+    CommandExecutingTestDirectory, START, account_id, admin, by_group_name, changed, command,
+    create_token, free_name, keep, logged_in, login, names, new_token, number, request_at,
+    request_seen, request_timed, revoke_tokens, set, token_id, value, verifier, with_token,
 };
 use proptest::prelude::*;
 use quorid_directory::{
@@ -52,7 +51,7 @@ fn groups() -> impl Strategy<Value = ObjectSelector> {
 
 fn principals() -> impl Strategy<Value = Principal> {
     prop_oneof![
-        6 => Just(operator()),
+        6 => Just(admin()),
         1 => Just(Principal::Unauthenticated),
         2 => (0..40_u8, 0..40_u64).prop_map(|(account, password)| logged_in(account, password)),
         1 => (0..40_u8, 0..40_u8).prop_map(|(token, account)| with_token(token, account)),

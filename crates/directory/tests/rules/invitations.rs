@@ -1,11 +1,11 @@
-//! Tests of the accounts that wait for a new operator: when they are deleted, and when they stay.
+//! Tests of the accounts that wait for a new admin: when they are deleted, and when they stay.
 
 use quorid_directory::{HashChange, Operation, Principal};
 
 use crate::{
     support::{
-        CommandExecutingTestDirectory, account_id, by_login, change_verifier, create_token,
-        create_with, names, operator, rename, revoke_tokens, set_real_name, verifier,
+        CommandExecutingTestDirectory, account_id, admin, by_login, change_verifier, create_token,
+        create_with, names, rename, revoke_tokens, set_real_name, verifier,
     },
     tokens::{DAY_MS, ask_at, password_link},
 };
@@ -25,7 +25,7 @@ fn is_deleted(meanwhile: Option<Operation>, ms: u64) -> bool {
     log.run(create_token(by_login(NAME), password_link(1)))
         .expect("created");
     if let Some(operation) = meanwhile {
-        ask_at(&mut log, 10, operator(), operation)
+        ask_at(&mut log, 10, admin(), operation)
             .result
             .expect("done");
     }

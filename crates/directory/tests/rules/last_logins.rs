@@ -6,8 +6,8 @@ use quorid_directory::{
 
 use crate::{
     support::{
-        CommandExecutingTestDirectory, START, account_id, by_login, create_token,
-        create_with_password, delete, logged_in, new_token, operator, restore, token_id,
+        CommandExecutingTestDirectory, START, account_id, admin, by_login, create_token,
+        create_with_password, delete, logged_in, new_token, restore, token_id,
     },
     tokens::{DAY_MS, ask_at, session},
 };
@@ -83,13 +83,13 @@ fn a_deletion_removes_the_last_login() {
     ask_at(&mut log, 5, principal.clone(), login.clone())
         .result
         .expect("stored");
-    ask_at(&mut log, 6, operator(), delete(by_login("ana")))
+    ask_at(&mut log, 6, admin(), delete(by_login("ana")))
         .result
         .expect("deleted");
     ask_at(&mut log, 7, principal, login)
         .result
         .expect_err("no such account");
-    ask_at(&mut log, 8, operator(), restore(by_login("ana")))
+    ask_at(&mut log, 8, admin(), restore(by_login("ana")))
         .result
         .expect("restored");
     assert_eq!(last_login(&log), None);

@@ -10,8 +10,8 @@ use crate::{
     site_attributes::badge,
     sources::add_source,
     support::{
-        CommandExecutingTestDirectory, START, by_login, change, command, create, create_token,
-        create_with, create_with_password, logged_in, names, new_token, operator, request_at,
+        CommandExecutingTestDirectory, START, admin, by_login, change, command, create,
+        create_token, create_with, create_with_password, logged_in, names, new_token, request_at,
         revoke_tokens, set, with_token,
     },
 };
@@ -50,7 +50,7 @@ fn run(
 #[test]
 fn a_command_of_an_unknown_level_is_refused_without_decoding_it() {
     let mut log = log_at(FeatureLevel::BASE);
-    run(&mut log, &operator(), create(1, "ana")).expect("made");
+    run(&mut log, &admin(), create(1, "ana")).expect("made");
     let time = Time(START + 99);
     let Ok(decision) = reject_above_level(&log.directory, Revision(9), time, NEWER);
     let is = FeatureLevel::BASE;
@@ -63,10 +63,10 @@ fn a_command_of_an_unknown_level_is_refused_without_decoding_it() {
 }
 
 #[test]
-fn the_level_is_raised_by_operators_and_stays() {
+fn the_level_is_raised_by_admins_and_stays() {
     let mut log = log_at(FeatureLevel::BASE);
     let ana = create_with_password(1, "ana", "salt");
-    run(&mut log, &operator(), ana).expect("made");
+    run(&mut log, &admin(), ana).expect("made");
     for unprivileged in [Principal::Unauthenticated, logged_in(1, 1)] {
         let refused = run(&mut log, &unprivileged, raise(FeatureLevel::SUPPORTED));
         assert!(
@@ -75,13 +75,13 @@ fn the_level_is_raised_by_operators_and_stays() {
         );
         assert_eq!(level(&log), FeatureLevel::BASE);
     }
-    let raised = run(&mut log, &operator(), raise(FeatureLevel::SUPPORTED));
+    let raised = run(&mut log, &admin(), raise(FeatureLevel::SUPPORTED));
     assert_eq!(raised, Ok(Effect::Directory));
     let to = FeatureLevel::SUPPORTED;
     assert!(log.events.contains(&StateChangeEvent::LevelRaised { to }));
     assert_eq!(level(&log), to);
 
-    let again = run(&mut log, &operator(), raise(to));
+    let again = run(&mut log, &admin(), raise(to));
     assert_eq!(again, Ok(Effect::Directory));
     assert!(!log.events.contains(&StateChangeEvent::LevelRaised { to }));
 }
@@ -90,7 +90,7 @@ fn the_level_is_raised_by_operators_and_stays() {
 fn the_level_is_never_lowered() {
     let mut log = log_at(FeatureLevel::SUPPORTED);
     let (to, is) = (FeatureLevel::BASE, FeatureLevel::SUPPORTED);
-    let refused = run(&mut log, &operator(), raise(to));
+    let refused = run(&mut log, &admin(), raise(to));
     assert_eq!(refused, Err(Rejection::LevelTooLow { to, is }));
     assert_eq!(level(&log), is);
 }
@@ -98,7 +98,7 @@ fn the_level_is_never_lowered() {
 #[test]
 fn a_request_refused_for_its_level_is_executed_after_the_level_was_raised() {
     let mut log = log_at(FeatureLevel::OLDEST_SERVED);
-    run(&mut log, &operator(), create(1, "ana")).expect("made");
+    run(&mut log, &admin(), create(1, "ana")).expect("made");
     let add_alias = change(by_login("ana"), vec![set("login_alias", "ana@corp")]);
     let asked = command(request_at(9, 0), 9, add_alias);
     let refused = log.execute(&asked).result;
@@ -106,7 +106,7 @@ fn a_request_refused_for_its_level_is_executed_after_the_level_was_raised() {
         matches!(refused, Err(Rejection::FeatureLevel { .. })),
         "{refused:?}"
     );
-    run(&mut log, &operator(), raise(FeatureLevel::SUPPORTED)).expect("raised");
+    run(&mut log, &admin(), raise(FeatureLevel::SUPPORTED)).expect("raised");
     log.execute(&asked).result.expect("executed");
 }
 
@@ -119,15 +119,15 @@ fn a_custom_attribute_may_have_the_name_of_a_built_in_one_of_a_higher_level_and_
         let definition = Definition::new(properties).expect("a valid definition");
         Operation::DefineAttribute { definition }
     };
-    let refused = run(&mut log_at(FeatureLevel(9)), &operator(), define());
+    let refused = run(&mut log_at(FeatureLevel(9)), &admin(), define());
     assert!(
         matches!(refused, Err(Rejection::AttributeExists { .. })),
         "{refused:?}"
     );
 
     let mut log = log_at(FeatureLevel(8));
-    run(&mut log, &operator(), define()).expect("defined");
-    run(&mut log, &operator(), raise(FeatureLevel(9))).expect("raised");
+    run(&mut log, &admin(), define()).expect("defined");
+    run(&mut log, &admin(), raise(FeatureLevel(9))).expect("raised");
     let found = log.directory.schema().by_name(name).map(|row| row.number);
     assert_eq!(found, Ok(AttributeNumber(1000)));
 }
@@ -180,14 +180,14 @@ fn login_aliases_and_confirmation_links_need_level_16() {
             create(2, "ben"),
             create_token(by_login("ben"), link(2)),
         ] {
-            run(&mut log, &operator(), operation).expect("accepted");
+            run(&mut log, &admin(), operation).expect("accepted");
         }
         for (principal, operation) in [
             (
-                operator(),
+                admin(),
                 change(by_login("ana"), vec![set("login_alias", "ana@corp")]),
             ),
-            (operator(), create_token(by_login("ana"), link(1))),
+            (admin(), create_token(by_login("ana"), link(1))),
             (with_token(2, 2), revoke_tokens(by_login("ben"), Some(2))),
         ] {
             let result = run(&mut log, &principal, operation);

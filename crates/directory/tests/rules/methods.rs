@@ -13,8 +13,8 @@ use crate::{
     providers,
     sources::add_source,
     support::{
-        CommandExecutingTestDirectory as Log, START, account_id, by_group_name, by_login, change,
-        change_verifier, create_group, create_with_password, members, operator, set, verifier,
+        CommandExecutingTestDirectory as Log, START, account_id, admin, by_group_name, by_login,
+        change, change_verifier, create_group, create_with_password, members, set, verifier,
         with_token,
     },
     tokens::ask_at,
@@ -33,7 +33,7 @@ fn methods(log: &Log, user: u8, support: LoginSupport<'_>) -> WorkingMethods {
 }
 
 fn run(log: &mut Log, operation: Operation) {
-    ask_at(log, 3, operator(), operation).result.expect("done");
+    ask_at(log, 3, admin(), operation).result.expect("done");
 }
 
 fn modify(name: &str, attribute: &str, value: &str) -> Operation {

@@ -1,4 +1,4 @@
-//! Tests of POSIX numbers, which the directory or an operator assigns.
+//! Tests of POSIX numbers, which the directory or an admin assigns.
 
 use crate::support::{
     CommandExecutingTestDirectory, account_id, by_group_name, by_login, change, create,
@@ -87,7 +87,7 @@ fn no_posix_number_is_assigned_twice() {
     log.run(take_away(by_login("ben"))).expect("cleared");
     log.run(assign(by_login("ben"))).expect("a number");
     assert_eq!(number_of(&log, 2), Some(NUMBERS_FROM + 2));
-    // The directory does not assign a POSIX number that an operator chose for a group, even after
+    // The directory does not assign a POSIX number that an admin chose for a group, even after
     // the group is deleted.
     let next = (NUMBERS_FROM + 3).to_string();
     log.run(give(by_group_name("staff"), &next)).expect("free");
@@ -99,7 +99,7 @@ fn no_posix_number_is_assigned_twice() {
 }
 
 #[test]
-fn an_operator_gives_any_number_that_nobody_has() {
+fn an_admin_gives_any_number_that_nobody_has() {
     let mut log = log();
     log.run(give(by_login("ana"), "500")).expect("free");
     let taken = Rejection::ValueTaken {

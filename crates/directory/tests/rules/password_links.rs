@@ -5,9 +5,9 @@ use quorid_directory::{FeatureLevel, HashChange, Operation, Principal, Rejection
 use crate::{
     levels::log_at,
     support::{
-        CommandExecutingTestDirectory, by_group_name, by_login, change, change_verifier,
-        create_group, create_token, create_with_password, logged_in, members, operator, set,
-        token_id, verifier, with_token,
+        CommandExecutingTestDirectory, admin, by_group_name, by_login, change, change_verifier,
+        create_group, create_token, create_with_password, logged_in, members, set, token_id,
+        verifier, with_token,
     },
     tokens::{ask_at, ids, password_link},
 };
@@ -15,7 +15,7 @@ use crate::{
 const MINUTE_MS: u64 = 60_000;
 
 /// Creates a directory with three accounts that have passwords: `ana` with a mail address, `ben` with the help desk
-/// role, and `olga` with the operator role.
+/// role, and `olga` with the admin role.
 fn log() -> CommandExecutingTestDirectory {
     let mut log = CommandExecutingTestDirectory::new();
     for (id, name) in [(1, "ana"), (2, "ben"), (3, "olga")] {
@@ -47,13 +47,13 @@ fn link(number: u8) -> Operation {
 }
 
 #[test]
-fn a_link_for_a_privileged_account_must_come_from_the_account_or_an_operator() {
+fn a_link_for_a_privileged_account_must_come_from_the_account_or_an_admin() {
     for (maker, is_good) in [
         (Principal::Unauthenticated, false),
         (logged_in(2, 2), false),
         (logged_in(1, 1), true),
         (logged_in(3, 3), true),
-        (operator(), true),
+        (admin(), true),
     ] {
         let mut log = log();
         let made = ask_at(&mut log, MINUTE_MS, maker.clone(), link(9));
@@ -79,7 +79,7 @@ fn links_requested_without_login_need_a_pause_after_any_other_link() {
         (1, MINUTE_MS, Principal::Unauthenticated, true),
         (2, 16 * MINUTE_MS - 1, Principal::Unauthenticated, false),
         (3, 16 * MINUTE_MS, Principal::Unauthenticated, true),
-        (4, 17 * MINUTE_MS, operator(), true),
+        (4, 17 * MINUTE_MS, admin(), true),
         (5, 32 * MINUTE_MS - 1, Principal::Unauthenticated, false),
         (6, 32 * MINUTE_MS, Principal::Unauthenticated, true),
     ] {
@@ -122,7 +122,7 @@ fn a_link_requested_without_login_is_no_change_of_the_account() {
 
 #[test]
 fn a_link_ends_with_the_address_from_level_13() {
-    for maker in [Principal::Unauthenticated, operator()] {
+    for maker in [Principal::Unauthenticated, admin()] {
         for (level, address, left) in [
             (13, "lima@example.org", 0),
             (13, "Ana@example.org", 1),

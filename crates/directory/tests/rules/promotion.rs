@@ -1,4 +1,4 @@
-//! A seeded test that only operators give roles. All others conspire, with every account that they can take over.
+//! A seeded test that only admins give roles. All others conspire, with every account that they can take over.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -31,7 +31,7 @@ const GROUPS: [&str; 10] = [
 const KINDS: usize = 19;
 
 #[test]
-fn no_sequence_of_actions_without_an_operator_gives_anybody_a_role() {
+fn no_sequence_of_actions_without_an_admin_gives_anybody_a_role() {
     let mut accepted = BTreeSet::new();
     let roles = Role::ALL.into_iter().filter(|role| *role != Role::Operator);
     for (seed, role) in (0..SEEDS).zip(roles.cycle()) {
@@ -68,7 +68,7 @@ fn no_sequence_of_actions_without_an_operator_gives_anybody_a_role() {
     assert_eq!(accepted, (0..KINDS).collect(), "some actions never succeed");
 }
 
-/// A site in which an operator has given every group an owner, and has made mistakes that others could revert.
+/// A site in which an admin has given every group an owner, and has made mistakes that others could revert.
 /// Rita has `role`.
 fn arranged(random: &mut TestRng, role: Role) -> Site {
     let mut site = Site::new();

@@ -13,9 +13,9 @@ use crate::{
     factors::token,
     levels::log_at,
     support::{
-        CommandExecutingTestDirectory as Log, account_id, by_group_name, by_login, change,
-        change_verifier, create_group, create_with, logged_in, names, operator, set, token_id,
-        verifier, with_token,
+        CommandExecutingTestDirectory as Log, account_id, admin, by_group_name, by_login, change,
+        change_verifier, create_group, create_with, logged_in, names, set, token_id, verifier,
+        with_token,
     },
     tokens::ask_at,
 };
@@ -39,7 +39,7 @@ fn modify(name: &str, attribute: &str, value: &str) -> Operation {
 
 fn raise_level(log: &mut Log) {
     let to = FeatureLevel::SUPPORTED;
-    run(log, operator(), Operation::RaiseLevel { to }).expect("raised");
+    run(log, admin(), Operation::RaiseLevel { to }).expect("raised");
 }
 
 /// Begins a fresh session of ben.
@@ -116,7 +116,7 @@ fn directory_at(level: FeatureLevel) -> Log {
             members: Vec::new(),
         };
         log.run(create).expect("made");
-        assert_eq!(ask(&mut log, operator(), set_secret(id, id)), Ok(()));
+        assert_eq!(ask(&mut log, admin(), set_secret(id, id)), Ok(()));
     }
     let step = create(&log, BEN, "ben");
     assert_eq!(ask(&mut log, by(ACME), step), Ok(()));
@@ -147,7 +147,7 @@ fn only_the_present_secret_of_an_enabled_provider_vouches() {
     for step in steps(&log) {
         for principal in [
             Principal::Unauthenticated,
-            operator(),
+            admin(),
             by(OTHER),
             with_token(OTHER, ACME),
         ] {
@@ -221,7 +221,7 @@ fn no_edit_or_revert_makes_a_link() {
         account: by_login("ben"),
         provider: account_id(ACME),
     };
-    assert_eq!(ask(&mut log, operator(), unlink), Ok(()));
+    assert_eq!(ask(&mut log, admin(), unlink), Ok(()));
     let revision = Revision(log.revision);
     assert!(log.run(Operation::Revert { revision }).is_err());
     let step = log_in(&log);

@@ -11,9 +11,9 @@ use quorid_directory::{
 use crate::{
     factors::{factor, token},
     support::{
-        CommandExecutingTestDirectory, START, account_id, by_group_name, by_login, change,
+        CommandExecutingTestDirectory, START, account_id, admin, by_group_name, by_login, change,
         change_verifier, command, create_group, create_token, create_with_password, delete,
-        logged_in, members, operator, restore, set, token_id, verifier, with_token,
+        logged_in, members, restore, set, token_id, verifier, with_token,
     },
 };
 
@@ -67,7 +67,7 @@ impl Site {
 
     #[track_caller]
     fn admin(&mut self, operation: Operation) {
-        assert_eq!(self.run(operator(), operation), Ok(()));
+        assert_eq!(self.run(admin(), operation), Ok(()));
     }
 
     fn by_password(&mut self, number: u8, purpose: TokenPurpose) {
@@ -242,7 +242,7 @@ fn a_disabled_or_expired_user_gets_no_reset_link() {
         let mut site = Site::at(FeatureLevel::SAFE_DEFAULTS);
         site.admin(change(by_login("ana"), vec![edit]));
         let link = create_token(by_login("ana"), token(18, TokenPurpose::PasswordLink));
-        let created = site.run(operator(), link);
+        let created = site.run(admin(), link);
         assert!(
             matches!(
                 created,

@@ -1,8 +1,8 @@
 //! Tests of the rules for requests: each is executed once, and its outcome is stored for retries.
 
 use crate::support::{
-    CommandExecutingTestDirectory, START, account_id, by_login, change, change_verifier, command,
-    create, create_with, create_with_password, delete, logged_in, members, names, number, operator,
+    CommandExecutingTestDirectory, START, account_id, admin, by_login, change, change_verifier,
+    command, create, create_with, create_with_password, delete, logged_in, members, names, number,
     rename, request_at, request_seen, request_timed, set, set_real_name, value, verifier,
 };
 use quorid_directory::{
@@ -51,7 +51,7 @@ fn a_request_rejected_for_a_missing_account_is_never_executed_later() {
     let missing = Some(Rejection::NotFound {
         object: by_login("ana"),
     });
-    assert_eq!(rejection(&mut log, &delete_ana(operator())), missing);
+    assert_eq!(rejection(&mut log, &delete_ana(admin())), missing);
     log.run(create(1, "ana")).expect("done");
     // An earlier attempt of the same deletion arrives late. It must not delete the new account.
     assert_eq!(

@@ -8,7 +8,7 @@ use quorid_directory::{
 use crate::support::{CommandExecutingTestDirectory, command, request_at};
 
 fn ana() -> HolderName {
-    HolderName::Operator(CommonName::of_certificate("ana"))
+    HolderName::Admin(CommonName::of_certificate("ana"))
 }
 
 fn revoke(request: u64, until: u64) -> Command {
@@ -38,7 +38,7 @@ fn a_revocation_is_never_reduced_and_a_later_time_is_recorded() {
 }
 
 #[test]
-fn only_operators_revoke() {
+fn only_admins_revoke() {
     let mut log = CommandExecutingTestDirectory::new();
     let asked = Command {
         principal: Principal::Unauthenticated,

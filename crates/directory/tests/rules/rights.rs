@@ -11,10 +11,10 @@ use quorid_directory::{
 };
 
 use crate::support::{
-    CommandExecutingTestDirectory, TestCommandObjectChange, account_id, by_group_name, by_login,
-    change, change_verifier, command, create, create_token, create_with_password, delete,
-    free_name, logged_in, members, names, new_token, operator, purge, request_at, restore,
-    revoke_tokens, set, verifier, with_token,
+    CommandExecutingTestDirectory, TestCommandObjectChange, account_id, admin, by_group_name,
+    by_login, change, change_verifier, command, create, create_token, create_with_password, delete,
+    free_name, logged_in, members, names, new_token, purge, request_at, restore, revoke_tokens,
+    set, verifier, with_token,
 };
 
 /// The kinds of clients in the rights table, each with its letter.
@@ -95,7 +95,7 @@ fn create_object(
 fn principal(column: char, itself: Option<u8>) -> Option<Principal> {
     let account = |id: u8| logged_in(id, id.into());
     Some(match column {
-        'o' => operator(),
+        'o' => admin(),
         'O' => account(1),
         'm' => account(2),
         'h' => account(3),
@@ -664,9 +664,9 @@ fn objects_say_who_made_and_changed_them() {
         changed(by_manager.expect("made")),
         (mona.clone(), mona.clone())
     );
-    let by_operator = log.run(change(by_login("new"), vec![set("title", "Dr")]));
-    let olga = operator().actor();
-    assert_eq!(changed(by_operator.expect("changed")), (mona, olga.clone()));
+    let by_admin = log.run(change(by_login("new"), vec![set("title", "Dr")]));
+    let olga = admin().actor();
+    assert_eq!(changed(by_admin.expect("changed")), (mona, olga.clone()));
     let nothing = log.run_as(
         &logged_in(2, 2),
         change(by_login("new"), vec![set("title", "Dr")]),

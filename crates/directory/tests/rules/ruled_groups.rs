@@ -8,9 +8,9 @@ use quorid_directory::{
 };
 
 use crate::support::{
-    CommandExecutingTestDirectory, account_id, by_group_name, by_login, change, command,
-    create_group, create_with, create_with_password, delete, logged_in, members, names, operator,
-    purge, rename, request_at, restore, set,
+    CommandExecutingTestDirectory, account_id, admin, by_group_name, by_login, change, command,
+    create_group, create_with, create_with_password, delete, logged_in, members, names, purge,
+    rename, request_at, restore, set,
 };
 
 const ANA: u8 = 1;
@@ -164,7 +164,7 @@ fn bad_rules_and_changes_against_a_rule_are_refused() {
         (timed("sales", "ana", 9), AgainstRule),
     ] {
         assert_eq!(
-            site.violation(&operator(), operation.clone()),
+            site.violation(&admin(), operation.clone()),
             expected,
             "{operation:?}"
         );
@@ -172,7 +172,7 @@ fn bad_rules_and_changes_against_a_rule_are_refused() {
 }
 
 #[test]
-fn only_an_operator_gives_a_role_through_a_rule() {
+fn only_an_admin_gives_a_role_through_a_rule() {
     let mona = logged_in(MONA, 1);
     for privilege in [
         change(by_group_name("sales"), vec![set("role", "operator")]),

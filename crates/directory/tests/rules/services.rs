@@ -80,7 +80,7 @@ fn only_user_managers_create_services_and_unauthenticated_clients_cannot_change_
 }
 
 #[test]
-fn only_operators_change_an_app_that_gets_deliveries() {
+fn only_admins_change_an_app_that_gets_deliveries() {
     let mut log = CommandExecutingTestDirectory::new();
     for operation in [
         create_service(1, "manager"),

@@ -84,7 +84,7 @@ fn a_change_of_settings_is_recorded_with_the_values_before_and_after() {
 }
 
 #[test]
-fn only_operators_change_settings() {
+fn only_admins_change_settings() {
     let mut log = CommandExecutingTestDirectory::new();
     let unauthenticated = Command {
         principal: Principal::Unauthenticated,

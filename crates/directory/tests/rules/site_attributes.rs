@@ -1,9 +1,9 @@
-//! Tests of custom attributes, which operators add to the schema.
+//! Tests of custom attributes, which admins add to the schema.
 
 use crate::levels::log_at;
 use crate::support::{
-    CommandExecutingTestDirectory, by_group_name, by_login, change, command, create, create_group,
-    operator, request_at,
+    CommandExecutingTestDirectory, admin, by_group_name, by_login, change, command, create,
+    create_group, request_at,
 };
 use quorid_directory::{
     AttributeEdit, AttributeNumber, AttributeProperties, AttributeValue, Definition,
@@ -74,8 +74,8 @@ fn a_new_attribute_gets_the_next_number_and_is_validated_like_others() {
             ..
         })
     ));
-    define(&mut log, &operator(), badge()).expect("added");
-    define(&mut log, &operator(), named("skill")).expect("added");
+    define(&mut log, &admin(), badge()).expect("added");
+    define(&mut log, &admin(), named("skill")).expect("added");
     let numbers: Vec<_> = log
         .directory
         .schema()
@@ -116,10 +116,10 @@ fn a_new_attribute_gets_the_next_number_and_is_validated_like_others() {
 #[test]
 fn an_existing_attribute_name_and_too_many_attributes_are_refused() {
     let mut log = CommandExecutingTestDirectory::new();
-    define(&mut log, &operator(), badge()).expect("added");
+    define(&mut log, &admin(), badge()).expect("added");
     for name in ["badge_number", "mail"] {
         let before = log.directory.schema().clone();
-        let refused = define(&mut log, &operator(), named(name)).expect_err(name);
+        let refused = define(&mut log, &admin(), named(name)).expect_err(name);
         let Rejection::AttributeExists { attribute } = refused else {
             panic!("{refused}");
         };
@@ -127,16 +127,16 @@ fn an_existing_attribute_name_and_too_many_attributes_are_refused() {
         assert_eq!(*log.directory.schema(), before);
     }
     for number in 1..DirectoryLimit::SiteAttributes.max() {
-        define(&mut log, &operator(), named(&format!("a{number}"))).expect("added");
+        define(&mut log, &admin(), named(&format!("a{number}"))).expect("added");
     }
     let limit = DirectoryLimit::SiteAttributes;
-    let refused = define(&mut log, &operator(), named("one_more"));
+    let refused = define(&mut log, &admin(), named("one_more"));
     assert_eq!(refused, Err(Rejection::LimitExceeded { limit }));
     assert_eq!(log.directory.schema().site_attributes().len(), limit.max());
 }
 
 #[test]
-fn only_operators_add_attributes() {
+fn only_admins_add_attributes() {
     let mut log = CommandExecutingTestDirectory::new();
     let refused = define(&mut log, &Principal::Unauthenticated, badge());
     assert!(matches!(refused, Err(Rejection::NotPermitted { .. })));
@@ -232,8 +232,8 @@ fn no_built_in_attribute_takes_or_hides_a_name_that_a_site_may_use() {
         for name in names.filter(|name| !RESERVED.split(' ').any(|reserved| reserved == name)) {
             let mut log = CommandExecutingTestDirectory::new();
             for name in [name, format!("quorid_{}", builtin.name)] {
-                define(&mut log, &operator(), named(&name)).expect(&name);
-                assert!(define(&mut log, &operator(), named(&name)).is_err());
+                define(&mut log, &admin(), named(&name)).expect(&name);
+                assert!(define(&mut log, &admin(), named(&name)).is_err());
             }
             let schema = log.directory.schema();
             let yielded = schema.by_usual_name(&builtin.name).expect("built in");
@@ -252,7 +252,7 @@ fn below_level_13_the_names_of_built_in_attributes_in_effect_are_refused() {
     for (level, is_free) in [(5, true), (8, false), (12, false), (13, true)] {
         let defined = define(
             &mut log_at(FeatureLevel(level)),
-            &operator(),
+            &admin(),
             named("app_name"),
         );
         assert_eq!(defined.is_ok(), is_free, "level {level}");

@@ -9,8 +9,8 @@ use quorid_directory::{
 use crate::{
     delegation::{Site, add, configure},
     support::{
-        account_id, by_login, change, change_verifier, create, create_token, create_with, names,
-        new_token, operator, rename, revoke_tokens, set, verifier, with_token,
+        account_id, admin, by_login, change, change_verifier, create, create_token, create_with,
+        names, new_token, rename, revoke_tokens, set, verifier, with_token,
     },
 };
 
@@ -164,7 +164,7 @@ fn only_admins_give_login_aliases_and_nobody_takes_one_as_a_username() {
 
     let take = rename(by_login("ana"), "ben.okri@corp.example");
     for result in [
-        site.run_as(operator(), alias("ana")),
+        site.run_as(admin(), alias("ana")),
         site.run(ANA, take.clone()),
         site.run(MONA, create(9, "ben.okri@corp.example")),
     ] {
@@ -173,7 +173,7 @@ fn only_admins_give_login_aliases_and_nobody_takes_one_as_a_username() {
             "{result:?}"
         );
     }
-    let source = Principal::Operator(settings().author());
+    let source = Principal::Admin(settings().author());
     assert_eq!(site.run_as(source, take), Ok(()));
 }
 
@@ -215,7 +215,7 @@ fn the_leaders_sync_cannot_disable_the_last_admin() {
     let mut site = Site::new();
     site.operate(configure("leads", "role", "operator"));
     let disable = change(by_login("ben"), vec![Hold::parse("ldap:ad").add()]);
-    let leader = Principal::Operator(settings().author());
+    let leader = Principal::Admin(settings().author());
     let result = site.run_as(leader.clone(), disable.clone());
     assert_eq!(violation(result), Some(SchemaViolation::LastAdmin));
     site.operate(add("leads", "ana"));

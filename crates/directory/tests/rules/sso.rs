@@ -8,9 +8,9 @@ use quorid_directory::{
 };
 
 use crate::support::{
-    CommandExecutingTestDirectory, START, account_id, by_group_name, by_login, change,
+    CommandExecutingTestDirectory, START, account_id, admin, by_group_name, by_login, change,
     change_verifier, command, create_group, create_token, create_with_password, delete, logged_in,
-    members, new_token, operator, request_at, revoke_tokens, set, token_id, verifier, with_token,
+    members, new_token, request_at, revoke_tokens, set, token_id, verifier, with_token,
 };
 
 pub(crate) const ANA: u8 = 1;
@@ -165,13 +165,13 @@ fn an_app_is_opened_only_in_the_session_that_the_grant_names() {
     let mut log = log();
     run(
         &mut log,
-        &operator(),
+        &admin(),
         create_token(by_login("ana"), new_token(5, TokenScope::Write)),
     )
     .expect("a token for a program");
     for principal in [
         Principal::Unauthenticated,
-        operator(),
+        admin(),
         logged_in(ANA, 1),
         with_token(5, ANA),
         with_token(SESSION, GITEA),
@@ -205,7 +205,7 @@ fn one_request_makes_one_grant_whichever_server_proposes_it() {
     assert_eq!(log.execute(&ask(60)), first);
     run(
         &mut log,
-        &operator(),
+        &admin(),
         revoke_tokens(by_login("ana"), Some(GRANT)),
     )
     .expect("revoked");
@@ -250,7 +250,7 @@ fn access_ends_with_the_session_unless_it_is_offline_and_always_with_the_account
             open_app(21, "openid offline_access"),
         )
         .expect("open");
-        run(&mut log, &operator(), operation).expect(what);
+        run(&mut log, &admin(), operation).expect(what);
         assert_eq!(is_valid(&log, GRANT, 30), what == "another name", "{what}");
         assert_eq!(is_valid(&log, 21, 30), offline_stays, "{what}");
     }
@@ -319,7 +319,7 @@ fn configuration(directory: &MemoryState) -> Option<SsoConfiguration> {
 }
 
 #[test]
-fn operators_configure_single_sign_on_and_nobody_overwrites_a_newer_configuration() {
+fn admins_configure_single_sign_on_and_nobody_overwrites_a_newer_configuration() {
     let mut log = log();
     let first = SsoConfiguration {
         issuer: "https://id.example.org".to_owned(),
@@ -338,7 +338,7 @@ fn operators_configure_single_sign_on_and_nobody_overwrites_a_newer_configuratio
         "{refused:?}"
     );
 
-    run(&mut log, &operator(), configure(&first)).expect("configured");
+    run(&mut log, &admin(), configure(&first)).expect("configured");
     let stored = configuration(&log.directory).expect("stored");
     assert_eq!(stored.version, Revision(log.revision));
 
@@ -346,14 +346,14 @@ fn operators_configure_single_sign_on_and_nobody_overwrites_a_newer_configuratio
         issuer: "https://login.example.org".to_owned(),
         ..first
     };
-    run(&mut log, &operator(), configure(&other)).expect("decided");
+    run(&mut log, &admin(), configure(&other)).expect("decided");
     assert_eq!(
         configuration(&log.directory),
         Some(stored.clone()),
         "it was read before the change"
     );
 
-    // A server can rotate the signing keys without an operator, but cannot change other settings of
+    // A server can rotate the signing keys without an admin, but cannot change other settings of
     // single sign-on.
     let nobody = Principal::Unauthenticated;
     run(&mut log, &nobody, configure(&stored)).expect("a rotation");
@@ -401,7 +401,7 @@ fn an_app_is_told_once_that_a_session_has_ended_in_which_it_was_opened() {
             open_app(21, "openid offline_access"),
         )
         .expect("open");
-        run(&mut log, &operator(), operation.clone()).expect("ended");
+        run(&mut log, &admin(), operation.clone()).expect("ended");
         let notices: Vec<_> = log.directory.logout_notices().cloned().collect();
         let [notice] = &notices[..] else {
             panic!("{notices:?} after {operation:?}");

@@ -10,8 +10,8 @@ use quorid_directory::{
 };
 
 use crate::support::{
-    CommandExecutingTestDirectory, account_id, by_group_name, command, create, create_group,
-    delete, members, operator, request_at, restore, set,
+    CommandExecutingTestDirectory, account_id, admin, by_group_name, command, create, create_group,
+    delete, members, request_at, restore, set,
 };
 
 /// Id of the group `staff`. Accounts have lower ids.
@@ -92,7 +92,7 @@ impl CommandExecutingTestDirectory {
     }
 
     fn step(&mut self, operation: Operation) -> Result<(), Rejection> {
-        self.step_as(operator(), operation)
+        self.step_as(admin(), operation)
     }
 
     fn accounts_in(&self, group: u8) -> Vec<u8> {
@@ -178,7 +178,7 @@ fn readers_see_nothing_before_the_commit_and_everything_after_it() {
     let authors: Vec<_> = records
         .map(|(_, record)| record.stamp().actor.clone())
         .collect();
-    assert_eq!(authors, vec![operator().actor(); 15]);
+    assert_eq!(authors, vec![admin().actor(); 15]);
 }
 
 #[test]

@@ -227,8 +227,8 @@ pub(crate) fn keep(tombstones_ms: u64, reserved_names_ms: u64) -> Vec<SettingCha
     settings.map(change).to_vec()
 }
 
-pub(crate) fn operator() -> Principal {
-    Principal::Operator(CommonName::of_certificate("olga"))
+pub(crate) fn admin() -> Principal {
+    Principal::Admin(CommonName::of_certificate("olga"))
 }
 
 /// A client that has logged in to an account. `password` is the revision that set the account's password.
@@ -239,10 +239,10 @@ pub(crate) fn logged_in(account: u8, password: u64) -> Principal {
     }
 }
 
-/// Creates a command from an operator's request.
+/// Creates a command from an admin's request.
 pub(crate) fn command(request: RequestId, ms: u64, operation: Operation) -> Command {
     Command {
-        principal: operator(),
+        principal: admin(),
         request,
         time: Time(START + ms),
         client: ClientAddress::parse("192.0.2.1").expect("an address"),
@@ -317,12 +317,12 @@ impl CommandExecutingTestDirectory {
         decision.outcome
     }
 
-    /// Executes a new request of an operator, 1 ms after the previous request.
+    /// Executes a new request of an admin, 1 ms after the previous request.
     pub(crate) fn run(
         &mut self,
         operation: Operation,
     ) -> Result<TestCommandObjectChange, Rejection> {
-        self.run_as(&operator(), operation)
+        self.run_as(&admin(), operation)
     }
 
     /// Executes a new request of this client, 1 ms after the previous request.

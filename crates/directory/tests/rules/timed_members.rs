@@ -12,9 +12,9 @@ use crate::{
     factors::{factor, token},
     staged::{commit, finish, stage},
     support::{
-        CommandExecutingTestDirectory, START, account_id, by_group_name, by_login, change, command,
-        create, create_group, create_token, create_with_password, delete, logged_in, members,
-        new_token, operator, restore, set, with_token,
+        CommandExecutingTestDirectory, START, account_id, admin, by_group_name, by_login, change,
+        command, create, create_group, create_token, create_with_password, delete, logged_in,
+        members, new_token, restore, set, with_token,
     },
     tokens::password_link,
 };
@@ -82,7 +82,7 @@ impl Site {
 
     #[track_caller]
     fn operate(&mut self, operation: Operation) {
-        assert_eq!(self.run(&operator(), operation), Ok(()));
+        assert_eq!(self.run(&admin(), operation), Ok(()));
     }
 
     /// Sets the clock, and does what the leader then does.
@@ -206,7 +206,7 @@ fn a_revert_never_makes_a_membership_permanent() {
     assert_eq!((site.is_admin(ANA), site.end()), (true, Some(HOUR_MS)));
     site.pass_until(HOUR_MS);
     let refused = site.run(
-        &operator(),
+        &admin(),
         Operation::Revert {
             revision: Revision(site.log.revision),
         },
@@ -270,11 +270,11 @@ proptest! {
                 _ => vec![change(by_login("ben"), vec![set("title", &format!("t{number}"))])],
             };
             for operation in operations {
-                let _may_fail = site.run(&operator(), operation);
+                let _may_fail = site.run(&admin(), operation);
             }
         }
         for target in [admins(), ana()] {
-            let _may_exist = site.run(&operator(), restore(target));
+            let _may_exist = site.run(&admin(), restore(target));
         }
         site.pass_until(HOUR_MS);
         prop_assert!(!site.is_admin(ANA) && site.is_admin(BEN));
@@ -313,7 +313,7 @@ fn nobody_joins_without_a_fresh_second_factor_and_a_group_that_allows_it() {
     ));
     for principal in [
         Principal::Unauthenticated,
-        operator(),
+        admin(),
         logged_in(BEN, 2),
         with_token(30, BEN),
         with_token(31, ANA),

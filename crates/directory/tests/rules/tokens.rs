@@ -7,10 +7,10 @@ use quorid_directory::{
 };
 
 use crate::support::{
-    CommandExecutingTestDirectory, START, account_id, by_group_name, by_login, change,
+    CommandExecutingTestDirectory, START, account_id, admin, by_group_name, by_login, change,
     change_verifier, command, create, create_group, create_token, create_with_password, delete,
-    logged_in, members, new_token, operator, request_at, restore, revoke_tokens, set, token_id,
-    verifier, with_token,
+    logged_in, members, new_token, request_at, restore, revoke_tokens, set, token_id, verifier,
+    with_token,
 };
 
 pub(crate) const DAY_MS: u64 = 86_400_000;
@@ -126,7 +126,7 @@ fn a_token_ends_at_its_time_and_is_forgotten_when_the_next_one_is_issued() {
         assert_eq!(asked.result.is_ok(), good, "{ms}");
     }
     let next = create_token(by_login("gitea"), new_token(3, TokenScope::Read));
-    ask_at(&mut log, end, operator(), next)
+    ask_at(&mut log, end, admin(), next)
         .result
         .expect("created");
     assert_eq!(ids(&log), [1, 3].map(token_id));
@@ -372,7 +372,7 @@ fn a_link_ends_at_its_time_with_a_newer_link_and_with_a_new_password() {
     let late = ask_at(&mut log, 2 * DAY_MS, with_token(9, 2), set());
     let token = token_id(9);
     assert_eq!(late.result, Err(Rejection::TokenEnded { token }));
-    ask_at(&mut log, 2 * DAY_MS, operator(), set())
+    ask_at(&mut log, 2 * DAY_MS, admin(), set())
         .result
         .expect("set");
     assert_eq!(ids(&log), [token_id(1)]);

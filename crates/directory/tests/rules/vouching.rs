@@ -9,8 +9,8 @@ use quorid_directory::{
 use crate::{
     levels::log_at,
     support::{
-        CommandExecutingTestDirectory, account_id, by_login, change, change_verifier, create,
-        create_token, create_with_password, delete, logged_in, new_token, operator, restore, set,
+        CommandExecutingTestDirectory, account_id, admin, by_login, change, change_verifier,
+        create, create_token, create_with_password, delete, logged_in, new_token, restore, set,
         verifier, with_token,
     },
     tokens::{ask_at, ids, password_link},
@@ -40,17 +40,17 @@ fn opens(log: &CommandExecutingTestDirectory) -> bool {
 fn a_taken_account_opens_no_app_until_a_manager_sets_its_password() {
     let mut log = CommandExecutingTestDirectory::new();
     for (by, operation, expected) in [
-        (operator(), create(1, "ana"), true),
+        (admin(), create(1, "ana"), true),
         (STRANGER, new_password("a"), false),
         (logged_in(1, 2), new_password("b"), false),
         (
-            operator(),
+            admin(),
             change(by_login("ana"), vec![set("title", "Dr")]),
             false,
         ),
-        (operator(), delete(by_login("ana")), false),
-        (operator(), restore(by_login("ana")), false),
-        (operator(), new_password("c"), true),
+        (admin(), delete(by_login("ana")), false),
+        (admin(), restore(by_login("ana")), false),
+        (admin(), new_password("c"), true),
         (logged_in(1, 7), new_password("d"), true),
     ] {
         log.run_as(&by, operation).expect("accepted");
@@ -60,11 +60,7 @@ fn a_taken_account_opens_no_app_until_a_manager_sets_its_password() {
 
 #[test]
 fn a_link_vouches_unless_the_account_has_created_it() {
-    for (maker, expected) in [
-        (logged_in(1, 1), false),
-        (operator(), true),
-        (STRANGER, true),
-    ] {
+    for (maker, expected) in [(logged_in(1, 1), false), (admin(), true), (STRANGER, true)] {
         let mut log = CommandExecutingTestDirectory::new();
         log.run_as(&STRANGER, create_with_password(1, "ana", "a"))
             .expect("created");
@@ -93,9 +89,9 @@ fn a_link_vouches_unless_the_account_has_created_it() {
 #[test]
 fn below_level_13_nothing_is_marked_and_the_authors_show_the_stranger() {
     for (creator, setter, expected) in [
-        (STRANGER, operator(), true),
-        (operator(), STRANGER, true),
-        (operator(), operator(), false),
+        (STRANGER, admin(), true),
+        (admin(), STRANGER, true),
+        (admin(), admin(), false),
     ] {
         let mut log = log_at(FeatureLevel(12));
         log.run_as(&creator, create(1, "ana")).expect("created");

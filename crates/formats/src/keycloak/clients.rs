@@ -192,7 +192,7 @@ impl Client {
             ),
             (Flow::ClientCredentials, self.is_machine),
             // A client without a list has the default flows. This one needs an API and `calls_api`,
-            // which only an operator sets.
+            // which only an admin sets.
             (Flow::TokenExchange, !has_logins && !self.is_machine),
         ];
         let record = &mut self.record;
@@ -255,7 +255,7 @@ impl Client {
             && record.values(REDIRECT_PATTERN).is_empty()
             && self.is_machine
         {
-            // Nobody can log in, so the flow must not close the service account. An operator's redirect URI opens no login.
+            // Nobody can log in, so the flow must not close the service account. An admin's redirect URI opens no login.
             let logins = [
                 Flow::AuthorizationCode,
                 Flow::DeviceCode,

@@ -185,7 +185,7 @@ fn each_denial_has_its_code_and_reason() {
             Reason::LoginNeeded,
         ),
         (
-            AccessDenied::OperatorNeeded { what: "this" },
+            AccessDenied::AdminNeeded { what: "this" },
             Code::PermissionDenied,
             Reason::OperatorNeeded,
         ),

@@ -59,8 +59,8 @@ pub(super) struct DemoAddresses {
 impl DemoSsoWebApp {
     /// Starts the application, and sets up single sign-on if the cluster does not have it yet.
     pub(super) async fn start(cluster: &Testbed) -> LabResult<DemoAddresses> {
-        let operator = cluster.operator()?;
-        let known = operator.sso().await?.issuer;
+        let admin = cluster.admin()?;
+        let known = admin.sso().await?.issuer;
         // If an earlier demonstration has set up single sign-on, listen on the port of its issuer
         // URL again, because the user's other apps connect there.
         let port = known.rsplit(':').next().and_then(|port| port.parse().ok());
@@ -79,7 +79,7 @@ impl DemoSsoWebApp {
         tokio::spawn(forward(balancer, cluster.client_addresses()));
 
         if known.is_empty() {
-            operator
+            admin
                 .change_sso(ChangeSsoRequest {
                     issuer: issuer.clone(),
                     ..ChangeSsoRequest::default()
@@ -89,7 +89,7 @@ impl DemoSsoWebApp {
                 name: name.to_owned(),
                 values: vec![value],
             };
-            operator
+            admin
                 .create_account(NewAccount {
                     login_name: CLIENT_ID.to_owned(),
                     service: true,
@@ -106,9 +106,9 @@ impl DemoSsoWebApp {
         }
         // The secrets of earlier demonstrations are lost, and an app may have only a few.
         let earlier = TokenName::Of(AccountName::meant_by(CLIENT_ID));
-        operator.revoke_tokens(&earlier, None).await?;
+        admin.revoke_tokens(&earlier, None).await?;
         let new = NewToken::of(AccountName::meant_by(CLIENT_ID));
-        let secret = operator.create_client_secret(new).await?.text;
+        let secret = admin.create_client_secret(new).await?.text;
         let app = Self {
             issuer: issuer.clone(),
             address: address.clone(),

@@ -48,7 +48,7 @@ impl DemoCliRunner {
         }
     }
 
-    /// Runs `quorid` with these arguments, as an operator of the cluster.
+    /// Runs `quorid` with these arguments, as an admin of the cluster.
     pub(super) async fn run(&self, arguments: &[&str]) -> LabResult<CommandOutput> {
         self.run_with(arguments, Stdio::null()).await
     }
@@ -92,9 +92,9 @@ impl DemoCliRunner {
     }
 }
 
-/// Environment variables with which `quorid` commands connect to the cluster as an operator.
+/// Environment variables with which `quorid` commands connect to the cluster as an admin.
 pub(super) fn variables(cluster: &Testbed) -> Vec<(&'static str, String)> {
-    let files = cluster.operator_files();
+    let files = cluster.admin_files();
     let text = |path: PathBuf| path.to_string_lossy().into_owned();
     vec![
         ("QUORID_SERVERS", cluster.client_addresses().join(",")),

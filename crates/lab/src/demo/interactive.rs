@@ -66,15 +66,15 @@ pub(super) async fn run(
     };
     let leader = cluster.leader(Duration::from_secs(10)).await?;
     // Programs, which read JSON, expect an empty cluster.
-    let link = if out.json || has_operator_account(&cluster).await? {
+    let link = if out.json || has_admin_account(&cluster).await? {
         None
     } else {
-        Some(cluster.operator()?.create_operator_link(None).await?.url)
+        Some(cluster.admin()?.create_operator_link(None).await?.url)
     };
     print_usage(&cluster, leader, program, out)?;
     if !out.json {
         let addresses = DemoSsoWebApp::start(&cluster).await?;
-        // An operator link names one server, but passkeys work only at the host name of the issuer.
+        // An admin link names one server, but passkeys work only at the host name of the issuer.
         let (text, path) = match link.as_ref().and_then(|link| link.split_once("/console")) {
             Some((_, path)) => (
                 "To become an admin in the web console, open this link and accept its certificate:",
@@ -119,10 +119,10 @@ async fn stop(mut cluster: Testbed, kept: bool, out: Printer) -> LabResult {
     Ok(())
 }
 
-/// Whether somebody can log in to the web console as an operator. An unused invitation does not count.
-async fn has_operator_account(cluster: &Testbed) -> LabResult<bool> {
-    let operator = cluster.operator()?;
-    let mut groups = pin!(operator.groups(Read::Linearizable));
+/// Whether somebody can log in to the web console as an admin. An unused invitation does not count.
+async fn has_admin_account(cluster: &Testbed) -> LabResult<bool> {
+    let admin = cluster.admin()?;
+    let mut groups = pin!(admin.groups(Read::Linearizable));
     while let Some(group) = groups.try_next().await? {
         let mut roles = group
             .attributes
@@ -133,7 +133,7 @@ async fn has_operator_account(cluster: &Testbed) -> LabResult<bool> {
             continue;
         }
         let name = GroupName::meant_by(&group.id);
-        let members: Vec<_> = operator
+        let members: Vec<_> = admin
             .members(name, Read::Linearizable)
             .try_collect()
             .await?;

@@ -42,19 +42,19 @@ pub(super) async fn load(cluster: &Testbed, program: &Path) -> LabResult {
             return Err(LabError::fault(format!("{}: {}", output.line, output.text)));
         }
     }
-    let operator = cluster.operator()?;
+    let admin = cluster.admin()?;
     let offboarding = UpdateAccount {
         edits: vec![AttributeEdit::replace("disabled", ["true".to_owned()])],
         ..UpdateAccount::of(AccountName::meant_by(LEAVER))
     };
-    operator.update_account(offboarding).await?;
-    request_access(cluster, &operator).await
+    admin.update_account(offboarding).await?;
+    request_access(cluster, &admin).await
 }
 
 /// Only users themselves can request access, so the requester has a random password for a moment.
-async fn request_access(cluster: &Testbed, operator: &Client) -> LabResult {
+async fn request_access(cluster: &Testbed, admin: &Client) -> LabResult {
     let change = |password| {
-        operator.update_account(UpdateAccount {
+        admin.update_account(UpdateAccount {
             password,
             ..UpdateAccount::of(AccountName::meant_by(REQUESTER))
         })

@@ -157,7 +157,7 @@ impl DemoTourState<'_> {
         pace: Duration,
         creates: usize,
     ) -> LabResult<DemoAccountCreationTasks> {
-        let clients: Result<_, _> = (0..WRITERS).map(|_| self.cluster.operator()).collect();
+        let clients: Result<_, _> = (0..WRITERS).map(|_| self.cluster.admin()).collect();
         let writers = DemoAccountCreationTasks::start(clients?, prefix, pace);
         writers.more(creates).await?;
         Ok(writers)

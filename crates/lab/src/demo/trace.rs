@@ -72,7 +72,7 @@ pub(super) async fn run(builder: TestbedBuilder, file: &Path, out: Printer) -> L
 
 async fn write(cluster: &mut Testbed) -> LabResult<Value> {
     let leader = cluster.wait_ready(PATIENCE).await?;
-    let client = cluster.operator()?;
+    let client = cluster.admin()?;
     for number in 0..WARM_UP {
         create(&client, &format!("warm-{number}")).await?;
     }
@@ -201,7 +201,7 @@ async fn failover(cluster: &mut Testbed) -> LabResult<Value> {
     let began = Instant::now();
     let mut watcher = DemoLeaderChangeRecorder::start(cluster.client()?);
     watcher.leader_since(began, None).await?;
-    let clients: Result<Vec<_>, _> = (0..WRITERS).map(|_| cluster.operator()).collect();
+    let clients: Result<Vec<_>, _> = (0..WRITERS).map(|_| cluster.admin()).collect();
     let writers = DemoAccountCreationTasks::start(clients?, "failover", PACE);
     writers.more(AROUND).await?;
     let killed = ClockReading::now();

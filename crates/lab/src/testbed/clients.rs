@@ -104,9 +104,9 @@ impl Testbed {
         config(&self.machines, None)
     }
 
-    /// Configuration for clients with an operator's certificate.
-    pub fn operator_config(&self) -> TestbedResult<ClientConfig> {
-        config(&self.machines, Some(self.operator_files()))
+    /// Configuration for clients with an admin's certificate.
+    pub fn admin_config(&self) -> TestbedResult<ClientConfig> {
+        config(&self.machines, Some(self.admin_files()))
     }
 
     /// Creates an unauthenticated client of the cluster.
@@ -114,9 +114,9 @@ impl Testbed {
         Ok(Client::new(self.client_config()?)?)
     }
 
-    /// Creates a client of the cluster that authenticates with an operator's certificate.
-    pub fn operator(&self) -> TestbedResult<Client> {
-        Ok(Client::new(self.operator_config()?)?)
+    /// Creates a client of the cluster that authenticates with an admin's certificate.
+    pub fn admin(&self) -> TestbedResult<Client> {
+        Ok(Client::new(self.admin_config()?)?)
     }
 
     /// Turns off the retention of deleted accounts and of released login names, so that clients can
@@ -126,15 +126,15 @@ impl Testbed {
             name: name.to_owned(),
             value: Some(0),
         });
-        let operator = self.operator()?.with_deadline(patience);
-        operator.change_settings(at_once.to_vec(), None).await?;
+        let admin = self.admin()?.with_deadline(patience);
+        admin.change_settings(at_once.to_vec(), None).await?;
         Ok(())
     }
 
-    /// Creates a client that authenticates with an operator's certificate and connects only to this
+    /// Creates a client that authenticates with an admin's certificate and connects only to this
     /// server.
-    pub fn operator_at(&self, server: usize) -> TestbedResult<Client> {
-        let config = self.reaching_only(server, self.operator_config()?)?;
+    pub fn admin_at(&self, server: usize) -> TestbedResult<Client> {
+        let config = self.reaching_only(server, self.admin_config()?)?;
         Ok(Client::new(config)?)
     }
 
@@ -224,7 +224,7 @@ impl Testbed {
 
     /// Reads all accounts from one server, which must have applied this revision of the directory.
     pub async fn accounts_of(&self, server: usize, revision: u64) -> TestbedResult<Vec<Account>> {
-        let client = self.operator_at(server)?;
+        let client = self.admin_at(server)?;
         Ok(client
             .accounts(Read::AtLeast(revision))
             .try_collect()
@@ -238,7 +238,7 @@ impl Testbed {
         revision: u64,
         patience: Duration,
     ) -> TestbedResult<ServerStatus> {
-        let client = self.operator.with_deadline(patience);
+        let client = self.admin.with_deadline(patience);
         let address = self.client_address(server);
         Ok(client.server_status(address, digest, revision).await?)
     }

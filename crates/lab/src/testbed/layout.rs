@@ -2,7 +2,7 @@
 //!
 //! | path | content |
 //! | --- | --- |
-//! | `certs/` | certificates of the authority, the servers and the operator |
+//! | `certs/` | certificates of the authority, the servers and the admin |
 //! | `s1.toml` | configuration of server `s1` |
 //! | `s1.log` | log of the server, in JSON lines |
 //! | `s1/` | data directory of the server |
@@ -13,7 +13,7 @@ use std::{
 };
 
 use quorid_net::{
-    certs::{AUTHORITY_DAYS, CertOptions, CertPaths, make_ca, make_operator, make_server},
+    certs::{AUTHORITY_DAYS, CertOptions, CertPaths, make_admin, make_ca, make_server},
     named_server::NamedServer,
 };
 use tempfile::TempDir;
@@ -23,7 +23,7 @@ use super::{
     server::TestbedServerDescription,
 };
 
-const OPERATOR: &str = "operator";
+const ADMIN_NAME: &str = "operator";
 const HOST: &str = "127.0.0.1";
 /// Number of ports per server: for clients, for other servers, and for LDAP.
 const PORTS: usize = 3;
@@ -96,8 +96,8 @@ impl TestbedFolderLayout {
         CertPaths::authority(&self.certs()).certificate
     }
 
-    pub(super) fn operator(&self) -> CertPaths {
-        CertPaths::named(&self.certs(), OPERATOR)
+    pub(super) fn admin(&self) -> CertPaths {
+        CertPaths::named(&self.certs(), ADMIN_NAME)
     }
 
     /// Assigns new addresses to all servers, and removes their data and logs. Returns the reserved ports.
@@ -163,7 +163,7 @@ impl TestbedFolderLayout {
         for place in &self.places {
             make_server(&place.server.name, &hosts, &options)?;
         }
-        make_operator(OPERATOR, &options)?;
+        make_admin(ADMIN_NAME, &options)?;
         Ok(())
     }
 

@@ -35,7 +35,7 @@ impl Testbed {
             self.refuse_ended()?;
             let last = match self.led_by(needed).await {
                 Ok(leader) => {
-                    let client = self.operator.with_deadline(wait.time_left());
+                    let client = self.admin.with_deadline(wait.time_left());
                     match client.list_accounts(1, "", Read::Linearizable).await {
                         Ok(_) => return Ok(leader),
                         Err(error) => error.to_string(),

@@ -34,7 +34,7 @@ impl Testbed {
         // A later restore refuses to overwrite this folder.
         let replaced = data.join("replaced");
         fs::remove_dir_all(&replaced).or_cannot("remove", &replaced)?;
-        self.operator = self.operator()?;
+        self.admin = self.admin()?;
         self.start(survivor).await?;
         self.wait_ready(START_TIMEOUT).await?;
         for server in 0..survivor {
@@ -78,7 +78,7 @@ impl Testbed {
             peer_address: own.peer_address,
             learner: false,
         };
-        self.operator
+        self.admin
             .with_deadline(START_TIMEOUT)
             .add_server(request)
             .await?;

@@ -87,7 +87,7 @@ pub(super) struct RemoteTestbedServers {
     /// Processes that copy the servers' logs to this machine.
     logs: Vec<Option<Child>>,
     pub(super) authority: PathBuf,
-    pub(super) operator: CertPaths,
+    pub(super) admin: CertPaths,
     pub(super) command: Option<Vec<String>>,
     pub(super) directory: TempDir,
 }
@@ -127,7 +127,7 @@ impl RemoteTestbedServers {
             logs: places.iter().map(|_| None).collect(),
             places,
             authority: stage.ca,
-            operator: CertPaths {
+            admin: CertPaths {
                 certificate: stage.cert,
                 key: stage.key,
             },

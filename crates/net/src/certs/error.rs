@@ -26,7 +26,7 @@ pub enum CertError {
          `-`, or be `ca`; for example `s1`"
     )]
     ServerName(String),
-    /// The operator name in the request for a certificate is invalid. It must also be usable as a
+    /// The admin name in the request for a certificate is invalid. It must also be usable as a
     /// file name.
     #[error(
         "`{0}` is not a valid admin name: use 1 to 63 characters from A-Z, a-z, 0-9, `.`, `_`, `@` and `-`; it must \

@@ -11,7 +11,7 @@ use x509_parser::{
 };
 
 use super::CertError;
-use crate::tls::{OPERATOR_UNIT, SERVER_UNIT, name_of, unit_of};
+use crate::tls::{ADMIN_UNIT, SERVER_UNIT, name_of, unit_of};
 
 /// Purpose of a certificate, by its organisational unit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, IntoStaticStr)]
@@ -21,9 +21,9 @@ pub enum CertificatePurpose {
     Authority,
     /// Certificate of a server.
     Server,
-    /// Certificate of an operator.
+    /// Certificate of an admin.
     Operator,
-    /// Certificate that is not marked as that of an authority, a server or an operator.
+    /// Certificate that is not marked as that of an authority, a server or an admin.
     Other,
 }
 
@@ -37,9 +37,9 @@ impl CertificatePurpose {
 /// Content of one TLS certificate, as read from a file.
 #[derive(Clone, Debug)]
 pub struct CertificateDetails {
-    /// Common name of the certificate's subject, such as the name of a server or operator.
+    /// Common name of the certificate's subject, such as the name of a server or admin.
     pub name: String,
-    /// Purpose of the certificate: authority, server or operator.
+    /// Purpose of the certificate: authority, server or admin.
     pub purpose: CertificatePurpose,
     /// Host names and addresses for which the certificate is valid.
     pub hosts: Vec<String>,
@@ -75,7 +75,7 @@ pub fn facts(der: &[u8]) -> Result<CertificateDetails, InvalidCertificate> {
     let purpose = match unit_of(certificate.subject()) {
         _ if certificate.is_ca() => CertificatePurpose::Authority,
         Some(SERVER_UNIT) => CertificatePurpose::Server,
-        Some(OPERATOR_UNIT) => CertificatePurpose::Operator,
+        Some(ADMIN_UNIT) => CertificatePurpose::Operator,
         Some(_) | None => CertificatePurpose::Other,
     };
     Ok(CertificateDetails {

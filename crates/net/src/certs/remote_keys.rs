@@ -1,4 +1,4 @@
-//! Signs certificates for invited servers and operators. These create their private keys on their
+//! Signs certificates for invited servers and admins. These create their private keys on their
 //! own machines and send only the public keys.
 
 use std::path::Path;
@@ -7,11 +7,10 @@ use quorid_api::pem;
 use rcgen::{CertificateParams, KeyPair, PublicKeyData as _, SubjectPublicKeyInfo};
 
 use super::{
-    Authority, CertError, CertPaths, ISSUED, expiry, operator, server, to_pem, write_file,
-    write_pair,
+    Authority, CertError, CertPaths, ISSUED, admin, expiry, server, to_pem, write_file, write_pair,
 };
 
-/// Server or operator for which a new certificate is signed.
+/// Server or admin for which a new certificate is signed.
 #[derive(Clone, Debug)]
 pub enum NewCertificateSubject<'a> {
     /// A server that gets a new certificate.
@@ -21,20 +20,20 @@ pub enum NewCertificateSubject<'a> {
         /// Host names and addresses under which clients reach the server.
         hosts: &'a [String],
     },
-    /// An operator with this name, who gets a new certificate.
-    Operator(&'a str),
+    /// An admin with this name, who gets a new certificate.
+    Admin(&'a str),
 }
 
 impl NewCertificateSubject<'_> {
     fn params(&self) -> Result<CertificateParams, CertError> {
         match self {
             Self::Server { name, hosts } => server(name, hosts),
-            Self::Operator(name) => operator(name),
+            Self::Admin(name) => admin(name),
         }
     }
 }
 
-/// Returns an error if no certificate can be signed for this server or operator, because the name
+/// Returns an error if no certificate can be signed for this server or admin, because the name
 /// or a host is invalid.
 pub fn check_applicant(applicant: &NewCertificateSubject<'_>) -> Result<(), CertError> {
     applicant.params().map(drop)
@@ -61,7 +60,7 @@ impl Authority {
     /// Creates an admin's key and certificate, and replaces any files of that name.
     pub fn issue_admin(&self, name: &str, files: &CertPaths, days: u32) -> Result<(), CertError> {
         let key = super::new_key()?;
-        let certificate = self.sign(operator(name)?, &key, expiry(days))?;
+        let certificate = self.sign(admin(name)?, &key, expiry(days))?;
         write_pair(files, &key, &to_pem(&certificate), true)
     }
 }

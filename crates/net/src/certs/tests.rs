@@ -34,10 +34,10 @@ fn server_certificate_carries_name_role_and_hosts() {
 }
 
 #[test]
-fn operator_certificate_has_the_operator_role_and_no_hosts() {
+fn admin_certificate_has_the_admin_role_and_no_hosts() {
     let dir = tempfile::tempdir().unwrap();
     make_ca(dir.path(), 10).unwrap();
-    let files = make_operator("admin", &CertOptions::in_dir(dir.path())).unwrap();
+    let files = make_admin("admin", &CertOptions::in_dir(dir.path())).unwrap();
     let facts = inspect(&files.certificate).unwrap();
     assert_eq!(facts[0].purpose, CertificatePurpose::Operator);
     assert!(facts[0].hosts.is_empty());
@@ -47,7 +47,7 @@ fn operator_certificate_has_the_operator_role_and_no_hosts() {
 fn certificates_are_valid_from_an_hour_ago_and_not_longer_than_their_authority() {
     let dir = tempfile::tempdir().unwrap();
     make_ca(dir.path(), 10).unwrap();
-    let files = make_operator("admin", &CertOptions::in_dir(dir.path())).unwrap();
+    let files = make_admin("admin", &CertOptions::in_dir(dir.path())).unwrap();
     let leaf = &inspect(&files.certificate).unwrap()[0];
     let authority = &inspect(&dir.path().join("ca.crt")).unwrap()[0];
     assert_eq!(leaf.not_after, authority.not_after);
@@ -112,7 +112,7 @@ fn another_authoritys_key_is_refused() {
     made(one.path());
     made(two.path());
     fs::copy(two.path().join("ca.key"), one.path().join("ca.key")).unwrap();
-    let error = make_operator("admin", &CertOptions::in_dir(one.path())).unwrap_err();
+    let error = make_admin("admin", &CertOptions::in_dir(one.path())).unwrap_err();
     assert!(
         matches!(error, CertError::AuthorityMismatch { .. }),
         "{error}"
@@ -130,7 +130,7 @@ fn names_and_hosts_that_nobody_could_verify_are_refused() {
         assert!(matches!(error, CertError::ServerName(_)), "{name}");
     }
     for name in ["", "ca", "../x", ".x", "a b", "a/b", "a\n"] {
-        let error = make_operator(name, &options).unwrap_err();
+        let error = make_admin(name, &options).unwrap_err();
         assert!(matches!(error, CertError::CommonName(_)), "{name}");
     }
     for host in ["", "256.1.1.1", "a b", "host:7001", "http://host", "a..b"] {
@@ -156,7 +156,7 @@ fn a_host_may_have_underscores_as_in_names_of_containers() {
 #[test]
 fn missing_authority_says_how_to_make_one() {
     let dir = tempfile::tempdir().unwrap();
-    let error = make_operator("admin", &CertOptions::in_dir(dir.path())).unwrap_err();
+    let error = make_admin("admin", &CertOptions::in_dir(dir.path())).unwrap_err();
     assert!(error.to_string().contains("ca.crt"), "{error}");
 }
 
@@ -166,7 +166,7 @@ fn an_unusable_authority_is_named_in_the_error() {
         let dir = tempfile::tempdir().unwrap();
         make_ca(dir.path(), 1).unwrap();
         fs::write(dir.path().join(broken), "hello").unwrap();
-        let error = make_operator("admin", &CertOptions::in_dir(dir.path())).unwrap_err();
+        let error = make_admin("admin", &CertOptions::in_dir(dir.path())).unwrap_err();
         assert!(matches!(error, CertError::Authority { .. }), "{error}");
         assert!(error.to_string().contains(broken), "{error}");
     }

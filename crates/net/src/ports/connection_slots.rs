@@ -412,12 +412,12 @@ mod tests {
         let address = |number| SocketAddr::new([192, 0, 2, number].into(), 5);
         let take = |number| places.take(address(number)).expect("a place");
         let mut strangers: Vec<_> = (0..=64).map(take).collect();
-        let mut operator = take(100);
+        let mut admin = take(100);
         assert!(strangers[1].lost().now_or_never().is_some());
         assert!(strangers[2].lost().now_or_never().is_none());
-        assert_eq!(operator.confirm(true), Ok(()));
+        assert_eq!(admin.confirm(true), Ok(()));
         assert!(strangers[1].confirm(true).is_err());
-        drop((strangers, operator));
+        drop((strangers, admin));
         assert_eq!(places.held.0.lock().kept, 0);
         assert!(places.held.0.lock().sources.is_empty());
     }
@@ -431,8 +431,8 @@ mod tests {
         assert_eq!(places.take(address).err(), Some(SlotRefusal::Barred));
         assert_eq!(stranger.confirm(false), Err(SlotRefusal::Barred));
         drop(stranger);
-        let mut operator = places.take(address).expect("a kept place");
-        assert_eq!(operator.confirm(true), Ok(()));
+        let mut admin = places.take(address).expect("a kept place");
+        assert_eq!(admin.confirm(true), Ok(()));
         taken(&places, "192.0.2.2:5", 8 + 8);
         tokio::time::advance(BARRED).await;
         let mut stranger = places.take(address).expect("a place");

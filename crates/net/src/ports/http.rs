@@ -135,7 +135,7 @@ async fn serve(
             UNREAD_BYTES_MAX,
             UNSENT_BYTES_MAX_OTHER,
         ),
-        Holder::Server(_) | Holder::Operator(_) => (
+        Holder::Server(_) | Holder::Admin(_) => (
             UNREAD_BYTES_MAX_KNOWN,
             UNREAD_BYTES_MAX_KNOWN,
             UNSENT_BYTES_MAX,
@@ -265,7 +265,7 @@ async fn opening<I: AsyncRead + Unpin>(
     };
     let at_once = match remote.holder {
         Holder::Other => AT_ONCE,
-        Holder::Server(_) | Holder::Operator(_) => usize::MAX,
+        Holder::Server(_) | Holder::Admin(_) => usize::MAX,
     };
     let flooded = Arc::clone(&remote.flooded);
     Ok(ThrottledStream::new(

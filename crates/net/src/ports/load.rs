@@ -139,7 +139,7 @@ impl Remote {
     ) -> Option<ClientRequestPermit> {
         match self.holder {
             Holder::Other => part.begin(urgency),
-            Holder::Server(_) | Holder::Operator(_) => Some(ClientRequestPermit(None)),
+            Holder::Server(_) | Holder::Admin(_) => Some(ClientRequestPermit(None)),
         }
     }
 }

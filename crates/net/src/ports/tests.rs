@@ -265,11 +265,11 @@ fn frame(kind: u8, flags: u8, stream: u32, payload: &[u8]) -> Vec<u8> {
 }
 
 #[tokio::test]
-async fn requests_that_an_operator_cancels_together_do_not_end_the_connection() {
+async fn requests_that_an_admin_cancels_together_do_not_end_the_connection() {
     let http = PortProtocolConfig::http(Router::new());
     let port = port_of(PortProtocolConfig {
         handler: Box::new(move |stream, mut remote, phase| {
-            remote.holder = Holder::Operator("ana".to_owned());
+            remote.holder = Holder::Admin("ana".to_owned());
             (http.handler)(stream, remote, phase)
         }),
         without_tls: http.without_tls,

@@ -43,7 +43,7 @@ use crate::tls::{
 
 pub(super) const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
 /// Time that a connection gets to complete its requests after the client's certificate was revoked.
-/// So operators who revoke their own certificate still get the response.
+/// So admins who revoke their own certificate still get the response.
 const REVOKED_TIMEOUT: Duration = Duration::from_secs(1);
 /// Time that a connection gets to complete its requests after its connection slot was given to
 /// another client.
@@ -351,7 +351,7 @@ impl ListeningPortSharedState {
                 closing.send_replace(ShutdownPhase::Closing);
                 let patience = match &certificate.holder {
                     Holder::Server(_) => Duration::ZERO,
-                    Holder::Operator(_) | Holder::Other => REVOKED_TIMEOUT,
+                    Holder::Admin(_) | Holder::Other => REVOKED_TIMEOUT,
                 };
                 drop(timeout(patience, served).await);
                 debug!("{address}: the certificate used for this connection was revoked");

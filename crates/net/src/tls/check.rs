@@ -39,7 +39,7 @@ impl LoadedCertificates {
             Holder::Server(holder) => {
                 format!("belongs to server `{holder}`, not to `{name}`")
             }
-            Holder::Operator(holder) => {
+            Holder::Admin(holder) => {
                 format!("belongs to admin `{holder}`, not to a server")
             }
             Holder::Other => format!(

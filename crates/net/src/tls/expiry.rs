@@ -125,7 +125,7 @@ impl CertificateExpiryMonitor {
         self.loaded.borrow().original.to_vec()
     }
 
-    /// Returns a warning with instructions for the operator for each certificate that expires soon.
+    /// Returns a warning with instructions for the admin for each certificate that expires soon.
     #[must_use]
     pub fn warnings(&self, own: &NamedServer) -> Vec<String> {
         let public = self.now().public.filter(|expiry| expiry.is_soon).map(|expiry| {
@@ -144,7 +144,7 @@ impl CertificateExpiryMonitor {
         self.warning(own).into_iter().chain(public).collect()
     }
 
-    /// Returns a warning with instructions for the operator if a certificate from the cluster's
+    /// Returns a warning with instructions for the admin if a certificate from the cluster's
     /// authority expires soon.
     #[must_use]
     pub fn warning(&self, own: &NamedServer) -> Option<String> {

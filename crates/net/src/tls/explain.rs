@@ -1,4 +1,4 @@
-//! Converts errors of the TLS library into messages for operators.
+//! Converts errors of the TLS library into messages for admins.
 
 use std::{io, path::Path};
 
@@ -46,7 +46,7 @@ pub fn lacks_host(error: &io::Error) -> bool {
     )
 }
 
-/// Description of a problem with a server's certificate, for its operator.
+/// Description of a problem with a server's certificate, for its admin.
 pub(super) struct Diagnosis {
     /// Description of what is wrong with the certificate. It completes a sentence whose subject is
     /// the certificate.
@@ -65,7 +65,7 @@ pub(super) enum TlsRole<'a> {
     Client,
 }
 
-/// Converts a certificate error of the TLS library into a message for operators.
+/// Converts a certificate error of the TLS library into a message for admins.
 pub(super) fn explain(error: &rustls::Error, ca: &Path, end: TlsRole<'_>) -> Diagnosis {
     use TlsRole::{Client, Server};
     use rustls::CertificateError as E;

@@ -266,7 +266,7 @@ impl LoadedCertificates {
             Holder::Server(name) => {
                 format!(", or {}", self.remedy_for(&name, None))
             }
-            Holder::Operator(_) | Holder::Other => String::new(),
+            Holder::Admin(_) | Holder::Other => String::new(),
         };
         TlsSetupError::Unfit {
             path: self.files.cert.clone(),

@@ -98,7 +98,7 @@ fn a_server_starts_with_its_own_valid_certificate_only() {
     let good = ca.issue("n1", SERVER_UNIT, |_| {});
     assert_eq!(verdict(&good, "n1"), "fits");
 
-    let operator = ca.issue("ana", OPERATOR_UNIT, |_| {});
+    let admin = ca.issue("ana", ADMIN_UNIT, |_| {});
     let unknown = ca.issue("bob", "visitors", |_| {});
     let expired = ca.issue("n2", SERVER_UNIT, |p| {
         p.not_after = date_time_ymd(2020, 1, 1)
@@ -130,7 +130,7 @@ fn a_server_starts_with_its_own_valid_certificate_only() {
 
     let table = [
         (good, "n9", "belongs to server `n1`, not to `n9`"),
-        (operator, "ana", "belongs to admin `ana`, not to a server"),
+        (admin, "ana", "belongs to admin `ana`, not to a server"),
         (unknown, "bob", "isn't a server certificate"),
         (expired, "n2", "has expired"),
         (early, "n4", "isn't valid yet"),
@@ -170,8 +170,8 @@ fn holders_are_read_from_the_organisational_unit() {
         Holder::Server("n1".to_owned())
     );
     assert_eq!(
-        holder(&ca.issue("ana", OPERATOR_UNIT, |_| {})),
-        Holder::Operator("ana".to_owned())
+        holder(&ca.issue("ana", ADMIN_UNIT, |_| {})),
+        Holder::Admin("ana".to_owned())
     );
     assert_eq!(
         holder(&ca.issue("eve", "quorid-server2", |_| {})),
@@ -199,7 +199,7 @@ fn the_peer_port_accepts_only_servers() {
         port.verify_client_cert(&certificate, &[], UnixTime::now())
     };
     assert!(knock(&server).is_ok());
-    let refused = knock(&ca.issue("ana", OPERATOR_UNIT, |_| {})).expect_err("not a server");
+    let refused = knock(&ca.issue("ana", ADMIN_UNIT, |_| {})).expect_err("not a server");
     let refused = handshake_failure(&io::Error::other(refused));
     assert!(refused.contains("admin `ana`"), "{refused}");
     assert!(knock(&ca.issue("eve", "visitors", |_| {})).is_err());
@@ -261,7 +261,7 @@ fn new_files_are_used_if_they_fit_and_otherwise_the_old_ones_stay() {
     };
     ca.issue("n1", SERVER_UNIT, |_| {});
     refused("isn't valid for the host localhost");
-    ca.issue("n1", OPERATOR_UNIT, for_clients);
+    ca.issue("n1", ADMIN_UNIT, for_clients);
     refused("belongs to admin `n1`");
     ca.issue("n1", SERVER_UNIT, for_clients);
     let new_key = std::fs::read(&files.key).expect("read");

@@ -3,7 +3,7 @@
 //!
 //! [Moving a member](crate::RaftNode::move_server) of a running cluster needs a majority of
 //! servers that can communicate. If all addresses change at once, there is no such majority. So the
-//! operator writes the new addresses to the data directory of each server, and the first leader
+//! admin writes the new addresses to the data directory of each server, and the first leader
 //! then writes them to the log.
 
 use std::path::Path;
@@ -40,7 +40,7 @@ pub enum MemberAddressUpdateError {
 }
 
 impl MemberAddressUpdateError {
-    /// Suggestion for the operator on how to solve the problem that prevented the change of the
+    /// Suggestion for the admin on how to solve the problem that prevented the change of the
     /// members' addresses, if there is one.
     #[must_use]
     pub fn hint(&self) -> Option<&'static str> {

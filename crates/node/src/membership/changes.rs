@@ -32,7 +32,7 @@ use crate::{
 };
 
 /// Time for which an `add` or `replace` command waits until the new server has caught up with the
-/// log. After that, the operator is told to repeat the command, while the server continues to catch
+/// log. After that, the admin is told to repeat the command, while the server continues to catch
 /// up. Together with the steps that follow, this is less than the longest deadline of a request.
 const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(30);
 
@@ -75,7 +75,7 @@ pub enum MembershipError {
     NotReady {
         /// Name of the server that cannot be added or moved.
         name: String,
-        /// Reason why the server cannot be added or moved, and what the operator can do.
+        /// Reason why the server cannot be added or moved, and what the admin can do.
         why: String,
     },
     /// The chosen server has not become the leader, for this reason.
@@ -95,7 +95,7 @@ pub enum MembershipError {
     Needed {
         /// Name of the server that cannot be removed from the cluster.
         name: String,
-        /// Reason why the server cannot be removed from the cluster, and what the operator can do.
+        /// Reason why the server cannot be removed from the cluster, and what the admin can do.
         why: String,
     },
     /// A member of the cluster does not support the new feature level.
@@ -103,7 +103,7 @@ pub enum MembershipError {
     LevelNotSupported {
         /// Name of the member that does not support the feature level.
         name: String,
-        /// Reason why the member prevents the new feature level, and what the operator can do.
+        /// Reason why the member prevents the new feature level, and what the admin can do.
         why: String,
     },
 }
@@ -570,7 +570,7 @@ fn not_ready(name: &str, why: impl Into<String>) -> MembershipError {
     MembershipError::NotReady { name, why }
 }
 
-/// Returns an error if the addresses that the operator gave are not those in the server's own
+/// Returns an error if the addresses that the admin gave are not those in the server's own
 /// configuration.
 fn compare(
     asked: &NamedServer,

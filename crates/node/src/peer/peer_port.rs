@@ -58,7 +58,7 @@ async fn name_peer(mut request: Request, next: Next) -> Response {
         }
         // The TLS configuration of the port already refuses clients without a server's certificate.
         // This is a second check.
-        Some(Holder::Operator(_) | Holder::Other) | None => {
+        Some(Holder::Admin(_) | Holder::Other) | None => {
             Status::permission_denied("this port is for servers only").into_http()
         }
     }

@@ -77,7 +77,7 @@ impl VotersShortOfDiskSpace {
 }
 
 /// Formats the servers that are low on disk space, with their data directories and free space, for
-/// operators.
+/// admins.
 impl fmt::Display for VotersShortOfDiskSpace {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let low = self
@@ -365,7 +365,7 @@ mod tests {
     }
 
     #[test]
-    fn operators_read_which_server_directory_and_figures() {
+    fn admins_read_which_server_directory_and_figures() {
         let voters = [
             ("n1", low(12 * MIB)),
             ("n2", VoterDiskSpaceStatus::Silent),

@@ -136,7 +136,7 @@ impl ClusterSecretStore {
         let mut secrets = stored.clone();
         drop(stored);
         secrets.insert(0, Arc::new(secret));
-        // An operator may have put a file back since the start.
+        // An admin may have put a file back since the start.
         for found in self.disk.cluster_secrets().unwrap_or_default() {
             if !secrets.iter().any(|secret| *secret.expose() == found) {
                 secrets.push(Arc::new(ClusterSecret::new(found)));

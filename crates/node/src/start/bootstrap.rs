@@ -177,7 +177,7 @@ pub(crate) async fn check_address(
     let hello = client.hello(hello_request(config, &server));
     let answer = match timeout(HELLO_TIMEOUT, hello).await {
         Ok(Ok(answer)) => answer.into_inner(),
-        // No server answers at the address that the cluster knows, so this server has moved. An operator has to change
+        // No server answers at the address that the cluster knows, so this server has moved. An admin has to change
         // its address in the cluster.
         Ok(Err(_)) | Err(_) => return Ok(()),
     };

@@ -1,4 +1,4 @@
-//! Reasons why a server refuses to start, with hints for its operator.
+//! Reasons why a server refuses to start, with hints for its admin.
 //!
 //! **Invariant:** a server does not start if it has an identity but no log. Under its old id it could undo votes and
 //! changes that it acknowledged.
@@ -246,7 +246,7 @@ impl StartRefusal {
         Ok(())
     }
 
-    /// Advice for the operator of the server that refuses to start.
+    /// Advice for the admin of the server that refuses to start.
     #[must_use]
     pub fn hint(&self) -> Option<String> {
         Some(match self {

@@ -18,12 +18,12 @@ fn raise(to: FeatureLevel) -> Command {
         request: new_request(),
         time: Time(SystemClock.now().0),
         client: ClientAddress::parse("192.0.2.1:4000").expect("valid"),
-        principal: Principal::Operator(CommonName::of_certificate("olga")),
+        principal: Principal::Admin(CommonName::of_certificate("olga")),
         operation: Operation::RaiseLevel { to },
     }
 }
 
-/// Raises the directory's feature level. Retries as an operator would, while the leader is busy or being elected.
+/// Raises the directory's feature level. Retries as an admin would, while the leader is busy or being elected.
 async fn raised(
     cluster: &TestCluster,
     to: Option<FeatureLevel>,

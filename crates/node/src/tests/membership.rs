@@ -454,7 +454,7 @@ fn digest(node: &RaftNode) -> [u8; 32] {
     digest.expect("a digest")
 }
 
-/// Repeats a change of the cluster's membership as an operator would, while the server starts or
+/// Repeats a change of the cluster's membership as an admin would, while the server starts or
 /// the leader is busy.
 async fn eventually<F: Future<Output = Result<(), MembershipError>>>(change: impl Fn() -> F) {
     let until = Instant::now() + DEADLINE;

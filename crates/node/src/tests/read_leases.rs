@@ -14,7 +14,7 @@ async fn with_holder() -> (TestCluster, usize, RaftNode) {
     let cluster = TestCluster::started(3, RaftTimingPreset::Busy.timing()).await;
     let setting = SettingChange::new(DirectorySetting::ReadLease, Some(1_500)).expect("valid");
     let command = Command {
-        principal: Principal::Operator(CommonName::of_certificate("root")),
+        principal: Principal::Admin(CommonName::of_certificate("root")),
         operation: Operation::Configure(vec![setting]),
         ..create(0)
     };

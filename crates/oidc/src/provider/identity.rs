@@ -179,7 +179,7 @@ impl Identity {
             && home != format!("https://sts.windows.net/{tenant}/")
     }
 
-    /// Whether the provider reports a second factor that an operator trusts.
+    /// Whether the provider reports a second factor that an admin trusts.
     pub fn is_trusted(&self, settings: &Settings) -> bool {
         settings
             .trusted_amr

@@ -33,7 +33,7 @@ impl Quirk {
         self.into()
     }
 
-    /// The effect, for operators.
+    /// The effect, for admins.
     pub const fn effect(self) -> &'static str {
         match self {
             Self::NoUserinfo => {

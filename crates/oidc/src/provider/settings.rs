@@ -114,7 +114,7 @@ impl Preset {
         }
     }
 
-    /// The place at which an operator gets a client id and a secret.
+    /// The place at which an admin gets a client id and a secret.
     pub const fn registration(self) -> &'static str {
         match self {
             Self::Oidc => {
@@ -180,7 +180,7 @@ impl Preset {
     }
 }
 
-/// All that an operator sets for a provider, except its secret.
+/// All that an admin sets for a provider, except its secret.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Settings {
     /// Login name of the provider's service account.
@@ -282,7 +282,7 @@ impl Settings {
         self.preset == Preset::Entra || ENTRA_HOSTS.contains(&host(&self.issuer))
     }
 
-    /// Checks the settings against each other. Operators can also edit single attributes, so each use repeats this.
+    /// Checks the settings against each other. Admins can also edit single attributes, so each use repeats this.
     pub fn check(&self) -> Result<(), Error> {
         if self.issuer.is_empty() && self.preset != Preset::Entra {
             return invalid("the identity provider's issuer is missing");

@@ -102,7 +102,7 @@ impl Worker {
         }
     }
 
-    /// Reads the present state. Fails if an operator has changed the receiver since the last report.
+    /// Reads the present state. Fails if an admin has changed the receiver since the last report.
     pub(super) fn view(&self) -> Result<ReceiverView, Stop> {
         let view = self.service.deliveries().view(self.id)?;
         view.filter(|view| view.receiver.revision == self.stored.0 && view.receiver.pause.is_none())

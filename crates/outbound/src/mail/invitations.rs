@@ -49,7 +49,7 @@ pub type LinkFormat = Box<dyn Fn(&str) -> Option<String> + Send + Sync>;
 pub struct InvitationSender {
     /// Service layer. The task ends when it is dropped.
     pub service: Weak<DirectoryService>,
-    /// A leader without a mail server defers the mails, so that operators can read why they wait.
+    /// A leader without a mail server defers the mails, so that admins can read why they wait.
     pub mailer: Arc<Mailer>,
     /// Format of the links in the mails.
     pub url: LinkFormat,

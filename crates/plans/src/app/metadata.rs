@@ -1,6 +1,6 @@
 //! Client ID metadata documents: JSON at an https URL, which is also the client id. MCP clients use them.
 //!
-//! The command line copies a document for an operator. Servers never fetch one, so that its owner cannot add redirect
+//! The command line copies a document for an admin. Servers never fetch one, so that its owner cannot add redirect
 //! URIs later.
 
 use std::{
@@ -28,7 +28,7 @@ pub struct Source {
 /// The parts of a document that an app gets.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Document {
-    /// `client_name`, not validated: the operator may give another one.
+    /// `client_name`, not validated: the admin may give another one.
     pub name: Option<String>,
     /// Valid, distinct, and at least one.
     pub redirect_uris: Vec<String>,
@@ -57,7 +57,7 @@ pub enum DocumentError {
     /// It has a client secret.
     #[error("it contains a client secret, which anyone can read there")]
     Secret,
-    /// It logs in by a key, and neither it nor the operator has given one.
+    /// It logs in by a key, and neither it nor the admin has given one.
     #[error("its token_endpoint_auth_method is private_key_jwt, which needs the client's key")]
     NeedsKey,
     /// Its listed keys cannot be used.

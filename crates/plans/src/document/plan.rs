@@ -77,7 +77,7 @@ pub struct Plan<'a> {
     receivers: Vec<receivers::Step>,
     /// They follow the objects, because a new source starts to sync at once.
     sources: site::Sources,
-    /// They come last, because they may ask more of the operator who applies them.
+    /// They come last, because they may ask more of the admin who applies them.
     settings: Option<site::Step>,
     /// Services before groups, which may open them.
     pruned: Vec<(Kind, Difference)>,

@@ -95,14 +95,14 @@ async fn cancelled_requests_keep_no_permit() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn logins_and_operators_do_not_wait_for_a_flood_from_their_address() {
+async fn logins_and_admins_do_not_wait_for_a_flood_from_their_address() {
     let (admission, started) = (
         Arc::new(Admission::default()),
         Arc::new(AtomicUsize::new(0)),
     );
     let mut requests = JoinSet::new();
     let flood = std::iter::repeat_n(Class::Other, 10_000);
-    for class in flood.chain([Class::Login, Class::Operator]) {
+    for class in flood.chain([Class::Login, Class::Admin]) {
         let (admission, started) = (Arc::clone(&admission), Arc::clone(&started));
         requests.spawn(async move {
             admission.start(class, address(1)).await.unwrap();

@@ -65,7 +65,7 @@ pub enum BackupFileError {
 }
 
 impl BackupFileError {
-    /// Suggestion for the operator on how to solve the problem with the backup file, if there is
+    /// Suggestion for the admin on how to solve the problem with the backup file, if there is
     /// one.
     #[must_use]
     pub fn hint(&self) -> Option<&'static str> {

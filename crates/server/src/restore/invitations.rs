@@ -8,7 +8,7 @@ use quorid_storage::Fault;
 /// Number of invitations that share a transaction.
 const PAGE: usize = 1024;
 
-/// Fails all queued invitations, so that an operator can list them and send them again.
+/// Fails all queued invitations, so that an admin can list them and send them again.
 pub(super) fn fail_queued(state: &DirectoryStore) -> Result<(), Fault> {
     let applied = state.read()?.position()?.applied.unwrap_or_default();
     let (time, reason) = (state.read()?.last_time()?, InvitationFailure::Restored);

@@ -77,7 +77,7 @@ impl CertificateReloader {
     /// Logs the result of reading the certificate files. If the new certificates were refused,
     /// returns the reason.
     ///
-    /// The same reason is logged only once, unless the operator sent SIGHUP: while an operator
+    /// The same reason is logged only once, unless the admin sent SIGHUP: while an admin
     /// replaces the files, the new certificate and the old key do not match for a moment.
     fn tell(
         &self,

@@ -67,7 +67,7 @@ async fn sync(frontend: &Arc<Frontend>, client: &Client, source: SyncSource) -> 
     let settings = source.settings.clone();
     let request = source.request.clone();
     let mut caller = Caller::new(ClientAddress::server());
-    caller.operator = Some(settings.author());
+    caller.admin = Some(settings.author());
     caller.if_not_leader = IfNotLeader::Refuse;
     // Dropping the sender ends the sync, also if this task is aborted.
     let (running, cancelled) = oneshot::channel::<()>();

@@ -34,8 +34,8 @@ fn create(login_name: &str) -> CreateAccountRequest {
 #[tokio::test(flavor = "multi_thread")]
 async fn an_account_is_answered_as_it_was_created() {
     let server = TestServer::start(AccessMode::Closed).await;
-    let mut operator = accounts(&server.connect_as_operator().await);
-    let created = operator.create_account(create("ana")).await;
+    let mut admin = accounts(&server.connect_as_admin().await);
+    let created = admin.create_account(create("ana")).await;
     let created = created.expect("created");
     let at = revision(created.metadata());
     let ana = created.into_inner();
@@ -47,23 +47,23 @@ async fn an_account_is_answered_as_it_was_created() {
         read: None,
         with_groups: false,
     };
-    let read = operator.get_account(get).await.expect("read");
+    let read = admin.get_account(get).await.expect("read");
     assert_eq!(read.into_inner(), ana);
     let check = CheckPasswordRequest {
         name: ana.name,
         password: "secret".to_owned(),
         read: None,
     };
-    let checked = operator.check_password(check).await.expect("right");
+    let checked = admin.check_password(check).await.expect("right");
     assert_eq!(checked.into_inner().id, ana.id);
-    let taken = metadata(operator.create_account(create("ANA")).await);
+    let taken = metadata(admin.create_account(create("ANA")).await);
     assert_eq!(taken["account_id"], ana.id);
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_validated_account_is_answered_as_it_would_be_and_not_created() {
     let server = TestServer::start(AccessMode::Closed).await;
-    let channel = server.connect_as_operator().await;
+    let channel = server.connect_as_admin().await;
     let mut client = RequestsClient::new(channel.clone());
     let mut validate = async |new| {
         let request = ValidateRequest {
@@ -96,8 +96,8 @@ async fn a_validated_account_is_answered_as_it_would_be_and_not_created() {
 #[tokio::test(flavor = "multi_thread")]
 async fn an_update_with_the_etag_of_an_older_version_is_refused() {
     let server = TestServer::start(AccessMode::Closed).await;
-    let mut operator = accounts(&server.connect_as_operator().await);
-    let created = operator
+    let mut admin = accounts(&server.connect_as_admin().await);
+    let created = admin
         .create_account(create("ana"))
         .await
         .expect("created")
@@ -112,28 +112,28 @@ async fn an_update_with_the_etag_of_an_older_version_is_refused() {
         ..UpdateAccountRequest::default()
     };
     let quoted = format!("\"{}\"", created.etag);
-    let renamed = operator
+    let renamed = admin
         .update_account(rename(&quoted, "anna"))
         .await
         .expect("renamed");
     assert_ne!(renamed.get_ref().etag, created.etag);
     assert_eq!(renamed.get_ref().id, created.id);
-    let stale = refusal(operator.update_account(rename(&created.etag, "eve")).await);
+    let stale = refusal(admin.update_account(rename(&created.etag, "eve")).await);
     assert_eq!(stale, (Code::Aborted, "ETAG_MISMATCH".to_owned()));
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn lists_of_large_accounts_are_split_into_pages_within_the_message_limit() {
     let server = TestServer::start(AccessMode::Closed).await;
-    let mut operator = accounts(&server.connect_as_operator().await);
-    create_long_accounts(&mut operator, 80).await;
+    let mut admin = accounts(&server.connect_as_admin().await);
+    create_long_accounts(&mut admin, 80).await;
     let (mut listed, mut pages, mut token) = (0, 0, String::new());
     loop {
         let request = ListAccountsRequest {
             page_token: token,
             ..ListAccountsRequest::default()
         };
-        let page = operator.list_accounts(request).await.expect("a page");
+        let page = admin.list_accounts(request).await.expect("a page");
         let page = page.into_inner();
         listed += page.accounts.len();
         pages += 1;
@@ -152,9 +152,9 @@ async fn lists_of_large_accounts_are_split_into_pages_within_the_message_limit()
 #[tokio::test(flavor = "multi_thread")]
 async fn a_client_that_reads_no_pages_is_sent_no_more_of_them() {
     let server = TestServer::start(AccessMode::Closed).await;
-    let channel = server.connect_as_operator().await;
-    let mut operator = accounts(&channel);
-    create_long_accounts(&mut operator, 4).await;
+    let channel = server.connect_as_admin().await;
+    let mut admin = accounts(&channel);
+    create_long_accounts(&mut admin, 4).await;
     let mut unread = Vec::new();
     for _ in 0..4 {
         unread.push(list(&channel).await);
@@ -167,7 +167,7 @@ async fn a_client_that_reads_no_pages_is_sent_no_more_of_them() {
             name: "accounts/login:name0".to_owned(),
             ..GetAccountRequest::default()
         };
-        operator.get_account(get).await.expect("found");
+        admin.get_account(get).await.expect("found");
     }
     let mut first = unread.swap_remove(0);
     while let Some(page) = first.message().await.expect("read") {
@@ -177,9 +177,9 @@ async fn a_client_that_reads_no_pages_is_sent_no_more_of_them() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn operators_are_sent_pages_while_unauthenticated_clients_read_none() {
+async fn admins_are_sent_pages_while_unauthenticated_clients_read_none() {
     let server = TestServer::start(AccessMode::Open).await;
-    create_long_accounts(&mut accounts(&server.connect_as_operator().await), 4).await;
+    create_long_accounts(&mut accounts(&server.connect_as_admin().await), 4).await;
     let mut unread = Vec::new();
     // The server keeps at most eight unread pages for each client address.
     for _ in 0..2 {
@@ -191,7 +191,7 @@ async fn operators_are_sent_pages_while_unauthenticated_clients_read_none() {
     let stranger = server.connect_without_certificate().await;
     let mut next = pin!(list(&stranger));
     assert!(poll!(next.as_mut()).is_pending());
-    list(&server.connect_as_operator().await).await;
+    list(&server.connect_as_admin().await).await;
     assert!(poll!(next.as_mut()).is_pending());
     unread.clear();
     next.await;
@@ -208,7 +208,7 @@ async fn list(channel: &Channel) -> Streaming<ListAccountsResponse> {
     answered.expect("a page").into_inner()
 }
 
-async fn create_long_accounts(operator: &mut AccountsClient<Channel>, number: usize) {
+async fn create_long_accounts(admin: &mut AccountsClient<Channel>, number: usize) {
     let keys: Vec<_> = (0..7).map(ssh_key).collect();
     for number in 0..number {
         let mut request = create(&format!("name{number}"));
@@ -218,7 +218,7 @@ async fn create_long_accounts(operator: &mut AccountsClient<Channel>, number: us
             name: "ssh_public_key".to_owned(),
             values: keys.clone(),
         });
-        operator.create_account(request).await.expect("created");
+        admin.create_account(request).await.expect("created");
     }
 }
 

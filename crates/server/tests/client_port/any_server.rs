@@ -84,8 +84,8 @@ async fn accounts_are_changed_and_read_at_servers_that_do_not_lead() {
             "{answer}"
         );
     }
-    let mut operator = accounts(&follower.connect_as_operator().await);
-    let created = operator.create_account(creation("ana")).await;
+    let mut admin = accounts(&follower.connect_as_admin().await);
+    let created = admin.create_account(creation("ana")).await;
     let created = created.expect("created");
     let made_at = revision(created.metadata());
     let created = created.into_inner();
@@ -94,14 +94,14 @@ async fn accounts_are_changed_and_read_at_servers_that_do_not_lead() {
 
     // Every server must return an acknowledged change at once, not only the server that received
     // it.
-    let mut elsewhere = accounts(&other.connect_as_operator().await);
+    let mut elsewhere = accounts(&other.connect_as_admin().await);
     let seen = elsewhere.get_account(look_up("ana")).await.expect("found");
     assert!(revision(seen.metadata()) >= made_at);
     assert_eq!(seen.into_inner(), created);
     for (number, title) in ["Chair", "Chair emerita"].into_iter().enumerate() {
         let [at, then_at] = match number {
-            0 => [&mut operator, &mut elsewhere],
-            _ => [&mut elsewhere, &mut operator],
+            0 => [&mut admin, &mut elsewhere],
+            _ => [&mut elsewhere, &mut admin],
         };
         at.update_account(titled(title)).await.expect("changed");
         let seen = then_at.get_account(look_up("ana")).await.expect("found");
@@ -135,8 +135,8 @@ async fn accounts_are_changed_and_read_at_servers_that_do_not_lead() {
     };
     let denied = refusal(ana.delete_account(delete.clone()).await);
     assert_eq!(denied, (Code::PermissionDenied, "NOT_PERMITTED".to_owned()));
-    operator.delete_account(delete).await.expect("deleted");
-    let gone = refusal(operator.get_account(look_up("ana")).await);
+    admin.delete_account(delete).await.expect("deleted");
+    let gone = refusal(admin.get_account(look_up("ana")).await);
     assert_eq!(gone, (Code::NotFound, "ACCOUNT_NOT_FOUND".to_owned()));
 
     let forwarded = "quorid_forwarded_total{outcome=\"answered\"} ";
@@ -157,7 +157,7 @@ async fn accounts_are_changed_and_read_at_servers_that_do_not_lead() {
 #[tokio::test(flavor = "multi_thread")]
 async fn groups_schema_history_and_settings_are_changed_and_read_at_a_server_that_does_not_lead() {
     let [_leader, follower, _other] = TestServer::start_three(AccessMode::Closed).await;
-    let channel = follower.connect_as_operator().await;
+    let channel = follower.connect_as_admin().await;
     let mut users = accounts(&channel);
     let mut groups = GroupsClient::new(channel.clone());
     let mut changes = ChangesClient::new(channel.clone());
@@ -266,12 +266,12 @@ async fn groups_schema_history_and_settings_are_changed_and_read_at_a_server_tha
 #[tokio::test(flavor = "multi_thread")]
 async fn a_client_that_finds_the_leader_itself_is_told_its_address() {
     let [leader, follower, _other] = TestServer::start_three(AccessMode::Closed).await;
-    let mut operator = accounts(&follower.connect_as_operator().await);
+    let mut admin = accounts(&follower.connect_as_admin().await);
     let mut ask = async |answer: &'static str| {
         let mut request = Request::new(creation("ana"));
         let headers = request.metadata_mut();
         headers.insert(IF_NOT_LEADER_HEADER, MetadataValue::from_static(answer));
-        operator.create_account(request).await
+        admin.create_account(request).await
     };
     let refused = metadata(ask("refuse").await);
     assert_eq!(refused["leader_address"], leader.address());
@@ -281,11 +281,11 @@ async fn a_client_that_finds_the_leader_itself_is_told_its_address() {
 #[tokio::test(flavor = "multi_thread")]
 async fn wrong_passwords_at_different_servers_are_counted_together() {
     let [leader, one, other] = TestServer::start_three(AccessMode::Closed).await;
-    let channel = one.connect_as_operator().await;
+    let channel = one.connect_as_admin().await;
     // The lock lasts for minutes. The first delay alone can end between two requests on a busy machine.
     change_setting(&channel, "lockout_failures", Some(3)).await;
-    let mut operator = accounts(&channel);
-    operator
+    let mut admin = accounts(&channel);
+    admin
         .create_account(creation("ana"))
         .await
         .expect("created");
@@ -331,11 +331,11 @@ async fn requests_go_on_at_the_next_leader_while_the_old_one_is_stopped() {
     for writer in 0..8 {
         let server = [&one, &other][writer % 2];
         writers.spawn(create_all(
-            accounts(&server.connect_as_operator().await),
+            accounts(&server.connect_as_admin().await),
             writer,
         ));
     }
-    let mut changes = ChangesClient::new(one.connect_as_operator().await);
+    let mut changes = ChangesClient::new(one.connect_as_admin().await);
     let mut count = async || {
         let since = ListChangesRequest::default();
         let listed = changes.list_changes(since).await.expect("listed");
@@ -358,12 +358,12 @@ async fn requests_go_on_at_the_next_leader_while_the_old_one_is_stopped() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_operator_whose_certificate_was_revoked_changes_nothing_at_a_server_that_is_behind() {
+async fn an_admin_whose_certificate_was_revoked_changes_nothing_at_a_server_that_is_behind() {
     let [leader, follower, _other] = TestServer::start_three(AccessMode::Closed).await;
-    let mut servers = cluster(&leader.connect_as_operator().await);
+    let mut servers = cluster(&leader.connect_as_admin().await);
     for number in 0..10 {
         let name = format!("olga{number}");
-        let files = leader.ca.operator(&name);
+        let files = leader.ca.admin(&name);
         let channel = follower.connect(Some(&files)).await.expect("connected");
         let mut olga = accounts(&channel);
         let before = olga.create_account(creation(&format!("before{number}")));
@@ -384,7 +384,7 @@ async fn an_operator_whose_certificate_was_revoked_changes_nothing_at_a_server_t
             .await;
         after.expect_err("revoked");
     }
-    let mut root = accounts(&leader.connect_as_operator().await);
+    let mut root = accounts(&leader.connect_as_admin().await);
     for number in 0..10 {
         root.get_account(look_up(&format!("before{number}")))
             .await
@@ -399,11 +399,11 @@ async fn a_server_without_a_majority_answers_no_quorum() {
     let [leader, other, alone] = TestServer::start_three(AccessMode::Closed).await;
     leader.server.stop().await.expect("stopped");
     other.server.stop().await.expect("stopped");
-    let mut operator = accounts(&alone.connect_as_operator().await);
+    let mut admin = accounts(&alone.connect_as_admin().await);
     let no_majority = (Code::Unavailable, "NO_QUORUM".to_owned());
-    let read = operator.get_account(look_up("ana")).await;
+    let read = admin.get_account(look_up("ana")).await;
     assert_eq!(refusal(read), no_majority);
-    let created = operator.create_account(creation("ana")).await;
+    let created = admin.create_account(creation("ana")).await;
     assert_eq!(refusal(created), no_majority);
 }
 
@@ -411,15 +411,15 @@ async fn a_server_without_a_majority_answers_no_quorum() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_follower_shows_the_configuration_of_single_sign_on() {
     let [_leader, follower, _other] = TestServer::start_three(AccessMode::Closed).await;
-    let mut operator = SsoClient::new(follower.connect_as_operator().await);
-    operator.get_sso(GetSsoRequest {}).await.expect("shown");
+    let mut admin = SsoClient::new(follower.connect_as_admin().await);
+    admin.get_sso(GetSsoRequest {}).await.expect("shown");
 
     let mut for_leader = Request::new(GetSsoRequest {});
     let refuse = MetadataValue::from_static("refuse");
     for_leader
         .metadata_mut()
         .insert(IF_NOT_LEADER_HEADER, refuse);
-    let refused = operator.get_sso(for_leader).await.expect_err("refused");
+    let refused = admin.get_sso(for_leader).await.expect_err("refused");
     assert_eq!(refused.code(), Code::Unavailable);
 }
 
@@ -429,7 +429,7 @@ async fn a_server_fails_health_checks_but_serves_clients_during_its_shutdown_del
         settings.shutdown_delay_ms = Some(60_000);
     });
     let [leader, _one, _other] = servers.await;
-    let channel = leader.connect_as_operator().await;
+    let channel = leader.connect_as_admin().await;
     let mut view = leader.server.cluster();
 
     let requests = async {

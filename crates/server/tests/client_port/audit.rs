@@ -76,13 +76,11 @@ async fn the_audit_log_has_the_actor_the_request_and_its_outcome() {
     let mut audit = server.audit();
     let first = audit.until(|line| line["action"] == "start").await;
     assert_eq!(first.len(), 1, "{first:?}");
-    let mut operator = accounts(&server.connect_as_operator().await);
+    let mut admin = accounts(&server.connect_as_admin().await);
     let stranger = server.connect_without_certificate().await;
     let mut anyone = accounts(&stranger);
 
-    let made = operator
-        .create_account(new_user("ana", "my own secret"))
-        .await;
+    let made = admin.create_account(new_user("ana", "my own secret")).await;
     made.expect("made");
     let expected = json!({
         "action": "create", "outcome": "done", "actor": "operator root", "kind": "account",
@@ -160,14 +158,14 @@ async fn the_audit_log_has_the_actor_the_request_and_its_outcome() {
 async fn a_change_whose_client_gave_up_is_in_the_audit_log() {
     let server = TestServer::start(AccessMode::Closed).await;
     let mut audit = server.audit();
-    let channel = server.connect_as_operator().await;
-    let mut operator = accounts(&channel);
+    let channel = server.connect_as_admin().await;
+    let mut admin = accounts(&channel);
     // A fast disk can complete a change even before the shortest deadline, so the test tries up to 1,000 changes.
     for number in 0..1000 {
         let name = format!("ana{number}");
         let mut create = Request::new(new_user(&name, ""));
         create.set_timeout(Duration::from_nanos(1));
-        if operator.create_account(create).await.is_ok() {
+        if admin.create_account(create).await.is_ok() {
             continue;
         }
         let lines = audit.new_ones(&channel).await;

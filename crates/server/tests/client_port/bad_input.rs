@@ -158,7 +158,7 @@ async fn bad_changes_are_refused() {
 #[tokio::test(flavor = "multi_thread")]
 async fn servers_with_invalid_names_or_addresses_are_refused() {
     let server = TestServer::start(AccessMode::Open).await;
-    let mut client = cluster(&server.connect_as_operator().await);
+    let mut client = cluster(&server.connect_as_admin().await);
     let good = ("n2", "10.0.0.2:7400", "10.0.0.2:7401");
     for (name, client_address, peer_address) in [
         ("N2", good.1, good.2),
@@ -254,10 +254,10 @@ async fn undecodable_and_oversized_messages_are_the_callers_error() {
 async fn expired_and_foreign_certificates_are_refused() {
     let server = TestServer::start(AccessMode::Closed).await;
     let foreign_ca = ClientPortTestCa::new();
-    let foreign = foreign_ca.operator("root");
+    let foreign = foreign_ca.admin("root");
     let expired = server
         .ca
-        .operator_until("old", now() - Duration::from_secs(3_600));
+        .admin_until("old", now() - Duration::from_secs(3_600));
     for files in [foreign, expired] {
         // With TLS 1.3, the client learns only from the server's first answer that its certificate was rejected.
         let refused = match server.connect(Some(&files)).await {
@@ -280,7 +280,7 @@ async fn expired_and_foreign_certificates_are_refused() {
 async fn a_resumed_tls_session_does_not_outlive_its_certificate() {
     let server = TestServer::start(AccessMode::Closed).await;
     let expiry = now() + Duration::from_secs(10);
-    let files = server.ca.operator_until("brief", expiry);
+    let files = server.ca.admin_until("brief", expiry);
     let config = client_config(&server.ca, Some(&files), b"http/1.1");
     // Returns whether the session was resumed, and whether the server has answered.
     let ask = async || {

@@ -1,8 +1,8 @@
-//! A certificate authority for one test, which issues certificates for servers and operators.
+//! A certificate authority for one test, which issues certificates for servers and admins.
 
 use std::{path::PathBuf, time::SystemTime};
 
-use quorid_net::tls::{OPERATOR_UNIT, SERVER_UNIT, ServerTlsFilePaths, peer_server_name};
+use quorid_net::tls::{ADMIN_UNIT, SERVER_UNIT, ServerTlsFilePaths, peer_server_name};
 use rcgen::{
     BasicConstraints, CertificateParams, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair,
 };
@@ -41,14 +41,12 @@ impl ClientPortTestCa {
         })
     }
 
-    pub(crate) fn operator(&self, name: &str) -> ServerTlsFilePaths {
-        self.issue(name, OPERATOR_UNIT, |_| {})
+    pub(crate) fn admin(&self, name: &str) -> ServerTlsFilePaths {
+        self.issue(name, ADMIN_UNIT, |_| {})
     }
 
-    pub(crate) fn operator_until(&self, name: &str, expiry: SystemTime) -> ServerTlsFilePaths {
-        self.issue(name, OPERATOR_UNIT, |params| {
-            params.not_after = expiry.into()
-        })
+    pub(crate) fn admin_until(&self, name: &str, expiry: SystemTime) -> ServerTlsFilePaths {
+        self.issue(name, ADMIN_UNIT, |params| params.not_after = expiry.into())
     }
 
     fn path(&self, name: &str) -> PathBuf {

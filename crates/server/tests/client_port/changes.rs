@@ -20,7 +20,7 @@ use tonic::{Code, Streaming, transport::Channel};
 
 use crate::{
     rights::{group, join},
-    support::{TestServer, accounts, basic, operator_caller, refusal, revision, with_login},
+    support::{TestServer, accounts, admin_caller, basic, refusal, revision, with_login},
 };
 
 fn changes(channel: &Channel) -> ChangesClient<Channel> {
@@ -62,10 +62,10 @@ pub(crate) async fn set(channel: &Channel, login_name: &str, attribute: &str, va
 
 /// Makes six changes: creates Ana, Ben and the group staff, adds both accounts to the group, gives Ana a title, and
 /// deletes Ben. Returns both accounts and the revisions.
-async fn story(operator: &Channel) -> (Account, Account, Vec<u64>) {
-    let (ana, first) = create(operator, "ana").await;
-    let (ben, second) = create(operator, "ben").await;
-    let mut groups = GroupsClient::new(operator.clone());
+async fn story(admin: &Channel) -> (Account, Account, Vec<u64>) {
+    let (ana, first) = create(admin, "ana").await;
+    let (ben, second) = create(admin, "ben").await;
+    let mut groups = GroupsClient::new(admin.clone());
     let staff = CreateGroupRequest {
         group: Some(Group {
             group_name: "staff".to_owned(),
@@ -80,12 +80,12 @@ async fn story(operator: &Channel) -> (Account, Account, Vec<u64>) {
         ..ChangeMembersRequest::default()
     };
     let joined = groups.change_members(join).await.expect("joined");
-    let titled = set(operator, "ana", "title", "Head").await;
+    let titled = set(admin, "ana", "title", "Head").await;
     let delete = DeleteAccountRequest {
         name: ben.name.clone(),
         ..DeleteAccountRequest::default()
     };
-    let deleted = accounts(operator).delete_account(delete).await;
+    let deleted = accounts(admin).delete_account(delete).await;
     let revisions = vec![
         first,
         second,
@@ -116,19 +116,19 @@ async fn history(channel: &Channel, name: &str) -> Vec<Change> {
 #[tokio::test(flavor = "multi_thread")]
 async fn every_change_is_listed_once_and_in_order_with_what_was_there_before() {
     let server = TestServer::start(AccessMode::Closed).await;
-    let operator = server.connect_as_operator().await;
-    let (ana, ben, made) = story(&operator).await;
-    set(&operator, "ana", "title", "Head").await; // An unchanged value creates no record in the history.
+    let admin = server.connect_as_admin().await;
+    let (ana, ben, made) = story(&admin).await;
+    set(&admin, "ana", "title", "Head").await; // An unchanged value creates no record in the history.
     let listed = |since, size| ListChangesRequest {
         since_revision: since,
         page_size: size,
         ..ListChangesRequest::default()
     };
-    let all = changes(&operator).list_changes(listed(0, 0)).await;
+    let all = changes(&admin).list_changes(listed(0, 0)).await;
     let all = all.expect("listed").into_inner();
     assert_eq!(revisions(&all.changes), made);
     assert!(!all.more && all.revision >= made[5], "{}", all.revision);
-    let two = changes(&operator).list_changes(listed(made[0], 2)).await;
+    let two = changes(&admin).list_changes(listed(made[0], 2)).await;
     let two = two.expect("listed").into_inner();
     assert_eq!(revisions(&two.changes), made[1..3]);
     assert_eq!((two.more, two.revision), (true, made[2]));
@@ -158,23 +158,23 @@ async fn every_change_is_listed_once_and_in_order_with_what_was_there_before() {
         revision: made[4],
         read: None,
     };
-    let titled = changes(&operator).get_change(one).await;
+    let titled = changes(&admin).get_change(one).await;
     let titled = titled.expect("there").into_inner();
     assert_eq!(titled, all.changes[4]);
     assert_eq!(titled.attributes[0].attribute, "title");
     assert!(titled.attributes[0].before.is_empty());
 
     assert_eq!(
-        revisions(&history(&operator, &ana.name).await),
+        revisions(&history(&admin, &ana.name).await),
         [made[4], made[3], made[0]]
     );
     assert_eq!(
-        revisions(&history(&operator, &ben.name).await),
+        revisions(&history(&admin, &ben.name).await),
         [made[5], made[3], made[1]],
         "also after the deletion"
     );
     assert_eq!(
-        revisions(&history(&operator, "groups/name:staff").await),
+        revisions(&history(&admin, "groups/name:staff").await),
         [made[5], made[3], made[2]]
     );
 }
@@ -182,8 +182,8 @@ async fn every_change_is_listed_once_and_in_order_with_what_was_there_before() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_history_is_read_in_pages() {
     let server = TestServer::start(AccessMode::Closed).await;
-    let operator = server.connect_as_operator().await;
-    let (ana, _, made) = story(&operator).await;
+    let admin = server.connect_as_admin().await;
+    let (ana, _, made) = story(&admin).await;
     let (mut seen, mut token) = (Vec::new(), String::new());
     loop {
         let request = ListHistoryRequest {
@@ -191,7 +191,7 @@ async fn a_history_is_read_in_pages() {
             page_token: token,
             ..history_request(&ana.name)
         };
-        let page = changes(&operator).list_history(request).await;
+        let page = changes(&admin).list_history(request).await;
         let page = page.expect("listed").into_inner();
         assert!(page.changes.len() <= 1);
         seen.extend(revisions(&page.changes));
@@ -206,7 +206,7 @@ async fn a_history_is_read_in_pages() {
         page_token: "x".to_owned(),
         ..history_request(&ana.name)
     };
-    let (_, reason) = refusal(changes(&operator).list_history(bad).await);
+    let (_, reason) = refusal(changes(&admin).list_history(bad).await);
     assert_eq!(reason, "INVALID_PAGE_TOKEN");
 }
 
@@ -214,12 +214,12 @@ async fn a_history_is_read_in_pages() {
 async fn an_account_reads_its_own_history_and_no_others() {
     for access in [AccessMode::Closed, AccessMode::Open] {
         let server = TestServer::start(access).await;
-        let (operator, stranger) = (
-            server.connect_as_operator().await,
+        let (admin, stranger) = (
+            server.connect_as_admin().await,
             server.connect_without_certificate().await,
         );
-        let (ana, ben, made) = story(&operator).await;
-        create(&operator, "cleo").await;
+        let (ana, ben, made) = story(&admin).await;
+        create(&admin, "cleo").await;
         let mut asked = changes(&stranger);
         let own = asked.list_history(with_login(
             "ana:secret",
@@ -272,20 +272,20 @@ async fn next(stream: &mut Streaming<WatchChangesResponse>) -> WatchChangesRespo
 #[tokio::test(flavor = "multi_thread")]
 async fn a_subscriber_gets_each_change_once_from_its_start_revision() {
     let server = TestServer::start(AccessMode::Closed).await;
-    let operator = server.connect_as_operator().await;
-    let (_, _, made) = story(&operator).await;
+    let admin = server.connect_as_admin().await;
+    let (_, _, made) = story(&admin).await;
     let oldest = WatchChangesRequest {
         from_the_oldest: true,
         ..WatchChangesRequest::default()
     };
-    let mut all = watch(&operator, oldest).await;
+    let mut all = watch(&admin, oldest).await;
     let first = next(&mut all).await;
     assert_eq!(revisions(&first.changes), made);
-    let mut now = watch(&operator, WatchChangesRequest::default()).await;
+    let mut now = watch(&admin, WatchChangesRequest::default()).await;
     let begins = next(&mut now).await;
     assert_eq!(begins.changes, []);
     let mut later = watch(
-        &operator,
+        &admin,
         WatchChangesRequest {
             since_revision: made[4],
             from_the_oldest: false,
@@ -294,7 +294,7 @@ async fn a_subscriber_gets_each_change_once_from_its_start_revision() {
     .await;
     assert_eq!(revisions(&next(&mut later).await.changes), made[5..]);
 
-    let (_, cleo) = create(&operator, "cleo").await;
+    let (_, cleo) = create(&admin, "cleo").await;
     for stream in [&mut all, &mut now, &mut later] {
         let heard = next(stream).await;
         assert_eq!(revisions(&heard.changes), [cleo]);
@@ -308,12 +308,12 @@ async fn a_subscriber_gets_each_change_once_from_its_start_revision() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_right_that_is_taken_away_ends_the_watch() {
     let server = TestServer::start(AccessMode::Closed).await;
-    let (operator, stranger) = (
-        server.connect_as_operator().await,
+    let (admin, stranger) = (
+        server.connect_as_admin().await,
         server.connect_without_certificate().await,
     );
-    create(&operator, "mona").await;
-    let mut groups = GroupsClient::new(operator.clone());
+    create(&admin, "mona").await;
+    let mut groups = GroupsClient::new(admin.clone());
     let managers = CreateGroupRequest {
         group: Some(Group {
             group_name: "managers".to_owned(),
@@ -338,7 +338,7 @@ async fn a_right_that_is_taken_away_ends_the_watch() {
     let watch = changes(&stranger).watch_changes(request).await;
     let mut watch = watch.expect("watching").into_inner();
     next(&mut watch).await;
-    set(&operator, "mona", "title", "Head").await;
+    set(&admin, "mona", "title", "Head").await;
     let heard = next(&mut watch).await;
     assert!(
         heard.changes[0].address.is_empty(),
@@ -355,8 +355,8 @@ async fn a_right_that_is_taken_away_ends_the_watch() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_shutdown_soon_ends_change_streams_with_a_reason() {
     let server = TestServer::start(AccessMode::Closed).await;
-    let operator = server.connect_as_operator().await;
-    let mut stream = watch(&operator, WatchChangesRequest::default()).await;
+    let admin = server.connect_as_admin().await;
+    let mut stream = watch(&admin, WatchChangesRequest::default()).await;
     next(&mut stream).await;
     let began = std::time::Instant::now();
     let (stopped, end) = tokio::join!(server.server.stop(), async {
@@ -383,12 +383,12 @@ fn undo(revision: u64) -> RevertChangeRequest {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_change_can_be_reverted_by_those_with_the_right_to_the_opposite_one() {
     let server = TestServer::start(AccessMode::Closed).await;
-    let (operator, stranger) = (
-        server.connect_as_operator().await,
+    let (admin, stranger) = (
+        server.connect_as_admin().await,
         server.connect_without_certificate().await,
     );
-    let (ana, _, made) = story(&operator).await;
-    let phoned = set(&operator, "ana", "phone", "+351 21").await;
+    let (ana, _, made) = story(&admin).await;
+    let phoned = set(&admin, "ana", "phone", "+351 21").await;
     let by_ana = |revision| with_login("ana:secret", undo(revision));
     let mut asked = changes(&stranger);
     let managers = refusal(asked.revert_change(by_ana(made[4])).await);
@@ -406,7 +406,7 @@ async fn a_change_can_be_reverted_by_those_with_the_right_to_the_opposite_one() 
     assert_eq!(undone.actor, format!("account {}", ana.id));
     assert_eq!(undone.attributes[0].before, ["+351 21"]);
 
-    let mut asked = changes(&operator);
+    let mut asked = changes(&admin);
     let again = refusal(asked.revert_change(undo(phoned)).await);
     assert_eq!(again, (Code::Aborted, "CHANGED_SINCE".to_owned()));
     let back = asked.revert_change(undo(made[5])).await;
@@ -420,27 +420,27 @@ async fn a_change_can_be_reverted_by_those_with_the_right_to_the_opposite_one() 
 #[tokio::test(flavor = "multi_thread")]
 async fn owners_cannot_revert_a_rename_where_they_cannot_rename() {
     let server = TestServer::start(AccessMode::Closed).await;
-    let (operator, stranger) = (
-        server.connect_as_operator().await,
+    let (admin, stranger) = (
+        server.connect_as_admin().await,
         server.connect_without_certificate().await,
     );
-    create(&operator, "ana").await;
-    let renamed = set(&operator, "ana", "login_name", "anna").await;
+    create(&admin, "ana").await;
+    let renamed = set(&admin, "ana", "login_name", "anna").await;
     let request = with_login("anna:secret", undo(renamed));
     let refused = refusal(changes(&stranger).revert_change(request).await);
     assert_eq!(refused.0, Code::PermissionDenied, "{refused:?}");
-    let back = changes(&operator).revert_change(undo(renamed)).await;
+    let back = changes(&admin).revert_change(undo(renamed)).await;
     assert_eq!(back.expect("undone").into_inner().display_name, "ana");
 }
 
 /// Creates the group `all` and 200 accounts, which then join and leave it by turns in `count` changes. Returns the
 /// revisions of these changes.
-pub(crate) async fn large_changes(operator: &Channel, count: usize) -> Vec<u64> {
+pub(crate) async fn large_changes(admin: &Channel, count: usize) -> Vec<u64> {
     let mut names = Vec::new();
     for number in 0..200 {
-        names.push(create_without_password(operator, &format!("member{number}")).await);
+        names.push(create_without_password(admin, &format!("member{number}")).await);
     }
-    let mut groups = GroupsClient::new(operator.clone());
+    let mut groups = GroupsClient::new(admin.clone());
     groups.create_group(group("all", None)).await.expect("made");
     let (mut add, mut remove, mut revisions) = (names, Vec::new(), Vec::new());
     for _ in 0..count {
@@ -458,7 +458,7 @@ pub(crate) async fn large_changes(operator: &Channel, count: usize) -> Vec<u64> 
 }
 
 /// Creates an account, and returns its resource name.
-pub(crate) async fn create_without_password(operator: &Channel, login_name: &str) -> String {
+pub(crate) async fn create_without_password(admin: &Channel, login_name: &str) -> String {
     let request = CreateAccountRequest {
         account: Some(Account {
             login_name: login_name.to_owned(),
@@ -467,17 +467,17 @@ pub(crate) async fn create_without_password(operator: &Channel, login_name: &str
         }),
         ..CreateAccountRequest::default()
     };
-    let created = accounts(operator).create_account(request).await;
+    let created = accounts(admin).create_account(request).await;
     created.expect("created").into_inner().name
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_history_of_a_large_group_has_several_pages_with_every_change_and_member() {
     let server = TestServer::start(AccessMode::Closed).await;
-    let operator = server.connect_as_operator().await;
-    let mut made = large_changes(&operator, 60).await;
+    let admin = server.connect_as_admin().await;
+    let mut made = large_changes(&admin, 60).await;
 
-    let first = changes(&operator)
+    let first = changes(&admin)
         .list_history(history_request("groups/name:all"))
         .await;
     let first = first.expect("listed").into_inner();
@@ -486,7 +486,7 @@ async fn the_history_of_a_large_group_has_several_pages_with_every_change_and_me
         page_token: first.next_page_token,
         ..history_request("groups/name:all")
     };
-    let second = changes(&operator).list_history(request).await;
+    let second = changes(&admin).list_history(request).await;
     let mut all = [first.changes, second.expect("listed").into_inner().changes].concat();
 
     assert_eq!(all.pop().map(|change| change.done()), Some(Done::Created));
@@ -498,24 +498,22 @@ async fn the_history_of_a_large_group_has_several_pages_with_every_change_and_me
 #[tokio::test(flavor = "multi_thread")]
 async fn a_change_is_revertible_although_others_are_made_meanwhile() {
     let server = TestServer::start(AccessMode::Closed).await;
-    let operator = server.connect_as_operator().await;
-    create(&operator, "olga").await;
-    let mut groups = GroupsClient::new(operator.clone());
-    let operators = groups.create_group(group("operators", Some("operator")));
-    operators.await.expect("made");
+    let admin = server.connect_as_admin().await;
+    create(&admin, "olga").await;
+    let mut groups = GroupsClient::new(admin.clone());
+    let admins = groups.create_group(group("operators", Some("operator")));
+    admins.await.expect("made");
     let joined = groups.change_members(join("operators", "olga"));
     joined.await.expect("joined");
     let login = quorid_frontend::login(&basic("olga:secret")).expect("a login");
-    let caller = operator_caller()
-        .without_certificate()
-        .with_login(Some(login));
+    let caller = admin_caller().without_certificate().with_login(Some(login));
     let service = server.server.service();
     let caller = service
         .authenticator()
         .begin_change(&caller)
         .await
         .expect("authenticated");
-    let (_, created) = create(&operator, "ana").await;
+    let (_, created) = create(&admin, "ana").await;
     let limits = ChangePageLimits {
         changes: 1,
         member_names: 0,
@@ -531,7 +529,7 @@ async fn a_change_is_revertible_although_others_are_made_meanwhile() {
         revertible.as_mut().now_or_never().is_none(),
         "it waits for its turn"
     );
-    create(&operator, "ben").await;
+    create(&admin, "ben").await;
     let revertible = revertible.await.expect("answered");
     assert_eq!(revertible, BTreeSet::from([Revision(created)]));
 }

@@ -66,7 +66,7 @@ pub(crate) async fn create_ana(server: &TestServer) {
         password: "sesame".to_owned(),
         ..quorid_api::proto::CreateAccountRequest::default()
     };
-    let created = accounts(&server.connect_as_operator().await)
+    let created = accounts(&server.connect_as_admin().await)
         .create_account(request)
         .await;
     created.expect("created");
@@ -74,7 +74,7 @@ pub(crate) async fn create_ana(server: &TestServer) {
 
 /// Changes an attribute of the account ana over gRPC, not over the web console.
 async fn set(server: &TestServer, attribute: &str, value: &str) {
-    crate::changes::set(&server.connect_as_operator().await, "ana", attribute, value).await;
+    crate::changes::set(&server.connect_as_admin().await, "ana", attribute, value).await;
 }
 
 /// Returns the value of a hidden field in a form of a web console page.
@@ -208,7 +208,7 @@ async fn a_search_finds_all_accounts_whose_names_begin_with_the_text() {
     let server = TestServer::start(AccessMode::Closed).await;
     create_ana(&server).await;
     let names: Vec<_> = (10..51).map(|number| format!("ben{number}")).collect();
-    let mut operator = accounts(&server.connect_as_operator().await);
+    let mut admin = accounts(&server.connect_as_admin().await);
     for name in &names {
         let request = quorid_api::proto::CreateAccountRequest {
             account: Some(Account {
@@ -218,7 +218,7 @@ async fn a_search_finds_all_accounts_whose_names_begin_with_the_text() {
             }),
             ..quorid_api::proto::CreateAccountRequest::default()
         };
-        operator.create_account(request).await.expect("created");
+        admin.create_account(request).await.expect("created");
     }
     let cookie = log_in(&server, "sesame").await.expect("logged in");
     let (mut next, mut found) = ("/console/accounts?q=ben".to_owned(), String::new());
@@ -240,10 +240,10 @@ async fn a_search_finds_all_accounts_whose_names_begin_with_the_text() {
 async fn an_import_has_a_preview_and_creates_nothing_twice() {
     let server = TestServer::start(AccessMode::Closed).await;
     create_ana(&server).await;
-    let mut groups = GroupsClient::new(server.connect_as_operator().await);
-    // Only operators can assign POSIX numbers.
-    let operators = groups.create_group(group("operators", Some("operator")));
-    operators.await.expect("made");
+    let mut groups = GroupsClient::new(server.connect_as_admin().await);
+    // Only admins can assign POSIX numbers.
+    let admins = groups.create_group(group("operators", Some("operator")));
+    admins.await.expect("made");
     groups
         .change_members(join("operators", "ana"))
         .await
@@ -286,7 +286,7 @@ async fn an_import_has_a_preview_and_creates_nothing_twice() {
 async fn the_preview_rejects_text_that_is_not_utf8_and_offers_encodings() {
     let server = TestServer::start(AccessMode::Closed).await;
     create_ana(&server).await;
-    let mut groups = GroupsClient::new(server.connect_as_operator().await);
+    let mut groups = GroupsClient::new(server.connect_as_admin().await);
     let managers = groups.create_group(group("managers", Some("user_manager")));
     managers.await.expect("made");
     let joined = groups.change_members(join("managers", "ana"));
@@ -352,7 +352,7 @@ async fn the_preview_rejects_text_that_is_not_utf8_and_offers_encodings() {
 async fn an_import_creates_new_groups_only_if_asked_to() {
     let server = TestServer::start(AccessMode::Closed).await;
     create_ana(&server).await;
-    let mut groups = GroupsClient::new(server.connect_as_operator().await);
+    let mut groups = GroupsClient::new(server.connect_as_admin().await);
     let managers = groups.create_group(group("managers", Some("user_manager")));
     managers.await.expect("made");
     groups
@@ -394,7 +394,7 @@ async fn an_import_creates_new_groups_only_if_asked_to() {
 async fn an_import_ends_with_a_button_that_invites_the_new_users() {
     let (server, mut mails) = mail::with_notices().await;
     create_ana(&server).await;
-    let mut groups = GroupsClient::new(server.connect_as_operator().await);
+    let mut groups = GroupsClient::new(server.connect_as_admin().await);
     let managers = groups.create_group(group("managers", Some("user_manager")));
     managers.await.expect("made");
     let joined = groups.change_members(join("managers", "ana"));

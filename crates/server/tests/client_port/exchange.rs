@@ -121,7 +121,7 @@ fn login_name(answer: Result<Answered, Status>) -> String {
 #[tokio::test(flavor = "multi_thread")]
 async fn each_of_many_requests_at_once_gets_its_own_answer() {
     let server = TestServer::start(AccessMode::Open).await;
-    let mut stream = RequestStreamTestClient::open(&server.connect_as_operator().await).await;
+    let mut stream = RequestStreamTestClient::open(&server.connect_as_admin().await).await;
     for id in 1..=900 {
         stream.ask(id, create(&format!("user{id}")));
     }
@@ -195,7 +195,7 @@ async fn a_request_ends_at_its_deadline_or_when_it_is_cancelled() {
 #[tokio::test(flavor = "multi_thread")]
 async fn requests_beyond_the_limit_are_refused_and_cancelling_makes_room() {
     let server = TestServer::start(AccessMode::Open).await;
-    let mut stream = RequestStreamTestClient::open(&server.connect_as_operator().await).await;
+    let mut stream = RequestStreamTestClient::open(&server.connect_as_admin().await).await;
     for id in 1..=UNDER_WAY_MAX {
         stream.ask(id, wait());
     }
@@ -296,14 +296,14 @@ async fn a_shutdown_ends_a_stream_with_an_error_that_allows_a_retry() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_connection_without_a_certificate_has_at_most_two_streams() {
     let server = TestServer::start(AccessMode::Open).await;
-    let (channel, operator) = (
+    let (channel, admin) = (
         server.connect_without_certificate().await,
-        server.connect_as_operator().await,
+        server.connect_as_admin().await,
     );
     let mut open = Vec::new();
     for _ in 0..2 {
         open.push(RequestStreamTestClient::open(&channel).await);
-        open.push(RequestStreamTestClient::open(&operator).await);
+        open.push(RequestStreamTestClient::open(&admin).await);
     }
     let requests = tokio_stream::pending();
     let refused = RequestsClient::new(channel.clone())
@@ -312,7 +312,7 @@ async fn a_connection_without_a_certificate_has_at_most_two_streams() {
     let refused = refused.expect_err("one too many");
     assert_eq!(refused.code(), Code::ResourceExhausted);
     assert!(refused.message().contains("2 open streams"), "{refused}");
-    open.push(RequestStreamTestClient::open(&operator).await);
+    open.push(RequestStreamTestClient::open(&admin).await);
     // When one `Exchange` stream ends, the client can open another one.
     let first = open.swap_remove(0);
     first.finish().await.expect("a good end");

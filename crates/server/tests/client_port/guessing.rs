@@ -15,7 +15,7 @@ use crate::support::{TestServer, accounts, change_setting, refusal, with_login};
 const GUESSES: [&str; 4] = ["123456", "password", "qwerty", "letmein"];
 
 pub(crate) async fn create(
-    operator: &mut AccountsClient<Channel>,
+    admin: &mut AccountsClient<Channel>,
     login_name: &str,
     more: &[(&str, &str)],
 ) {
@@ -34,7 +34,7 @@ pub(crate) async fn create(
         password: "secret".to_owned(),
         ..CreateAccountRequest::default()
     };
-    operator.create_account(request).await.expect("created");
+    admin.create_account(request).await.expect("created");
 }
 
 pub(crate) fn check(login_name: &str, password: &str) -> CheckPasswordRequest {
@@ -48,12 +48,12 @@ pub(crate) fn check(login_name: &str, password: &str) -> CheckPasswordRequest {
 #[tokio::test(flavor = "multi_thread")]
 async fn guessers_get_the_same_answers_whether_an_account_exists_or_not() {
     let server = TestServer::start(AccessMode::Closed).await;
-    let channel = server.connect_as_operator().await;
+    let channel = server.connect_as_admin().await;
     // The lock lasts for minutes. The first delay alone can end between two requests on a busy machine.
     change_setting(&channel, "lockout_failures", Some(3)).await;
-    let mut operator = accounts(&channel);
-    create(&mut operator, "ana", &[]).await;
-    create(&mut operator, "dora", &[("disabled", "true")]).await;
+    let mut admin = accounts(&channel);
+    create(&mut admin, "ana", &[]).await;
+    create(&mut admin, "dora", &[("disabled", "true")]).await;
     let mut stranger = accounts(&server.connect_without_certificate().await);
     let wrong = (Code::Unauthenticated, "WRONG_PASSWORD".to_owned());
     let held_up = (Code::ResourceExhausted, "TOO_MANY_FAILURES".to_owned());
@@ -76,8 +76,8 @@ async fn guessers_get_the_same_answers_whether_an_account_exists_or_not() {
 #[tokio::test(flavor = "multi_thread")]
 async fn by_default_no_password_is_checked_for_a_second_after_three_wrong_ones() {
     let server = TestServer::start(AccessMode::Closed).await;
-    let mut operator = accounts(&server.connect_as_operator().await);
-    create(&mut operator, "ana", &[]).await;
+    let mut admin = accounts(&server.connect_as_admin().await);
+    create(&mut admin, "ana", &[]).await;
     let mut stranger = accounts(&server.connect_without_certificate().await);
     let mut last_guess = Instant::now();
     for guess in &GUESSES[..3] {
@@ -94,7 +94,7 @@ async fn by_default_no_password_is_checked_for_a_second_after_three_wrong_ones()
 #[tokio::test(flavor = "multi_thread")]
 async fn a_connection_that_logged_in_keeps_working_while_others_guess() {
     let server = TestServer::start(AccessMode::Closed).await;
-    let channel = server.connect_as_operator().await;
+    let channel = server.connect_as_admin().await;
     change_setting(&channel, "lockout_failures", Some(3)).await;
     create(&mut accounts(&channel), "ana", &[]).await;
     let mut hers = accounts(&server.connect_without_certificate().await);

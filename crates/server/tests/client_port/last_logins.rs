@@ -40,7 +40,7 @@ pub(crate) async fn wait_for_logins(channel: &Channel, names: &str) {
 #[tokio::test(flavor = "multi_thread")]
 async fn logins_at_a_follower_are_stored_and_shown_to_staff_and_to_the_account_itself() {
     let [leader, follower, _other] = TestServer::start_three(AccessMode::Closed).await;
-    fill(&leader.connect_as_operator().await).await;
+    fill(&leader.connect_as_admin().await).await;
     let channel = leader.connect_without_certificate().await;
 
     let mut ldap = LdapTestClient::stranger(&follower).await;

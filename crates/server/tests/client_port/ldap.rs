@@ -38,8 +38,8 @@ const START_TLS: &str = "1.3.6.1.4.1.1466.20037";
 async fn a_program_binds_with_a_token_in_place_of_its_password() {
     let servers = TestServer::start_three(AccessMode::Closed).await;
     filled(&servers[0]).await;
-    let operator = servers[1].connect_as_operator().await;
-    let mut tokens = TokensClient::new(operator);
+    let admin = servers[1].connect_as_admin().await;
+    let mut tokens = TokensClient::new(admin);
     let asked = CreateTokenRequest {
         account: "accounts/login:ana".to_owned(),
         ..CreateTokenRequest::default()
@@ -209,7 +209,7 @@ async fn filters_find_the_expected_entries() {
 async fn entries_are_added_changed_renamed_and_deleted() {
     use LdapModifyType::{Add, Delete, Replace};
     let server = TestServer::start(AccessMode::Closed).await;
-    let mut operator = filled(&server).await;
+    let mut admin = filled(&server).await;
     let ok = LdapResultCode::Success;
     for (dn, changes, expected) in [
         (
@@ -291,25 +291,23 @@ async fn entries_are_added_changed_renamed_and_deleted() {
             LdapResultCode::NamingViolation,
         ),
     ] {
-        let code = operator.modify(dn, &changes).await;
+        let code = admin.modify(dn, &changes).await;
         assert_eq!(code, expected, "{dn}: {changes:?}");
     }
     assert_eq!(
-        operator
-            .found("(&(title=boss)(!(departmentNumber=*)))")
-            .await,
+        admin.found("(&(title=boss)(!(departmentNumber=*)))").await,
         "ana"
     );
     assert_eq!(
-        operator
+        admin
             .found("(memberOf=cn=staff,ou=groups,dc=example,dc=org)")
             .await,
         "ben"
     );
-    assert_eq!(operator.found("(description=nobody*)").await, "");
-    assert_eq!(operator.found("(description=everybody)").await, "all staff");
+    assert_eq!(admin.found("(description=nobody*)").await, "");
+    assert_eq!(admin.found("(description=everybody)").await, "all staff");
     assert_eq!(
-        operator.add(ANA, &[("cn", "Another")]).await,
+        admin.add(ANA, &[("cn", "Another")]).await,
         LdapResultCode::EntryAlreadyExists
     );
 
@@ -319,17 +317,11 @@ async fn entries_are_added_changed_renamed_and_deleted() {
         deleteoldrdn: true,
         new_superior: None,
     };
-    assert_eq!(
-        operator.ask(LdapOp::ModifyDNRequest(renamed)).await.code,
-        ok
-    );
-    assert_eq!(operator.found("(uid=ann*)").await, "anna");
+    assert_eq!(admin.ask(LdapOp::ModifyDNRequest(renamed)).await.code, ok);
+    assert_eq!(admin.found("(uid=ann*)").await, "anna");
     let delete = || LdapOp::DelRequest("uid=anna,ou=people,dc=example,dc=org".to_owned());
-    assert_eq!(operator.ask(delete()).await.code, ok);
-    assert_eq!(
-        operator.ask(delete()).await.code,
-        LdapResultCode::NoSuchObject
-    );
+    assert_eq!(admin.ask(delete()).await.code, ok);
+    assert_eq!(admin.ask(delete()).await.code, LdapResultCode::NoSuchObject);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -389,9 +381,9 @@ async fn read_in_pages(client: &mut LdapTestClient, size: i64) -> (Vec<String>, 
 #[tokio::test(flavor = "multi_thread")]
 async fn pages_have_every_entry_once_and_size_limits_are_reported() {
     let server = TestServer::start(AccessMode::Closed).await;
-    let mut operator = filled(&server).await;
+    let mut admin = filled(&server).await;
     for (size, expected) in [(5, 2), (2, 5), (1, 9)] {
-        let (mut seen, pages) = read_in_pages(&mut operator, size).await;
+        let (mut seen, pages) = read_in_pages(&mut admin, size).await;
         assert_eq!((seen.len(), pages), (9, expected), "{size} on a page");
         seen.sort();
         seen.dedup();
@@ -402,7 +394,7 @@ async fn pages_have_every_entry_once_and_size_limits_are_reported() {
         sizelimit: 1,
         ..search(LDAP_BASE, LdapSearchScope::Subtree, "(uid=*)", &[])
     };
-    let answer = operator
+    let answer = admin
         .ask_with(LdapOp::SearchRequest(request), Vec::new())
         .await;
     assert_eq!(answer.entries.len(), 1);
@@ -414,7 +406,7 @@ async fn pages_have_every_entry_once_and_size_limits_are_reported() {
         value: None,
     };
     let request = search(LDAP_BASE, LdapSearchScope::Base, "(objectClass=*)", &[]);
-    let answer = operator
+    let answer = admin
         .ask_with(LdapOp::SearchRequest(request), vec![critical])
         .await;
     let refused = LdapResultCode::UnavailableCriticalExtension;

@@ -24,7 +24,7 @@ fn without_delay(settings: &mut ServerSettings) {
 #[tokio::test(flavor = "multi_thread")]
 async fn old_data_is_raised_before_the_server_serves_and_no_further() {
     let server = TestServer::start_at_level(FeatureLevel(5)).await;
-    let mut admin = accounts(&server.connect_as_operator().await);
+    let mut admin = accounts(&server.connect_as_admin().await);
     admin
         .create_account(new_user("ana", ""))
         .await
@@ -33,7 +33,7 @@ async fn old_data_is_raised_before_the_server_serves_and_no_further() {
     let server = server.upgraded().await;
 
     assert_eq!(level(&server), FeatureLevel::OLDEST_SERVED);
-    let mut admin = accounts(&server.connect_as_operator().await);
+    let mut admin = accounts(&server.connect_as_admin().await);
     let again = admin.create_account(new_user("ana", "")).await;
     assert_eq!(again.expect_err("taken").code(), tonic::Code::AlreadyExists);
     let is_raise = |line: &serde_json::Value| line["action"] == "raise_level";

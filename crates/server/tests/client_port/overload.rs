@@ -88,7 +88,7 @@ fn list() -> ListAccountsRequest {
 }
 
 #[tokio::test]
-async fn lookups_are_refused_with_a_time_to_retry_while_logins_and_operators_are_served() {
+async fn lookups_are_refused_with_a_time_to_retry_while_logins_and_admins_are_served() {
     let server = TestServer::start(AccessMode::Open).await;
     let program = server.connect_without_certificate().await;
     let mut ldap = LdapTestClient::stranger(&server).await;
@@ -111,8 +111,8 @@ async fn lookups_are_refused_with_a_time_to_retry_while_logins_and_operators_are
     assert!(page.starts_with("HTTP/1.1 303"), "{page}");
     let found = cluster(&program).get_cluster(GetClusterRequest {}).await;
     found.unwrap();
-    let operator = server.connect_as_operator().await;
-    accounts(&operator).list_accounts(list()).await.unwrap();
+    let admin = server.connect_as_admin().await;
+    accounts(&admin).list_accounts(list()).await.unwrap();
     // The jam has caused one refusal itself.
     let metrics = server.get("/metrics").await;
     assert!(metrics.contains("\nquorid_overload_refusals_total 5\n"));
@@ -134,8 +134,8 @@ async fn a_flood_of_logins_is_shed_and_stops_no_lookup() {
 #[tokio::test]
 async fn a_refused_bind_ends_the_rights_of_the_bind_before() {
     let server = TestServer::start(AccessMode::Closed).await;
-    let mut ldap = LdapTestClient::operator(&server).await;
-    let overload = jam(&server, Resource::Thread, Class::Operator).await;
+    let mut ldap = LdapTestClient::admin(&server).await;
+    let overload = jam(&server, Resource::Thread, Class::Admin).await;
     let bound = ldap.bind(&format!("uid=ana,{LDAP_BASE}"), "wrong").await;
     assert_eq!(bound, LdapResultCode::Busy);
     drop(overload);
@@ -155,10 +155,10 @@ async fn a_refused_change_has_no_effect() {
         ..CreateAccountRequest::default()
     };
     let mut program = accounts(&server.connect_without_certificate().await);
-    let mut operator = accounts(&server.connect_as_operator().await);
+    let mut admin = accounts(&server.connect_as_admin().await);
     let overload = jam(&server, Resource::Log, Class::Other).await;
     assert_busy(program.create_account(create("ana")).await);
-    operator.create_account(create("ben")).await.unwrap();
+    admin.create_account(create("ben")).await.unwrap();
     drop(overload);
     program.create_account(create("ana")).await.unwrap();
 }

@@ -24,7 +24,7 @@ use crate::{
 /// Types of callers in the tests of authorization: the letter in the tables, and the login if there
 /// is one.
 pub(crate) const CALLERS: [(char, Option<&str>); 7] = [
-    ('o', None), // The caller `o` is an operator with a certificate.
+    ('o', None), // The caller `o` is an admin with a certificate.
     ('O', Some("opal:secret")),
     ('m', Some("mona:secret")),
     ('h', Some("hedy:secret")),
@@ -193,9 +193,9 @@ pub(crate) fn join(group: &str, member: &str) -> ChangeMembersRequest {
 
 /// Creates accounts with and without roles for the tests of authorization. Each caller gets
 /// separate objects to delete.
-pub(crate) async fn fill(operator: &Channel) {
-    let mut users = accounts(operator);
-    let mut groups = GroupsClient::new(operator.clone());
+pub(crate) async fn fill(admin: &Channel) {
+    let mut users = accounts(admin);
+    let mut groups = GroupsClient::new(admin.clone());
     for name in ["opal", "mona", "hedy", "rita", "otto", "xena"] {
         let made = users.create_account(new_user(name, "secret")).await;
         made.expect("made");
@@ -242,12 +242,12 @@ pub(crate) async fn fill(operator: &Channel) {
         made.expect("made");
         let made = groups.create_group(group(&doomed, None)).await;
         made.expect("made");
-        fill_deleted(operator, number).await;
+        fill_deleted(admin, number).await;
     }
 }
 
 /// Adds an app, and a user with an open line for it.
-async fn add_leaver(operator: &Channel) {
+async fn add_leaver(admin: &Channel) {
     let app = [
         ("redirect_uri", "https://forum.example.org/"),
         ("open_to", "everybody"),
@@ -268,18 +268,15 @@ async fn add_leaver(operator: &Channel) {
                 account.real_name.clear();
             }
         }
-        accounts(operator)
-            .create_account(request)
-            .await
-            .expect("made");
+        accounts(admin).create_account(request).await.expect("made");
     }
 }
 
 /// Creates deleted accounts, one of which had a role, and a reserved login name, for the tests of
 /// authorization.
-async fn fill_deleted(operator: &Channel, number: usize) {
-    let mut users = accounts(operator);
-    let mut groups = GroupsClient::new(operator.clone());
+async fn fill_deleted(admin: &Channel, number: usize) {
+    let mut users = accounts(admin);
+    let mut groups = GroupsClient::new(admin.clone());
     for name in ["purged", "gone", "reader", "former"] {
         let name = format!("{name}{number}");
         let made = users.create_account(new_user(&name, "secret")).await;
@@ -308,16 +305,16 @@ async fn fill_deleted(operator: &Channel, number: usize) {
 #[tokio::test(flavor = "multi_thread")]
 async fn every_call_is_allowed_as_in_the_table() {
     let server = TestServer::start(AccessMode::Closed).await;
-    let (operator, stranger) = (
-        server.connect_as_operator().await,
+    let (admin, stranger) = (
+        server.connect_as_admin().await,
         server.connect_without_certificate().await,
     );
-    fill(&operator).await;
-    add_leaver(&operator).await;
+    fill(&admin).await;
+    add_leaver(&admin).await;
     // One of the calls sets up single sign-on.
-    change_setting(&operator, "roles_need_second_factor", Some(0)).await;
+    change_setting(&admin, "roles_need_second_factor", Some(0)).await;
     let mut audit = server.audit();
-    audit.new_ones(&operator).await;
+    audit.new_ones(&admin).await;
     let ways = [TestGrpcCallMode::Single, TestGrpcCallMode::Streamed].into_iter();
     let ways = ways.flat_map(|how| {
         let asking = CALLERS.into_iter();
@@ -325,7 +322,7 @@ async fn every_call_is_allowed_as_in_the_table() {
     });
     for (what, may) in TABLE {
         for (number, (how, column, login)) in ways.clone().enumerate() {
-            let channel = if column == 'o' { &operator } else { &stranger };
+            let channel = if column == 'o' { &admin } else { &stranger };
             let asking = AuthorizationTestGrpcClient {
                 channel: channel.clone(),
                 login,
@@ -333,7 +330,7 @@ async fn every_call_is_allowed_as_in_the_table() {
                 number,
             };
             let result = asking.call(what).await;
-            let noted = audit.new_ones(&operator).await;
+            let noted = audit.new_ones(&admin).await;
             let code = result.as_ref().err().map(Status::code);
             let refused = matches!(code, Some(Code::PermissionDenied | Code::Unauthenticated));
             assert_eq!(
@@ -382,7 +379,7 @@ async fn every_call_is_allowed_as_in_the_table() {
 #[tokio::test(flavor = "multi_thread")]
 async fn only_callers_with_the_right_to_change_groups_learn_that_a_group_is_missing() {
     let server = TestServer::start(AccessMode::Closed).await;
-    fill(&server.connect_as_operator().await).await;
+    fill(&server.connect_as_admin().await).await;
     let stranger = server.connect_without_certificate().await;
     let mut groups = GroupsClient::new(stranger.clone());
     let nowhere = || join("nowhere", "otto");
@@ -408,13 +405,13 @@ async fn only_callers_with_the_right_to_change_groups_learn_that_a_group_is_miss
 #[tokio::test(flavor = "multi_thread")]
 async fn validation_needs_the_rights_of_the_change_and_changes_nothing() {
     let server = TestServer::start(AccessMode::Closed).await;
-    let (operator, stranger) = (
-        server.connect_as_operator().await,
+    let (admin, stranger) = (
+        server.connect_as_admin().await,
         server.connect_without_certificate().await,
     );
-    fill(&operator).await;
+    fill(&admin).await;
     let directory_revision = async || {
-        let mut client = accounts(&operator);
+        let mut client = accounts(&admin);
         let read = client.list_accounts(ListAccountsRequest::default()).await;
         revision(read.expect("read").metadata())
     };
@@ -427,7 +424,7 @@ async fn validation_needs_the_rights_of_the_change_and_changes_nothing() {
     };
     for (what, may) in TABLE.iter().filter(|(what, _)| is_change(what)) {
         for (number, (column, login)) in CALLERS.into_iter().enumerate() {
-            let channel = if column == 'o' { &operator } else { &stranger };
+            let channel = if column == 'o' { &admin } else { &stranger };
             let asking = AuthorizationTestGrpcClient {
                 channel: channel.clone(),
                 login,
@@ -483,8 +480,8 @@ fn the_table_has_every_call_of_the_api() {
 #[tokio::test(flavor = "multi_thread")]
 async fn staff_attributes_are_shown_to_staff_and_to_the_account_itself() {
     let server = TestServer::start(AccessMode::Closed).await;
-    let operator = server.connect_as_operator().await;
-    fill(&operator).await;
+    let admin = server.connect_as_admin().await;
+    fill(&admin).await;
     let numbered = UpdateAccountRequest {
         account: Some(Account {
             name: "accounts/login:otto".to_owned(),
@@ -493,7 +490,7 @@ async fn staff_attributes_are_shown_to_staff_and_to_the_account_itself() {
         edits: edit("employee_number", "E17"),
         ..UpdateAccountRequest::default()
     };
-    let changed = accounts(&operator).update_account(numbered).await;
+    let changed = accounts(&admin).update_account(numbered).await;
     changed.expect("changed");
     let stranger = server.connect_without_certificate().await;
     for (login, number, address) in [
@@ -505,11 +502,7 @@ async fn staff_attributes_are_shown_to_staff_and_to_the_account_itself() {
         (Some("otto:secret"), true, true),
         (Some("xena:secret"), false, false),
     ] {
-        let channel = if login.is_none() {
-            &operator
-        } else {
-            &stranger
-        };
+        let channel = if login.is_none() { &admin } else { &stranger };
         let asking = AuthorizationTestGrpcClient {
             channel: channel.clone(),
             login,

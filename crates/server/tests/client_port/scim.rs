@@ -55,9 +55,9 @@ impl<'s> ScimTestClient<'s> {
         }
     }
 
-    pub(crate) fn operator(servers: &'s [TestServer]) -> Self {
+    pub(crate) fn admin(servers: &'s [TestServer]) -> Self {
         Self {
-            files: Some(servers[0].ca.operator("root")),
+            files: Some(servers[0].ca.admin("root")),
             ..Self::new(servers, None)
         }
     }
@@ -157,7 +157,7 @@ fn has(whole: &Json, expected: &Json) -> bool {
 /// Creates the service account `okta` with the role to manage users. Its password is `open millet`.
 /// Returns a token of the account.
 async fn with_program(servers: &[TestServer]) -> String {
-    let channel = servers[0].connect_as_operator().await;
+    let channel = servers[0].connect_as_admin().await;
     let program = CreateAccountRequest {
         account: Some(Account {
             login_name: "okta".to_owned(),
@@ -269,7 +269,7 @@ async fn filled(client: &mut ScimTestClient<'_>) -> [String; 4] {
 #[tokio::test(flavor = "multi_thread")]
 async fn filters_find_the_expected_resources_and_pages_have_all_of_them() {
     let servers = [TestServer::start(AccessMode::Closed).await];
-    let mut client = ScimTestClient::operator(&servers);
+    let mut client = ScimTestClient::admin(&servers);
     let [ana, _, staff, all] = filled(&mut client).await;
     for (path, filter, expected) in [
         ("/Users", "userName eq \"ANA\"".to_owned(), "ana"),
@@ -381,9 +381,9 @@ async fn attributes_of_the_site_are_in_an_extension_under_their_own_names() {
         }),
         ..AddAttributeRequest::default()
     };
-    let mut schema = SchemaClient::new(servers[0].connect_as_operator().await);
+    let mut schema = SchemaClient::new(servers[0].connect_as_admin().await);
     schema.add_attribute(badge).await.expect("added");
-    let mut client = ScimTestClient::operator(&servers);
+    let mut client = ScimTestClient::admin(&servers);
     let schemas = client.get("/Schemas").await.body.to_string();
     assert!(schemas.contains("badge_number"), "{schemas}");
     let [ana, ben, ..] = filled(&mut client).await;

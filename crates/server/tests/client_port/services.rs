@@ -18,10 +18,10 @@ use tonic_reflection::pb::v1::{
 use crate::support::{TestServer, accounts, cluster, refusal, revision};
 
 #[tokio::test(flavor = "multi_thread")]
-async fn anyone_sees_the_cluster_and_operators_see_its_digest() {
+async fn anyone_sees_the_cluster_and_admins_see_its_digest() {
     let server = TestServer::start(AccessMode::Closed).await;
     let mut stranger = cluster(&server.connect_without_certificate().await);
-    let mut operator = cluster(&server.connect_as_operator().await);
+    let mut admin = cluster(&server.connect_as_admin().await);
     let view = stranger
         .get_cluster(GetClusterRequest {})
         .await
@@ -48,7 +48,7 @@ async fn anyone_sees_the_cluster_and_operators_see_its_digest() {
         refused,
         (Code::PermissionDenied, "OPERATOR_NEEDED".to_owned())
     );
-    let status = operator.get_server(ask).await.expect("digest").into_inner();
+    let status = admin.get_server(ask).await.expect("digest").into_inner();
     assert_eq!(status.digest.len(), 64);
 
     let remove = RemoveServerRequest {
@@ -59,9 +59,9 @@ async fn anyone_sees_the_cluster_and_operators_see_its_digest() {
         refused,
         (Code::PermissionDenied, "OPERATOR_NEEDED".to_owned())
     );
-    let refused = refusal(operator.remove_server(remove).await);
+    let refused = refusal(admin.remove_server(remove).await);
     assert_eq!(refused, (Code::NotFound, "SERVER_NOT_FOUND".to_owned()));
-    let nameless = refusal(operator.remove_server(RemoveServerRequest::default()).await);
+    let nameless = refusal(admin.remove_server(RemoveServerRequest::default()).await);
     assert_eq!(
         nameless,
         (Code::InvalidArgument, "INVALID_SERVER".to_owned())

@@ -17,7 +17,7 @@ use crate::{
     support::{LDAP_BASE, TestServer, accounts, cluster},
 };
 
-pub(crate) async fn define(operator: &Channel, name: &str) {
+pub(crate) async fn define(admin: &Channel, name: &str) {
     let request = AddAttributeRequest {
         attribute: Some(AttributeDefinition {
             name: name.to_owned(),
@@ -27,7 +27,7 @@ pub(crate) async fn define(operator: &Channel, name: &str) {
         }),
         ..AddAttributeRequest::default()
     };
-    SchemaClient::new(operator.clone())
+    SchemaClient::new(admin.clone())
         .add_attribute(request)
         .await
         .expect(name);
@@ -36,17 +36,17 @@ pub(crate) async fn define(operator: &Channel, name: &str) {
 #[tokio::test(flavor = "multi_thread")]
 async fn an_attribute_keeps_its_values_when_an_upgrade_brings_a_built_in_one_of_its_name() {
     let server = TestServer::start_at_level(FeatureLevel(5)).await;
-    let operator = server.connect_as_operator().await;
-    accounts(&operator)
+    let admin = server.connect_as_admin().await;
+    accounts(&admin)
         .create_account(new_user("ana", ""))
         .await
         .expect("created");
-    define(&operator, "app_name").await;
-    set(&operator, "ana", "app_name", "ours").await;
+    define(&admin, "app_name").await;
+    set(&admin, "ana", "app_name", "ours").await;
 
     let server = server.upgraded().await;
-    let operator = server.connect_as_operator().await;
-    cluster(&operator)
+    let admin = server.connect_as_admin().await;
+    cluster(&admin)
         .raise_level(RaiseLevelRequest::default())
         .await
         .expect("raised");
@@ -54,26 +54,23 @@ async fn an_attribute_keeps_its_values_when_an_upgrade_brings_a_built_in_one_of_
         filter: "app_name=ours and not quorid_app_name=*".to_owned(),
         ..ListAccountsRequest::default()
     };
-    let found = accounts(&operator)
-        .list_accounts(request)
-        .await
-        .expect("read");
+    let found = accounts(&admin).list_accounts(request).await.expect("read");
     assert_eq!(found.into_inner().accounts.len(), 1);
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn in_ldap_and_scim_a_name_means_the_attribute_of_the_site() {
     let servers = [TestServer::start(AccessMode::Closed).await];
-    let operator = servers[0].connect_as_operator().await;
-    accounts(&operator)
+    let admin = servers[0].connect_as_admin().await;
+    accounts(&admin)
         .create_account(new_user("ana", ""))
         .await
         .expect("created");
-    let mut ldap = LdapTestClient::operator(&servers[0]).await;
-    let mut scim = ScimTestClient::operator(&servers);
+    let mut ldap = LdapTestClient::admin(&servers[0]).await;
+    let mut scim = ScimTestClient::admin(&servers);
     let dn = format!("uid=ana,ou=people,{LDAP_BASE}");
     for name in ["surname", "userid", "second_factors"] {
-        define(&operator, name).await;
+        define(&admin, name).await;
         let in_ldap = &*name.replace('_', "-");
         let changed = ldap
             .modify(&dn, &[(LdapModifyType::Replace, (in_ldap, "ours"))])

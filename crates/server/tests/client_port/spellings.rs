@@ -8,30 +8,28 @@ use quorid_runtime::access::AccessMode;
 use crate::{
     guessing::{check, create},
     ldap::client::LdapTestClient,
-    support::{
-        TestServer, accounts, change_setting, cluster, operator_caller, refusal, with_login,
-    },
+    support::{TestServer, accounts, admin_caller, change_setting, cluster, refusal, with_login},
 };
 
 #[tokio::test(flavor = "multi_thread")]
 async fn after_an_upgrade_no_login_or_link_reaches_another_account() {
     let server = TestServer::start_at_level(FeatureLevel(12)).await;
-    let mut operator = accounts(&server.connect_as_operator().await);
+    let mut admin = accounts(&server.connect_as_admin().await);
     for (name, address) in [
         ("İsmail", "a@münchen.example"),
         ("ismail", "a@xn--mnchen-3ya.example"),
         ("İpek@example.org", "b@münchen.example"),
         ("ben", "ipek@example.org"),
     ] {
-        create(&mut operator, name, &[("mail", address)]).await;
+        create(&mut admin, name, &[("mail", address)]).await;
     }
-    drop(operator);
+    drop(admin);
     let server = server.upgraded().await;
-    let mut cluster = cluster(&server.connect_as_operator().await);
+    let mut cluster = cluster(&server.connect_as_admin().await);
     let raised = cluster.raise_level(RaiseLevelRequest::default()).await;
     raised.expect("raised");
 
-    let (service, caller) = (server.server.service(), operator_caller());
+    let (service, caller) = (server.server.service(), admin_caller());
     let resolve = async |typed: &str| {
         let name = service
             .authenticator()
@@ -67,9 +65,9 @@ async fn after_an_upgrade_no_login_or_link_reaches_another_account() {
 /// not another user's username or email address.
 async fn with_aliases() -> TestServer {
     let server = TestServer::start(AccessMode::Closed).await;
-    let mut operator = accounts(&server.connect_as_operator().await);
+    let mut admin = accounts(&server.connect_as_admin().await);
     create(
-        &mut operator,
+        &mut admin,
         "ana@corp.example",
         &[("mail", "ana@example.org")],
     )
@@ -80,7 +78,7 @@ async fn with_aliases() -> TestServer {
         ("dora", "ana@example.org"),
         ("emil", "ana@corp.example"),
     ] {
-        create(&mut operator, name, &[("login_alias", alias)]).await;
+        create(&mut admin, name, &[("login_alias", alias)]).await;
     }
     server
 }
@@ -96,7 +94,7 @@ fn get_ben(login: &str) -> tonic::Request<GetAccountRequest> {
 #[tokio::test(flavor = "multi_thread")]
 async fn an_alias_never_takes_a_login_from_a_username_or_an_email_address() {
     let server = with_aliases().await;
-    let (service, caller) = (server.server.service(), operator_caller());
+    let (service, caller) = (server.server.service(), admin_caller());
     let resolve = async |typed: &str| {
         let name = service
             .authenticator()
@@ -146,7 +144,7 @@ async fn an_alias_logs_in_via_ldap_and_the_api() {
 async fn a_username_and_its_aliases_share_one_lockout() {
     let server = with_aliases().await;
     change_setting(
-        &server.connect_as_operator().await,
+        &server.connect_as_admin().await,
         "lockout_failures",
         Some(3),
     )

@@ -29,10 +29,10 @@ macro_rules! stories {
 }
 
 stories! {
-    a_closed_directory_is_read_by_accounts_and_operators: "closed_reading.txt",
+    a_closed_directory_is_read_by_accounts_and_admins: "closed_reading.txt",
     callers_without_the_right_to_read_cannot_probe_names: "closed_probing.txt",
-    a_closed_directory_is_changed_by_operators_and_an_account_by_its_password: "closed_changing.txt",
-    only_operators_change_login_names_in_a_closed_directory: "closed_renaming.txt",
+    a_closed_directory_is_changed_by_admins_and_an_account_by_its_password: "closed_changing.txt",
+    only_admins_change_login_names_in_a_closed_directory: "closed_renaming.txt",
     an_open_directory_can_be_changed_by_anyone_except_accounts_with_passwords: "open.txt",
     a_retried_creation_gets_the_first_outcome: "retried_creation.txt",
     a_retried_change_of_the_password_gets_the_first_outcome: "retried_password.txt",
@@ -54,7 +54,7 @@ async fn tell(story: &str) {
     };
     let server = TestServer::start_with(access, self_rename).await;
     let mut story = RequestTestScriptRunner {
-        operator: accounts(&server.connect_as_operator().await),
+        admin: accounts(&server.connect_as_admin().await),
         stranger: accounts(&server.connect_without_certificate().await),
         ids: HashMap::new(),
         latest: HashMap::new(),
@@ -101,7 +101,7 @@ impl<T: Debug> From<Result<Response<T>, Status>> for TestScriptResponse {
 }
 
 struct RequestTestScriptRunner {
-    operator: AccountsClient<Channel>,
+    admin: AccountsClient<Channel>,
     stranger: AccountsClient<Channel>,
     /// Request ids by the names that stand for them in the test's text file.
     ids: HashMap<String, String>,
@@ -141,7 +141,7 @@ impl RequestTestScriptRunner {
 
     async fn ask(&mut self, words: &[&str]) -> TestScriptResponse {
         let client = match words[0] {
-            "operator" => &mut self.operator,
+            "operator" => &mut self.admin,
             "client" => &mut self.stranger,
             other => panic!("unknown caller {other}"),
         };

@@ -235,9 +235,9 @@ impl TestServer {
         self.connect(None).await.expect("connected")
     }
 
-    /// Connects a gRPC client with an operator's certificate to the test server.
-    pub(crate) async fn connect_as_operator(&self) -> Channel {
-        let files = self.ca.operator("root");
+    /// Connects a gRPC client with an admin's certificate to the test server.
+    pub(crate) async fn connect_as_admin(&self) -> Channel {
+        let files = self.ca.admin("root");
         self.connect(Some(&files)).await.expect("connected")
     }
 
@@ -357,12 +357,12 @@ pub(crate) struct AuditLogTestReader {
 impl AuditLogTestReader {
     /// Returns the new audit log lines of all requests that were answered so far. To find the end, it sends one more
     /// request, whose line is the last one.
-    pub(crate) async fn new_ones(&mut self, operator: &Channel) -> Vec<Value> {
+    pub(crate) async fn new_ones(&mut self, admin: &Channel) -> Vec<Value> {
         let marker = DeleteAccountRequest {
             name: "accounts/login:marker".to_owned(),
             ..DeleteAccountRequest::default()
         };
-        refusal(accounts(operator).delete_account(marker).await);
+        refusal(accounts(admin).delete_account(marker).await);
         let mut lines = self.until(|line| line["display_name"] == "marker").await;
         lines.pop();
         lines
@@ -643,21 +643,21 @@ pub(crate) fn outcome(answer: ExchangeResponse) -> Result<Answered, Status> {
     }
 }
 
-/// An operator who calls the service directly.
-pub(crate) fn operator_caller() -> Caller {
+/// An admin who calls the service directly.
+pub(crate) fn admin_caller() -> Caller {
     let mut caller = Caller::new(ClientAddress::parse("192.0.2.1:40000").expect("valid"));
-    caller.operator = Some(CommonName::of_certificate("olga"));
+    caller.admin = Some(CommonName::of_certificate("olga"));
     caller
 }
 
 /// Changes a setting of the directory. `None` restores its default.
-pub(crate) async fn change_setting(operator: &Channel, name: &str, value: Option<u64>) {
+pub(crate) async fn change_setting(admin: &Channel, name: &str, value: Option<u64>) {
     let name = name.to_owned();
     let request = ChangeSettingsRequest {
         changes: vec![SettingChange { name, value }],
         ..ChangeSettingsRequest::default()
     };
-    cluster(operator)
+    cluster(admin)
         .change_settings(request)
         .await
         .expect("changed");

@@ -22,12 +22,12 @@ fn service(login_name: &str) -> CreateAccountRequest {
     }
 }
 
-/// Connects as an operator, and creates the service account gitea.
+/// Connects as an admin, and creates the service account gitea.
 async fn with_gitea(server: &TestServer) -> Channel {
-    let operator = server.connect_as_operator().await;
-    let created = accounts(&operator).create_account(service("gitea")).await;
+    let admin = server.connect_as_admin().await;
+    let created = accounts(&admin).create_account(service("gitea")).await;
     created.expect("made");
-    operator
+    admin
 }
 
 fn look_up() -> GetAccountRequest {
@@ -59,8 +59,8 @@ fn tokens(channel: &Channel) -> TokensClient<Channel> {
 }
 
 /// Creates an API token for the service account gitea. Returns the id and the text of the token.
-async fn create(operator: &Channel, scope: &str) -> (String, String) {
-    let created = tokens(operator).create_token(new_token(scope)).await;
+async fn create(admin: &Channel, scope: &str) -> (String, String) {
+    let created = tokens(admin).create_token(new_token(scope)).await;
     let created = created.expect("created").into_inner();
     (created.token.expect("a token").id, created.text)
 }
@@ -75,9 +75,9 @@ fn revocation(id: &str) -> RevokeTokensRequest {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_token_is_valid_at_every_server_until_it_is_revoked_at_one() {
     let servers = TestServer::start_three(AccessMode::Closed).await;
-    let operator = with_gitea(&servers[1]).await;
+    let admin = with_gitea(&servers[1]).await;
     for round in 0..10 {
-        let (id, text) = create(&operator, "read").await;
+        let (id, text) = create(&admin, "read").await;
         let mut clients = Vec::new();
         for server in &servers {
             let mut client = accounts(&server.connect_without_certificate().await);
@@ -90,7 +90,7 @@ async fn a_token_is_valid_at_every_server_until_it_is_revoked_at_one() {
                 .expect("good");
             clients.push((client, pair));
         }
-        let mut at = tokens(&servers[round % 3].connect_as_operator().await);
+        let mut at = tokens(&servers[round % 3].connect_as_admin().await);
         at.revoke_tokens(revocation(&id)).await.expect("revoked");
         let wrong = (Code::Unauthenticated, "WRONG_TOKEN".to_owned());
         for (mut client, pair) in clients {
@@ -105,7 +105,7 @@ async fn a_token_is_valid_at_every_server_until_it_is_revoked_at_one() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_token_is_limited_by_its_scope_and_by_its_account() {
     let server = TestServer::start(AccessMode::Closed).await;
-    let operator = with_gitea(&server).await;
+    let admin = with_gitea(&server).await;
     let mut client = accounts(&server.connect_without_certificate().await);
     let described = || quorid_api::proto::UpdateAccountRequest {
         account: Some(Account {
@@ -126,8 +126,8 @@ async fn a_token_is_limited_by_its_scope_and_by_its_account() {
         new_password: "correct horse".to_owned(),
         ..described()
     };
-    let (_, reading) = create(&operator, "").await;
-    let (_, writing) = create(&operator, "write").await;
+    let (_, reading) = create(&admin, "").await;
+    let (_, writing) = create(&admin, "write").await;
     let out_of_scope = (Code::PermissionDenied, "OUT_OF_SCOPE".to_owned());
     let refused = refusal(client.update_account(shown(&reading, described())).await);
     assert_eq!(refused, out_of_scope);
@@ -147,8 +147,8 @@ async fn a_token_is_limited_by_its_scope_and_by_its_account() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_retry_with_the_same_secret_gets_the_same_token() {
     let server = TestServer::start(AccessMode::Closed).await;
-    let operator = with_gitea(&server).await;
-    let mut tokens = tokens(&operator);
+    let admin = with_gitea(&server).await;
+    let mut tokens = tokens(&admin);
     let asked = CreateTokenRequest {
         secret: vec![7; 32],
         request_id: request_id(),
@@ -184,8 +184,8 @@ async fn a_retry_with_the_same_secret_gets_the_same_token() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_token_that_revokes_itself_gets_the_same_answer_for_a_retry() {
     let server = TestServer::start(AccessMode::Closed).await;
-    let operator = with_gitea(&server).await;
-    let (id, text) = create(&operator, "write").await;
+    let admin = with_gitea(&server).await;
+    let (id, text) = create(&admin, "write").await;
     let mut client = tokens(&server.connect_without_certificate().await);
     let asked = revocation(&id);
     for _ in 0..2 {
@@ -200,8 +200,8 @@ async fn a_token_that_revokes_itself_gets_the_same_answer_for_a_retry() {
 async fn the_use_of_a_token_is_recorded_but_its_secret_is_not() {
     let server = TestServer::start(AccessMode::Closed).await;
     let mut audit = server.audit();
-    let operator = with_gitea(&server).await;
-    let (id, text) = create(&operator, "write").await;
+    let admin = with_gitea(&server).await;
+    let (id, text) = create(&admin, "write").await;
     let mut client = accounts(&server.connect_without_certificate().await);
     for _ in 0..3 {
         let found = client.get_account(shown(&text, look_up())).await;
@@ -213,7 +213,7 @@ async fn the_use_of_a_token_is_recorded_but_its_secret_is_not() {
     assert_eq!(told, ["done", "gitea", &id, "web1"]);
 
     // The server records the use of an API token in the background, so the test waits for it.
-    let mut all = tokens(&operator);
+    let mut all = tokens(&admin);
     let used = async {
         loop {
             let listed = all.list_tokens(ListTokensRequest::default()).await;
@@ -238,10 +238,10 @@ async fn the_use_of_a_token_is_recorded_but_its_secret_is_not() {
         )],
         ..Default::default()
     };
-    let disabled = accounts(&operator).update_account(disabled).await;
+    let disabled = accounts(&admin).update_account(disabled).await;
     disabled.expect("disabled");
     refusal(client.get_account(shown(&text, look_up())).await);
-    let lines = audit.new_ones(&operator).await;
+    let lines = audit.new_ones(&admin).await;
     let refused = lines.iter().find(|line| line["outcome"] == "refused");
     assert_eq!(refused.expect("a refusal")["token"], *id);
     let log = std::fs::read_to_string(server.ca.dir.path().join("audit.log")).expect("a file");
@@ -252,8 +252,8 @@ async fn the_use_of_a_token_is_recorded_but_its_secret_is_not() {
 #[tokio::test(flavor = "multi_thread")]
 async fn wrong_tokens_are_limited_by_address_and_valid_ones_still_work() {
     let server = TestServer::start(AccessMode::Closed).await;
-    let operator = with_gitea(&server).await;
-    let (_, right) = create(&operator, "read").await;
+    let admin = with_gitea(&server).await;
+    let (_, right) = create(&admin, "read").await;
     let mut client = accounts(&server.connect_without_certificate().await);
     let mut reasons = Vec::new();
     for number in 0..30_u8 {

@@ -88,18 +88,18 @@ async fn the_spans_of_a_create_are_part_of_the_trace_of_its_client() {
         settings.trace_collector = Some(url.clone());
     });
     let server = server.await;
-    let mut operator = accounts(&server.connect_as_operator().await);
+    let mut admin = accounts(&server.connect_as_admin().await);
     // The trace flags in this request say that the client does not record it, so the server does not trace it either.
-    let untraced = operator.create_account(create("ben", "00")).await;
+    let untraced = admin.create_account(create("ben", "00")).await;
     untraced.expect("made");
-    let traced = operator.create_account(create("ana", "01")).await;
+    let traced = admin.create_account(create("ana", "01")).await;
     traced.expect("made");
     // This request belongs to no trace of the client, so the server starts a new trace.
     let get = GetAccountRequest {
         name: "accounts/login:ana".to_owned(),
         ..GetAccountRequest::default()
     };
-    operator.get_account(get).await.expect("read");
+    admin.get_account(get).await.expect("read");
 
     let mut seen: Vec<Span> = Vec::new();
     // The test waits for the span `read_barrier`, which arrives last: the spans of a request's
@@ -161,14 +161,14 @@ async fn requests_are_answered_while_the_collector_hangs() {
         settings.trace_collector = Some(url.clone());
     });
     let server = server.await;
-    let mut operator = accounts(&server.connect_as_operator().await);
+    let mut admin = accounts(&server.connect_as_admin().await);
     // These requests produce more spans than fit in the queue for the trace collector.
     for number in 0..5000 {
         let get = GetAccountRequest {
             name: format!("accounts/login:ana{number}"),
             ..GetAccountRequest::default()
         };
-        let missing = timeout(Duration::from_secs(10), operator.get_account(get)).await;
+        let missing = timeout(Duration::from_secs(10), admin.get_account(get)).await;
         assert_eq!(
             missing.expect("in time").expect_err("nobody").code(),
             Code::NotFound

@@ -151,7 +151,7 @@ impl AccountInvitations<'_> {
         Ok(invitation_obstacle(&view, service.time(), &principal, account, true)?.is_none())
     }
 
-    /// Lists invitations, for the help desk, user managers and operators.
+    /// Lists invitations, for the help desk, user managers and admins.
     pub async fn list(
         self,
         caller: &Caller,

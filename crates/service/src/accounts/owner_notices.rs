@@ -158,7 +158,7 @@ fn answers_invitation(
 }
 
 /// The change of the password, of links or of second factors in a record. A first passkey that replaces the random password of a new
-/// operator is a new factor.
+/// admin is a new factor.
 fn login_change(record: &ChangeRecord) -> Option<CredentialChange> {
     match record.password {
         PasswordEffect::Set { .. } => return Some(CredentialChange::PasswordSet),

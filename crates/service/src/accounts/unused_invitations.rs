@@ -1,4 +1,4 @@
-//! Deletes the accounts of links for new operators that nobody has used.
+//! Deletes the accounts of links for new admins that nobody has used.
 
 use quorid_directory::{
     INVITED_LOGIN_NAME_PREFIX, LOGIN_NAME, ObjectId, ObjectView as _, Operation,

@@ -231,7 +231,7 @@ impl Reports<'_> {
             let after = Revision(view.revision()?.0.saturating_sub(CERTIFICATE_CHANGES_MAX));
             view.changes(after.max(view.changes_floor()?), |_, record| {
                 let stamp = record.stamp();
-                if let ChangeAuthor::Operator(name) = &stamp.actor
+                if let ChangeAuthor::Admin(name) = &stamp.actor
                     && !stamp.is_by_server()
                     && !is_source(name)
                 {

@@ -130,7 +130,7 @@ impl Factors<'_> {
         consistency: ReadConsistency,
     ) -> Result<DirectoryObject, ServiceError> {
         self.service.wait_until_fresh(caller, consistency).await?;
-        let reader = match caller.operator {
+        let reader = match caller.admin {
             Some(_) => None,
             None => Some(self.service.authenticator().authenticate(caller).await?),
         };
@@ -198,7 +198,7 @@ impl Factors<'_> {
         Ok(WorkingMethods::read(&view, now, &user, support)?)
     }
 
-    /// Whether a token is a remembered device that still counts. An operator may have shortened the time since the
+    /// Whether a token is a remembered device that still counts. An admin may have shortened the time since the
     /// token was created.
     fn is_remembered(self, token: &AccountToken, remembered_ms: u64) -> bool {
         let now = self.service.clock.now();

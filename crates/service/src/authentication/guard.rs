@@ -416,10 +416,10 @@ impl PasswordGuessThrottle {
 
     fn origin(&self, caller: &Caller, target: LoginTarget) -> AttemptOrigin {
         let source = caller.source();
-        // A program with an operator's certificate may check passwords for many users, so its
+        // A program with an admin's certificate may check passwords for many users, so its
         // address counts as shared.
         let shared =
-            caller.operator.is_some() || source.is_some_and(|source| self.passwords.shares(source));
+            caller.admin.is_some() || source.is_some_and(|source| self.passwords.shares(source));
         AttemptOrigin {
             target,
             source,

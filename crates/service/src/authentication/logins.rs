@@ -94,10 +94,10 @@ impl<'a> Authenticator<'a> {
     /// of the returned client contains no password.
     pub async fn begin_change(self, caller: &Caller) -> Result<Caller, ServiceError> {
         let mut caller = self.service.after_read_barrier(caller).await?;
-        // A client with an operator's certificate is already authenticated, so a login that it also
+        // A client with an admin's certificate is already authenticated, so a login that it also
         // sends is not verified.
         if let Some(login) = &caller.login
-            && caller.operator.is_none()
+            && caller.admin.is_none()
         {
             let principal = self.authenticate(&caller).await?;
             caller.login = Some(credentials_without_password(&principal, login));
@@ -288,9 +288,7 @@ fn credentials_without_password(
             account: *id,
             password_version: *password,
         },
-        Principal::Token { .. } | Principal::Operator(_) | Principal::Unauthenticated => {
-            login.clone()
-        }
+        Principal::Token { .. } | Principal::Admin(_) | Principal::Unauthenticated => login.clone(),
     }
 }
 

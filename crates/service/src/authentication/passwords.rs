@@ -38,7 +38,7 @@ impl Passwords<'_> {
     /// account may log in.
     ///
     /// If unauthenticated clients may not read the directory, a missing account causes the same
-    /// error, after the same time, as a wrong password. Only operators learn that the account is
+    /// error, after the same time, as a wrong password. Only admins learn that the account is
     /// missing.
     pub async fn check_password(
         self,
@@ -57,7 +57,7 @@ impl Passwords<'_> {
             (found, _) => found,
         };
         if let Err(missing) = &found
-            && (self.service.access.anonymous_can_read() || caller.operator.is_some())
+            && (self.service.access.anonymous_can_read() || caller.admin.is_some())
         {
             return Err(ServiceError::rejected(missing.clone(), revision));
         }

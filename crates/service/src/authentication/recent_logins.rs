@@ -53,7 +53,7 @@ pub struct LoginEntry {
     pub first_time: Time,
     /// Number of logins.
     pub count: u64,
-    /// Address of the client. `None` unless the reader is an operator or the account itself.
+    /// Address of the client. `None` unless the reader is an admin or the account itself.
     pub address: Option<IpAddr>,
     /// Proof that the client gave.
     pub way: LoginWay,
@@ -154,7 +154,7 @@ impl<'a> Logins<'a> {
         AtRevision::read_from(&view, recent)
     }
 
-    /// Returns the numbers of logins in each of the last hours, for user managers and operators. Servers keep a week.
+    /// Returns the numbers of logins in each of the last hours, for user managers and admins. Servers keep a week.
     pub async fn hourly(
         self,
         caller: &Caller,
@@ -222,7 +222,7 @@ impl<'a> Logins<'a> {
         let account = found.map_err(|missing| ServiceError::rejected(missing, revision))?;
         Ok(LoginReader {
             sees_addresses: principal.account() == Some(account.id)
-                || is_operator(caller, &view, &principal)?,
+                || is_admin(caller, &view, &principal)?,
             account: account.id,
             login_name: account.login_name().to_owned(),
         })
@@ -256,12 +256,8 @@ fn entry(view: &ReadView, repeats: Repeats) -> Result<LoginEntry, ServiceError> 
     })
 }
 
-fn is_operator(
-    caller: &Caller,
-    view: &ReadView,
-    principal: &Principal,
-) -> Result<bool, ServiceError> {
-    Ok(matches!(principal, Principal::Operator(_))
+fn is_admin(caller: &Caller, view: &ReadView, principal: &Principal) -> Result<bool, ServiceError> {
+    Ok(matches!(principal, Principal::Admin(_))
         || usable_roles(caller, view, principal)?.contains(&Role::Operator))
 }
 

@@ -90,7 +90,7 @@ impl Passwords<'_> {
         proposed.map(Some)
     }
 
-    /// Returns an error unless the client is an operator. Only operators may supply password
+    /// Returns an error unless the client is an admin. Only admins may supply password
     /// hashes, because a client that creates a hash knows the password. Replicated commands do not
     /// show who computed a hash, so the right must be checked before the proposal.
     pub(crate) fn check_may_supply_hashes(

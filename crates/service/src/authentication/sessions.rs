@@ -29,7 +29,7 @@ pub struct SessionUser {
     pub roles: BTreeSet<Role>,
 }
 
-/// Time limits of sessions in a browser, which operators can change.
+/// Time limits of sessions in a browser, which admins can change.
 #[derive(Debug, Clone, Copy)]
 pub struct BrowserSessionTimeLimits {
     /// Time without a request after which a session ends, in ms.

@@ -254,7 +254,7 @@ impl Tokens<'_> {
             return Ok(None);
         };
         let view = self.service.node.read()?;
-        if caller.operator.is_some() || view.token(&token.id)?.is_some() {
+        if caller.admin.is_some() || view.token(&token.id)?.is_some() {
             return Ok(None);
         }
         let outcome = view.outcome(&request)?;

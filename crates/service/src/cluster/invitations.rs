@@ -1,5 +1,5 @@
-//! Exchange of messages between the command with which an operator invites a server or another
-//! operator, and the invited machine. The Raft leader keeps the messages in memory only.
+//! Exchange of messages between the command with which an admin invites a server or another
+//! admin, and the invited machine. The Raft leader keeps the messages in memory only.
 //!
 //! The messages are authenticated with a secret that no server knows, so this module does not check
 //! them. The inviting command signs only one certificate for each invitation. If the Raft leader
@@ -32,7 +32,7 @@ pub struct Exchange {
     pub answer: Vec<u8>,
 }
 
-/// Message of the command that invites a server or an operator.
+/// Message of the command that invites a server or an admin.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct InviteCommandMessage {
     /// Answer to a request of the invited machine, if there is one.
@@ -130,14 +130,14 @@ impl OpenClusterInvitations {
     }
 }
 
-/// The service's operations for invitations of servers and operators.
+/// The service's operations for invitations of servers and admins.
 #[derive(Clone, Copy)]
 pub struct Invitations<'a> {
     service: &'a DirectoryService,
 }
 
 impl DirectoryService {
-    /// Returns the operations for invitations of servers and operators.
+    /// Returns the operations for invitations of servers and admins.
     #[must_use]
     pub fn invitations(&self) -> Invitations<'_> {
         Invitations { service: self }
@@ -145,7 +145,7 @@ impl DirectoryService {
 }
 
 impl Invitations<'_> {
-    /// Opens or renews an invitation of a server or operator, and stores the answer to the invited
+    /// Opens or renews an invitation of a server or admin, and stores the answer to the invited
     /// machine. Returns the last request of the invited machine.
     pub async fn renew(
         self,

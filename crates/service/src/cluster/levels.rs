@@ -111,12 +111,12 @@ impl Cluster<'_> {
         let level = node.read()?.level()?;
         let name = CommonName::of_certificate(AUTOMATIC);
         let caller = Caller {
-            operator: Some(name.clone()),
+            admin: Some(name.clone()),
             if_not_leader: IfNotLeader::Refuse,
             ..Caller::new(ClientAddress::server())
         };
         let raised = if level < node.oldest_served() {
-            self.migrate(&caller, Principal::Operator(name)).await?
+            self.migrate(&caller, Principal::Admin(name)).await?
         } else if level < node.supported_level() && node.is_next_level_due().await {
             self.raise_level(&caller, None).await?
         } else {

@@ -179,9 +179,9 @@ impl Audit<'_> {
             line.set_reason(&reason);
             line.left_out = left_out;
             line.address = caller.address.to_string();
-            match (&caller.operator, &caller.login) {
+            match (&caller.admin, &caller.login) {
                 _ if !line.actor.is_empty() => {}
-                (Some(name), _) => line.actor = ChangeAuthor::Operator(name.clone()).to_string(),
+                (Some(name), _) => line.actor = ChangeAuthor::Admin(name.clone()).to_string(),
                 (None, Some(login)) => {
                     let login_name = login.login_name().filter(|name| self.is_known(name));
                     line.actor_login_name = login_name.map(ToString::to_string).unwrap_or_default();
@@ -700,7 +700,7 @@ fn is_by_rights(error: &ServiceError) -> bool {
     matches!(
         error,
         ServiceError::Denied(
-            AccessDenied::OperatorNeeded { .. }
+            AccessDenied::AdminNeeded { .. }
                 | AccessDenied::BarePassword
                 | AccessDenied::OwnDeletion
         ) | ServiceError::Rejected {

@@ -16,7 +16,7 @@ const EDIT_BYTES_MAX: usize = 1024;
 
 /// Whether the operation makes the directory larger.
 ///
-/// Returns false for operations that an operator needs while disks are almost full: deleting,
+/// Returns false for operations that an admin needs while disks are almost full: deleting,
 /// disabling accounts, new passwords, small values, settings, and undoing a deletion or a change.
 fn needs_disk_space(operation: &Operation) -> bool {
     if let Operation::Provider(step) = operation {
@@ -73,7 +73,7 @@ impl DirectoryService {
             }
         }
         Err(ServiceError::InsufficientStorage {
-            in_detail: caller.operator.is_some(),
+            in_detail: caller.admin.is_some(),
             shortage,
         })
     }

@@ -35,7 +35,7 @@ impl DirectoryService {
         consistency: ReadConsistency,
     ) -> Result<(ReadView, Visibility), ServiceError> {
         self.certificates().note_caller(caller);
-        let login_needed = !self.access.anonymous_can_read() && caller.operator.is_none();
+        let login_needed = !self.access.anonymous_can_read() && caller.admin.is_none();
         if login_needed && caller.login.is_none() {
             return Err(AccessDenied::LoginNeeded.into());
         }
@@ -47,7 +47,7 @@ impl DirectoryService {
             (view, visibility)
         } else {
             let view = self.node.read()?;
-            let visibility = Visibility::without_roles(view.schema(), caller.operator.is_some());
+            let visibility = Visibility::without_roles(view.schema(), caller.admin.is_some());
             (view, visibility)
         };
         // The client may find that what it wants to change has just been changed, and rely on that.
@@ -64,7 +64,7 @@ impl DirectoryService {
         caller: &Caller,
         what: &'static str,
     ) -> Result<ReadView, ServiceError> {
-        self.permissions().authorize_operator(caller, what).await?;
+        self.permissions().authorize_admin(caller, what).await?;
         self.read_barrier(caller).await?;
         Ok(self.node.read()?)
     }

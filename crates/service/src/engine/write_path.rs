@@ -55,7 +55,7 @@ impl DirectoryService {
         let visibility = if self.permissions().sees_all(principal) {
             Visibility::without_roles(
                 &self.objects().schema(),
-                matches!(principal, Principal::Operator(_)),
+                matches!(principal, Principal::Admin(_)),
             )
         } else {
             self.permissions()
@@ -98,7 +98,7 @@ impl DirectoryService {
         request: Option<RequestId>,
         operation: Operation,
     ) -> Result<(AcceptedCommand, ChangeAuthor), ServiceError> {
-        let principal = self.permissions().authorize_operator(caller, what).await?;
+        let principal = self.permissions().authorize_admin(caller, what).await?;
         let admin = principal.actor();
         let proposed = self.propose_any(caller, principal, request, operation);
         Ok((proposed.await?, admin))
@@ -116,8 +116,8 @@ impl DirectoryService {
         let _permit = self.admit(caller, &operation).await?;
         if caller.certificate.is_some() && self.node.check_leader().is_err() {
             // The state machine checks the rights of accounts again when it applies a command, but
-            // it cannot check operators' certificates. So a follower must know all certificate
-            // revocations before it forwards an operator's command.
+            // it cannot check admins' certificates. So a follower must know all certificate
+            // revocations before it forwards an admin's command.
             self.barrier(caller, caller.if_not_leader, Freshness::Leased)
                 .await?;
         }
@@ -167,8 +167,8 @@ impl DirectoryService {
         if !delay.is_zero() && operation.is_deferrable() {
             sleep(delay).await;
         }
-        let class = match caller.operator {
-            Some(_) => Class::Operator,
+        let class = match caller.admin {
+            Some(_) => Class::Admin,
             None => Class::Other,
         };
         let from = SourceAddress::parse(caller.address.as_str());

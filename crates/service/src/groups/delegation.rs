@@ -172,7 +172,7 @@ impl Delegation<'_> {
         request: Option<RequestId>,
     ) -> Result<AtRevision<()>, ServiceError> {
         self.service.refresh_permissions(caller).await?;
-        let principal = self.operator_or_account(caller).await?;
+        let principal = self.admin_or_account(caller).await?;
         let operation = Operation::Delegation(step);
         self.service
             .check_growth(caller, request, &operation)
@@ -184,9 +184,9 @@ impl Delegation<'_> {
             .answer(()))
     }
 
-    async fn operator_or_account(self, caller: &Caller) -> Result<Principal, ServiceError> {
-        match &caller.operator {
-            Some(name) => Ok(Principal::Operator(name.clone())),
+    async fn admin_or_account(self, caller: &Caller) -> Result<Principal, ServiceError> {
+        match &caller.admin {
+            Some(name) => Ok(Principal::Admin(name.clone())),
             None => self.service.authenticator().authenticate(caller).await,
         }
     }
@@ -199,7 +199,7 @@ impl Delegation<'_> {
         consistency: ReadConsistency,
     ) -> Result<AtRevision<Vec<ShownRequest>>, ServiceError> {
         self.service.wait_until_fresh(caller, consistency).await?;
-        let principal = self.operator_or_account(caller).await?;
+        let principal = self.admin_or_account(caller).await?;
         turn(&SEARCHES, caller.source()).await;
         let view = self.service.node.read()?;
         let now = self.service.clock.now();

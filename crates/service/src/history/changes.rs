@@ -1,7 +1,7 @@
 //! Reading of the directory's change history, as far as the history is kept. Every server can
 //! answer.
 //!
-//! Operators and user managers can read all changes, accounts can read changes of themselves, and
+//! Admins and user managers can read all changes, accounts can read changes of themselves, and
 //! other clients can read none, even if unauthenticated clients may read the directory. The rule is
 //! stricter than for reading objects, because a change also contains old values.
 
@@ -235,7 +235,7 @@ impl History<'_> {
         // A client that may read only its own history must not learn from the error which object
         // was changed.
         let own = match &caller.login {
-            Some(login) if caller.operator.is_none() => by_token::claimed_account(&view, login)?
+            Some(login) if caller.admin.is_none() => by_token::claimed_account(&view, login)?
                 .filter(|id| {
                     let of_object = record.as_ref().and_then(HistoryRecord::object);
                     of_object.is_some_and(|change| concerns(change, id))
@@ -261,7 +261,7 @@ impl History<'_> {
             && self.is_forbidden_renaming(&self.service.node.read()?, &principal, record)?
         {
             let what = "changing your own username";
-            return Err(AccessDenied::OperatorNeeded { what }.into());
+            return Err(AccessDenied::AdminNeeded { what }.into());
         }
         let operation = Operation::Revert { revision };
         let proposed = self
@@ -544,7 +544,7 @@ impl History<'_> {
         view: &ReadView,
         principal: &Principal,
     ) -> Result<ChangeHistoryVisibility, ServiceError> {
-        if matches!(principal, Principal::Operator(_)) {
+        if matches!(principal, Principal::Admin(_)) {
             return Ok(ChangeHistoryVisibility {
                 addresses: true,
                 secret_paths: true,
@@ -632,7 +632,7 @@ fn client_view(
     let ends = ends.collect::<Result<_, _>>()?;
     let actor = match &record.stamp().actor {
         ChangeAuthor::Account(id) => name(id)?,
-        ChangeAuthor::Unauthenticated | ChangeAuthor::Operator(_) => String::new(),
+        ChangeAuthor::Unauthenticated | ChangeAuthor::Admin(_) => String::new(),
     };
     let of = of_object.map(|record| record.id);
     let address = visibility.addresses

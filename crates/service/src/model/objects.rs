@@ -118,7 +118,7 @@ impl<'a> Objects<'a> {
                     .may_rename_itself(&self.service.node.read()?, &id)?
             {
                 let what = "changing your own username";
-                let refused = Err(AccessDenied::OperatorNeeded { what }.into());
+                let refused = Err(AccessDenied::AdminNeeded { what }.into());
                 let line = || self.service.audit().account_line(&proven.principal, &claim);
                 return self.service.audit().record_refusal(caller, line, refused);
             }

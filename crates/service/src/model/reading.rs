@@ -157,7 +157,7 @@ impl Objects<'_> {
         let mut search = reading.search(filter, after).await?;
         let pages = PAGES.with(Arc::clone);
         let mut turn = None;
-        if search.is_long() && caller.operator.is_none() {
+        if search.is_long() && caller.admin.is_none() {
             // While this request waits for the searches of other clients, it does not hold the
             // object ids of its own search, to save memory.
             let filter = search.into_filter();
@@ -169,9 +169,9 @@ impl Objects<'_> {
             if search.has_ended() || accounts.len() == limit {
                 break;
             }
-            // Requests for long pages of accounts are queued. Operators, and clients that want only
+            // Requests for long pages of accounts are queued. Admins, and clients that want only
             // a few accounts, skip this queue.
-            if step == 1 && limit > FEW && turn.is_none() && caller.operator.is_none() {
+            if step == 1 && limit > FEW && turn.is_none() && caller.admin.is_none() {
                 turn = Some(pages.turn(reading.from).await);
             }
             let found = reading.next(&mut search, limit - accounts.len()).await?;

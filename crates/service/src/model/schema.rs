@@ -1,4 +1,4 @@
-//! Attribute definitions: every client with read access to the directory can read them; operators
+//! Attribute definitions: every client with read access to the directory can read them; admins
 //! can add new ones.
 
 use quorid_directory::{
@@ -36,7 +36,7 @@ impl Objects<'_> {
         AtRevision::read_from(&view, view.schema().clone())
     }
 
-    /// Adds a new attribute that an operator defines. Returns the attribute with its new number.
+    /// Adds a new attribute that an admin defines. Returns the attribute with its new number.
     pub async fn add_attribute(
         self,
         caller: &Caller,

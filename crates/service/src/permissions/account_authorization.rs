@@ -127,8 +127,8 @@ impl Permissions<'_> {
         caller: &Caller,
         claim: &AccountChangeToAuthorize<'_>,
     ) -> Result<Authorization, ServiceError> {
-        if let Some(name) = &caller.operator {
-            return Ok(Authorization::other(Principal::Operator(name.clone())));
+        if let Some(name) = &caller.admin {
+            return Ok(Authorization::other(Principal::Admin(name.clone())));
         }
         let strangers_write = self.service.access.anonymous_can_write();
         if !strangers_write && claim.current_password.is_none() && caller.login.is_none() {
@@ -187,7 +187,7 @@ impl Permissions<'_> {
         }
         self.authenticate_reader(caller, claim, Some(&account))
             .await?;
-        Err(AccessDenied::OperatorNeeded {
+        Err(AccessDenied::AdminNeeded {
             what: "changing or removing an account without a password",
         }
         .into())

@@ -56,7 +56,7 @@ impl Permissions<'_> {
         // A user without a password confirms by a new login instead, so the session is judged as if it had just begun.
         let began = match &principal {
             Principal::Token { id, .. } => view.token(id)?.map(|token| token.created.time),
-            Principal::Unauthenticated | Principal::Operator(_) | Principal::Account { .. } => None,
+            Principal::Unauthenticated | Principal::Admin(_) | Principal::Account { .. } => None,
         };
         let confirmed = itself.map(|itself| match itself.password_version {
             Some(password) => (

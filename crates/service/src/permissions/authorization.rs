@@ -15,8 +15,8 @@ use crate::{
 };
 
 impl Permissions<'_> {
-    /// Checks that the client is an operator, using the newest state of the directory.
-    pub(crate) async fn authorize_operator(
+    /// Checks that the client is an admin, using the newest state of the directory.
+    pub(crate) async fn authorize_admin(
         self,
         caller: &Caller,
         what: &'static str,
@@ -25,14 +25,12 @@ impl Permissions<'_> {
         self.authorize(caller, Action::Operate, what).await
     }
 
-    /// Checks that the client is an operator, and that this server is the leader.
+    /// Checks that the client is an admin, and that this server is the leader.
     pub(crate) async fn authorize_cluster_change(
         self,
         caller: &Caller,
     ) -> Result<Principal, ServiceError> {
-        let principal = self
-            .authorize_operator(caller, "changing the cluster")
-            .await?;
+        let principal = self.authorize_admin(caller, "changing the cluster").await?;
         self.service.node.check_leader()?;
         Ok(principal)
     }
@@ -59,10 +57,10 @@ impl Permissions<'_> {
         is_open: bool,
     ) -> Result<Principal, ServiceError> {
         self.service.certificates().note_caller(caller);
-        let principal = match (&caller.operator, &caller.login) {
-            (Some(name), _) => Ok(Principal::Operator(name.clone())),
+        let principal = match (&caller.admin, &caller.login) {
+            (Some(name), _) => Ok(Principal::Admin(name.clone())),
             (None, None) if is_open => Ok(Principal::Unauthenticated),
-            (None, None) => Err(AccessDenied::OperatorNeeded { what }.into()),
+            (None, None) => Err(AccessDenied::AdminNeeded { what }.into()),
             (None, Some(_)) => self
                 .service
                 .authenticator()
@@ -140,7 +138,7 @@ impl Permissions<'_> {
         Ok(())
     }
 
-    /// Whether an account may change its own login name. Accounts with the operator role always
+    /// Whether an account may change its own login name. Accounts with the admin role always
     /// may. For accounts without a role, the configuration decides. Accounts with only other roles
     /// never may.
     pub(crate) fn may_rename_itself(
@@ -158,7 +156,7 @@ impl Permissions<'_> {
 
     /// Whether the principal may see every attribute, whatever roles it has.
     pub(crate) fn sees_all(self, principal: &Principal) -> bool {
-        self.service.access.anonymous_can_read() || matches!(principal, Principal::Operator(_))
+        self.service.access.anonymous_can_read() || matches!(principal, Principal::Admin(_))
     }
 
     /// Returns the attributes and groups that the principal may see.
@@ -169,7 +167,7 @@ impl Permissions<'_> {
         principal: &Principal,
     ) -> Result<Visibility, ServiceError> {
         Ok(if self.sees_all(principal) {
-            Visibility::without_roles(view.schema(), matches!(principal, Principal::Operator(_)))
+            Visibility::without_roles(view.schema(), matches!(principal, Principal::Admin(_)))
         } else {
             Visibility::of_account(
                 view,

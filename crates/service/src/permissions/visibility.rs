@@ -45,7 +45,7 @@ impl Visibility {
         }
     }
 
-    /// The visibility of a client whose roles need no look: it has an operator's certificate, or the directory is open.
+    /// The visibility of a client whose roles need no look: it has an admin's certificate, or the directory is open.
     pub(crate) fn without_roles(schema: &Schema, has_certificate: bool) -> Self {
         Self {
             secret_paths: has_certificate,

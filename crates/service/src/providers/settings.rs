@@ -1,4 +1,4 @@
-//! The operations of operators: listing, saving and testing providers.
+//! The operations of admins: listing, saving and testing providers.
 
 use quorid_directory::{
     APP_NAME, AttributeEdit, AttributeNumber, DirectoryObject, EditAction, LOGIN_NAME, ObjectId,
@@ -38,7 +38,7 @@ impl State {
         self.into()
     }
 
-    /// Text for operators.
+    /// Text for admins.
     #[must_use]
     pub fn explanation(&self) -> &str {
         match self {
@@ -51,14 +51,14 @@ impl State {
     }
 }
 
-/// A provider, as operators see it.
+/// A provider, as admins see it.
 #[derive(Debug)]
 pub struct Status {
     /// Id of its service account.
     pub id: ObjectId,
     /// Its settings.
     pub settings: Settings,
-    /// The restrictions that an operator has lifted.
+    /// The restrictions that an admin has lifted.
     pub permissions: Vec<Permission>,
     /// Whether it is in use.
     pub state: State,
@@ -104,9 +104,9 @@ impl Providers<'_> {
         secret: &str,
     ) -> Result<AtRevision<Status>, Error> {
         let service = self.service;
-        let operator = service
+        let admin = service
             .permissions()
-            .authorize_operator(caller, MANAGING)
+            .authorize_admin(caller, MANAGING)
             .await?;
         let sso = self.issuer()?;
         settings.complete();
@@ -177,7 +177,7 @@ impl Providers<'_> {
                     .secret
                     .wrap(SECRET, service.random_bytes(), secret.as_bytes()),
             };
-            self.propose(caller, operator, step).await?;
+            self.propose(caller, admin, step).await?;
         }
         let view = service.node.read()?;
         let provider = Provider::find(&view, &settings.name)?.ok_or(Error::Unknown)?;

@@ -424,7 +424,7 @@ fn confirmation(
     {
         let name = match &stamp.actor {
             ChangeAuthor::Account(id) => view.text_of(id, LOGIN_NAME)?,
-            ChangeAuthor::Unauthenticated | ChangeAuthor::Operator(_) => None,
+            ChangeAuthor::Unauthenticated | ChangeAuthor::Admin(_) => None,
         };
         tick = Some(TickedOff {
             by: name.unwrap_or_else(|| stamp.author()),

@@ -161,7 +161,7 @@ impl Deliveries<'_> {
         }))
     }
 
-    /// Decrypts the secrets of a receiver. The inner error tells the operator why that is impossible.
+    /// Decrypts the secrets of a receiver. The inner error tells the admin why that is impossible.
     pub fn target(self, view: &ReceiverView) -> Result<Result<Target, &'static str>, ServiceError> {
         let Receiver {
             id,

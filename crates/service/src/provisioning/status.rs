@@ -1,4 +1,4 @@
-//! The state of receivers, as operators and monitors read it. It is replicated, so every server can answer.
+//! The state of receivers, as admins and monitors read it. It is replicated, so every server can answer.
 
 use quorid_directory::{
     ObjectId, ObjectSelector, ObjectView as _, StateView as _, Time,
@@ -30,7 +30,7 @@ pub struct Status {
     pub secret_fingerprint: String,
     /// Fingerprint of its header; empty for none. Only [`Deliveries::list`] sets it.
     pub header_fingerprint: String,
-    /// The features that the operator has stated as lacking, and those that were found to be.
+    /// The features that the admin has stated as lacking, and those that were found to be.
     pub lacks: Features,
     /// Number of local users who have an active user there that is not managed from here.
     pub namesakes: u64,
@@ -52,7 +52,7 @@ pub struct Status {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, IntoStaticStr)]
 #[strum(serialize_all = "snake_case")]
 pub enum State {
-    /// It gets nothing until an operator resumes it.
+    /// It gets nothing until an admin resumes it.
     Paused(Pause),
     /// It gets nothing, because its app is disabled.
     Disabled,
@@ -60,7 +60,7 @@ pub enum State {
     NoSecret,
     /// The last request has failed.
     Failing,
-    /// Deactivations or creations wait for an operator.
+    /// Deactivations or creations wait for an admin.
     Held,
     /// All objects are being compared.
     Comparing,
@@ -92,7 +92,7 @@ impl State {
         self.into()
     }
 
-    /// Whether nothing is sent until an operator acts.
+    /// Whether nothing is sent until an admin acts.
     #[must_use]
     pub fn is_stopped(self) -> bool {
         matches!(self, Self::Paused(_) | Self::Disabled | Self::NoSecret)
@@ -100,7 +100,7 @@ impl State {
 }
 
 impl Status {
-    /// Explains the state to an operator.
+    /// Explains the state to an admin.
     #[must_use]
     pub fn explanation(&self) -> String {
         match self.state {

@@ -23,7 +23,7 @@ impl ClusterCertificates<'_> {
         let mut all = Vec::new();
         for admin in certificates.admins {
             let name = admin.name;
-            if view.revoked_until(&HolderName::Operator(name.clone()))? < Some(admin.issued) {
+            if view.revoked_until(&HolderName::Admin(name.clone()))? < Some(admin.issued) {
                 all.push(Expiring {
                     item: format!("the certificate of admin {name}"),
                     begins: admin.issued,
@@ -102,7 +102,7 @@ impl ClusterCertificates<'_> {
     /// Returns a reader of this server's state that sees everything.
     async fn reader(self) -> Result<Reader, ServiceError> {
         let mut caller = Caller::new(ClientAddress::server());
-        caller.operator = Some(CommonName::of_certificate("server"));
+        caller.admin = Some(CommonName::of_certificate("server"));
         self.service
             .objects()
             .reading(&caller, ReadConsistency::Stale)

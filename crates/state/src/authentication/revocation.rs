@@ -24,7 +24,7 @@ const READING: &str = "reading the revoked certificates";
 fn key(holder: &HolderName) -> String {
     match holder {
         HolderName::Server(name) => format!("server/{name}"),
-        HolderName::Operator(name) => format!("operator/{name}"),
+        HolderName::Admin(name) => format!("operator/{name}"),
     }
 }
 
@@ -32,7 +32,7 @@ fn decode(key: &[u8], value: &[u8]) -> Result<(HolderName, Time), Fault> {
     let key = str::from_utf8(key).or_fault(READING)?;
     let holder = match key.split_once('/') {
         Some(("server", name)) => HolderName::Server(CommonName::of_certificate(name)),
-        Some(("operator", name)) => HolderName::Operator(CommonName::of_certificate(name)),
+        Some(("operator", name)) => HolderName::Admin(CommonName::of_certificate(name)),
         Some(_) | None => {
             return Err(Fault::new(
                 READING,
@@ -81,6 +81,6 @@ stored_struct! { HolderRevocation as Revocation { holder, issued_until as issued
 stored_oneof! {
     HolderName as revocation::Holder, required as "holder" {
         Server(name) => Server(name),
-        Operator(name) => Operator(name),
+        Admin(name) => Operator(name),
     }
 }

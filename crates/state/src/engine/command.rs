@@ -179,7 +179,7 @@ stored_oneof! {
 stored_oneof! {
     Principal as principal::Principal in Principal.principal, required as "principal" {
         Unauthenticated => Anyone(proto::Nothing {}),
-        Operator(name) => Operator(name),
+        Admin(name) => Operator(name),
         Account { id, password } => Account(proto::PrincipalAccount { id, password }),
         Token { id, account } => Token(proto::PrincipalToken { id, account }),
     }

@@ -31,7 +31,7 @@ pub(crate) const NEXT_NUMBER: &str = "next_number";
 /// Time up to which outcomes of commands may have been deleted, in Unix ms. Applies to request ids that are UUIDs of
 /// version 7.
 pub(crate) const TIMED_REQUESTS_FLOOR: &str = "timed_requests_floor";
-/// Revision at which an operator last replaced the keys of single sign-on.
+/// Revision at which an admin last replaced the keys of single sign-on.
 pub(crate) const LOGIN_EPOCH: &str = "login_epoch";
 /// Progress of the search for stale logins: a `SweepCursor`.
 const SWEEP_CURSOR: &str = "sweep_cursor";

@@ -19,7 +19,7 @@ const PASSKEY: u8 = 3;
 const RECOVERY_CODE: u8 = 4;
 
 /// Returns commands that an empty directory accepts from revision 1 on: a user adds a second factor of each kind,
-/// enters a wrong code, logs in with each factor, and removes one. Then an operator resets the others.
+/// enters a wrong code, logs in with each factor, and removes one. Then an admin resets the others.
 pub(super) fn commands() -> Vec<Command> {
     let account = || ObjectSelector::AccountId(USER);
     let hash = StoredHash::parse("$argon2id$v=19$m=8,t=1,p=1$c2FsdA$aGFzaA");

@@ -321,7 +321,7 @@ stored_struct! { ChangeMetadata as Stamp, required as "stamp" { time as time_ms,
 stored_oneof! {
     ChangeAuthor as actor::Actor in Actor.actor, required as "stamp.actor" {
         Unauthenticated => Anyone(proto::Nothing {}),
-        Operator(name) => Operator(name),
+        Admin(name) => Operator(name),
         Account(id) => Account(id),
     }
 }

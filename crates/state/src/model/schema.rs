@@ -1,4 +1,4 @@
-//! Table of the attributes that operators have added to the schema. Attributes are never removed,
+//! Table of the attributes that admins have added to the schema. Attributes are never removed,
 //! so their number shows whether a cached schema is current.
 
 use prost::Message as _;
@@ -16,7 +16,7 @@ use crate::{
     proto, table,
 };
 
-/// Attributes that operators have added to the schema. Key: number of the attribute (4 bytes, big-endian). Value:
+/// Attributes that admins have added to the schema. Key: number of the attribute (4 bytes, big-endian). Value:
 /// `AttributeRow`.
 pub(crate) const TABLE: StateTable = StateTable {
     check_whole: |view: &StateReadView| read(view).map(drop),
@@ -29,7 +29,7 @@ fn check_row(_: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<(), Fa
     decode(key, value).map(drop)
 }
 
-/// Reads the whole schema: the built-in attributes, and those that operators have added.
+/// Reads the whole schema: the built-in attributes, and those that admins have added.
 pub(crate) fn read(rows: &impl StateTableReader) -> Result<Schema, Fault> {
     let mut schema = Schema::default();
     let mut wrong = None;
@@ -60,7 +60,7 @@ pub(crate) fn as_of(rows: &impl StateTableReader, known: Schema) -> Result<Schem
     }
 }
 
-/// Reads the part of the schema that is needed to check this object: of the attributes that operators have added, only
+/// Reads the part of the schema that is needed to check this object: of the attributes that admins have added, only
 /// those that the object has.
 pub(crate) fn for_object(
     rows: &impl StateTableReader,

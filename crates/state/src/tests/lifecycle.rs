@@ -62,7 +62,7 @@ fn setup() -> impl Iterator<Item = Action> {
             set(group(OWNED), "review_period", "10d"),
             Operation::Configure(settings.to_vec()),
         ])
-        .map(|operation| ("setup", operator(), operation))
+        .map(|operation| ("setup", admin(), operation))
 }
 
 fn action() -> impl Strategy<Value = Action> {
@@ -72,18 +72,18 @@ fn action() -> impl Strategy<Value = Action> {
         let delete = |target| Operation::Delete { target, expected_version: None };
         let server = Principal::Unauthenticated;
         let rare = vec![
-            ("delete", operator(), delete(account(number))),
-            ("delete", operator(), delete(group(either))),
-            ("rule", operator(), set(group(RULED), "member_rule", &format!("department={department}"))),
+            ("delete", admin(), delete(account(number))),
+            ("delete", admin(), delete(group(either))),
+            ("rule", admin(), set(group(RULED), "member_rule", &format!("department={department}"))),
         ];
         let usual = vec![
             ("ask", user(number), Operation::Delegation(ask)),
             ("withdraw", user(number), Operation::Delegation(Step::Withdraw(group(OWNED)))),
             ("approve", user(OWNER), answer(true)),
             ("refuse", user(OWNER), answer(false)),
-            ("move", operator(), set(account(number), "department", department)),
-            ("restore", operator(), Operation::Restore { target: account(number) }),
-            ("restore", operator(), Operation::Restore { target: group(either) }),
+            ("move", admin(), set(account(number), "department", department)),
+            ("restore", admin(), Operation::Restore { target: account(number) }),
+            ("restore", admin(), Operation::Restore { target: group(either) }),
             ("dormancy", server.clone(), Operation::FollowDormancy { account: object_id(number) }),
         ];
         prop_oneof![1 => select(rare), 12 => select(usual), 3 => Just(("deadline", server, Operation::PassDeadline))]

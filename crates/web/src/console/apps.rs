@@ -1,4 +1,4 @@
-//! Web console pages with which operators register apps, APIs and machines, and replace their client secrets.
+//! Web console pages with which admins register apps, APIs and machines, and replace their client secrets.
 //!
 //! Each of them is a service account. `objects` changes, disables and deletes it like any other account, and `tokens`
 //! creates its client secrets.
@@ -234,7 +234,7 @@ fn secret_page(visit: &Visit, app: &DirectoryObject, secret: &str) -> Result<Pag
     Ok(page)
 }
 
-/// Creates the page section with the settings that an operator copies into the program's configuration. An app has a
+/// Creates the page section with the settings that an admin copies into the program's configuration. An app has a
 /// second one, with each address.
 fn settings(
     visit: &Visit,

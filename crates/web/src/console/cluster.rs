@@ -1,4 +1,4 @@
-//! Web console pages about the Raft cluster: status of all servers, backups, charts and elections. Only operators see
+//! Web console pages about the Raft cluster: status of all servers, backups, charts and elections. Only admins see
 //! backup folders and backup errors. All visitors see the rest.
 
 pub(crate) mod members;
@@ -221,7 +221,7 @@ pub(super) fn mebibytes(bytes: u64) -> String {
     }
 }
 
-/// Advice for operators about versions, feature levels, clocks, time-outs and disks of the servers. `None` if nothing needs
+/// Advice for admins about versions, feature levels, clocks, time-outs and disks of the servers. `None` if nothing needs
 /// attention.
 fn differences(all: &ClusterStatusReport) -> Option<String> {
     let said = || {

@@ -62,9 +62,9 @@ pub(super) async fn groups(
         .await
 }
 
-/// Returns the group that makes the visitor an operator, if no other does. One click must not take that role away, or the
-/// last operator could lock everybody out. The form of the group can still do it.
-async fn only_operator_group(
+/// Returns the group that makes the visitor an admin, if no other does. One click must not take that role away, or the
+/// last admin could lock everybody out. The form of the group can still do it.
+async fn only_admin_group(
     visit: &Visit,
     reading: &Reader,
 ) -> Result<Option<ObjectId>, ServiceError> {
@@ -90,7 +90,7 @@ pub(super) async fn page(visit: &Visit) -> Result<Page, ServiceError> {
     if visit.query.get("done") == "saved" {
         page = page.with_success("Saved.");
     }
-    let needed = only_operator_group(visit, &reading).await?;
+    let needed = only_admin_group(visit, &reading).await?;
     for role in Role::ALL.into_iter().rev() {
         let groups = groups(&reading, &[role]).await?;
         let rows = groups.iter().take(GROUPS_MAX).map(|group| {
@@ -157,7 +157,7 @@ pub(super) async fn change(visit: &Visit) -> Result<Reply, ServiceError> {
     let (service, caller) = (visit.service(), &visit.caller);
     if let Ok(id) = visit.form.get("remove").parse() {
         if role == Role::Operator
-            && only_operator_group(visit, &visit.reading().await?).await? == Some(id)
+            && only_admin_group(visit, &visit.reading().await?).await? == Some(id)
         {
             return refuse("Nothing was changed: you would no longer be an admin.".to_owned())
                 .await;

@@ -1,4 +1,4 @@
-//! The pages *Deliveries*, on which operators add receivers, watch them and change them.
+//! The pages *Deliveries*, on which admins add receivers, watch them and change them.
 
 pub(super) mod actions;
 pub(super) mod offboardings;

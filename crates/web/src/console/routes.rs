@@ -19,7 +19,7 @@ use super::{
         self,
         members::{self, WebConsoleClusterAction},
     },
-    for_operators_only,
+    for_admins_only,
     groups::{joining, memberships, requests, review, rule},
     history::{changes, deleted},
     model::{
@@ -52,9 +52,9 @@ enum Visitors {
     /// Also those who must first add a second factor.
     All,
     Admitted,
-    /// Also user managers and operators.
+    /// Also user managers and admins.
     Auditors,
-    Operators,
+    Admins,
 }
 
 struct Asked<'a> {
@@ -175,60 +175,60 @@ routes! {
     Revert for Admitted { POST: changes::revert(visit).await? }
 
     AllApps for Auditors { GET: apps::list(visit).await? }
-    NewApp for Operators { GET: apps::new::show(visit, Kind::App).await?, POST: apps::new::create(visit, Kind::App).await? }
-    NewApi for Operators { GET: apps::new::show(visit, Kind::Api).await?, POST: apps::new::create(visit, Kind::Api).await? }
-    NewMachine for Operators {
+    NewApp for Admins { GET: apps::new::show(visit, Kind::App).await?, POST: apps::new::create(visit, Kind::App).await? }
+    NewApi for Admins { GET: apps::new::show(visit, Kind::Api).await?, POST: apps::new::create(visit, Kind::Api).await? }
+    NewMachine for Admins {
         GET: apps::new::show(visit, Kind::Machine).await?,
         POST: apps::new::create(visit, Kind::Machine).await?,
     }
-    App for Operators { GET: objects::show(visit, named).await?, POST: objects::change(visit, named).await? }
-    Secrets for Operators { POST: apps::change_secrets(visit, named).await? }
-    AppGroups for Operators { POST: apps::access::change(visit, named).await? }
-    RedirectUris for Operators { POST: apps::tried::change(visit, named).await? }
-    Grants for Operators { POST: apps::grants::change(visit, named).await? }
-    Preview for Operators { POST: apps::preview::show(visit, named).await? }
-    SetIcon for Operators { GET | POST: apps::icon::show(visit)? }
-    DeleteApp for Operators {
+    App for Admins { GET: objects::show(visit, named).await?, POST: objects::change(visit, named).await? }
+    Secrets for Admins { POST: apps::change_secrets(visit, named).await? }
+    AppGroups for Admins { POST: apps::access::change(visit, named).await? }
+    RedirectUris for Admins { POST: apps::tried::change(visit, named).await? }
+    Grants for Admins { POST: apps::grants::change(visit, named).await? }
+    Preview for Admins { POST: apps::preview::show(visit, named).await? }
+    SetIcon for Admins { GET | POST: apps::icon::show(visit)? }
+    DeleteApp for Admins {
         GET: objects::deletion_page(visit, named, Url::DeleteApp(id)).await?,
         POST: objects::delete(visit, named).await?,
     }
 
-    Deliveries for Operators { GET: provisioning::list(visit).await? }
-    NewReceiver for Operators { GET | POST: provisioning::actions::add(visit).await? }
-    Receivers for Operators {
+    Deliveries for Admins { GET: provisioning::list(visit).await? }
+    NewReceiver for Admins { GET | POST: provisioning::actions::add(visit).await? }
+    Receivers for Admins {
         GET: provisioning::app_page(visit, id).await?,
         POST: provisioning::actions::control(visit, id).await?,
     }
-    ReceiverSecret for Operators { GET | POST: provisioning::actions::replace_secret(visit, id).await? }
-    ReceiverHeader for Operators { GET | POST: provisioning::actions::replace_header(visit, id).await? }
-    ReceiverPlan for Operators { GET: provisioning::actions::plan(visit, id).await? }
+    ReceiverSecret for Admins { GET | POST: provisioning::actions::replace_secret(visit, id).await? }
+    ReceiverHeader for Admins { GET | POST: provisioning::actions::replace_header(visit, id).await? }
+    ReceiverPlan for Admins { GET: provisioning::actions::plan(visit, id).await? }
 
-    Providers for Operators { GET: providers::or_refusal(providers::list(visit).await)? }
-    NewProvider for Operators { GET | POST: providers::or_refusal(providers::new(visit).await)? }
-    Provider for Operators { GET | POST: providers::or_refusal(providers::one(visit, name).await)? }
+    Providers for Admins { GET: providers::or_refusal(providers::list(visit).await)? }
+    NewProvider for Admins { GET | POST: providers::or_refusal(providers::new(visit).await)? }
+    Provider for Admins { GET | POST: providers::or_refusal(providers::one(visit, name).await)? }
 
-    Sources for Operators { GET: sources::list(visit).await? }
-    NewSource for Operators { GET | POST: sources::form::add(visit).await? }
-    Source for Operators { GET | POST: sources::show(visit, name).await? }
-    EditSource for Operators { GET | POST: sources::form::edit(visit, name).await? }
-    SyncSource for Operators { GET | POST: sources::sync(visit, name).await? }
-    RemoveSource for Operators { GET | POST: sources::remove(visit, name).await? }
+    Sources for Admins { GET: sources::list(visit).await? }
+    NewSource for Admins { GET | POST: sources::form::add(visit).await? }
+    Source for Admins { GET | POST: sources::show(visit, name).await? }
+    EditSource for Admins { GET | POST: sources::form::edit(visit, name).await? }
+    SyncSource for Admins { GET | POST: sources::sync(visit, name).await? }
+    RemoveSource for Admins { GET | POST: sources::remove(visit, name).await? }
 
-    Roles for Operators { GET: permissions::page(visit).await?, POST: permissions::change(visit).await? }
-    Requirements for Operators { GET: requirements::page(visit).await?, POST: requirements::change(visit).await? }
-    Appearance for Operators { GET | POST: appearance::show(visit)? }
-    Mail for Operators { GET | POST: mail::answer(visit).await? }
-    MailServer for Operators { GET | POST: mail::settings(visit).await? }
-    Backups for Operators { GET | POST: backups::answer(visit).await? }
-    BackupSettings for Operators { GET | POST: backups::settings(visit).await? }
-    PublicName for Operators { GET | POST: public_name::answer(visit).await? }
+    Roles for Admins { GET: permissions::page(visit).await?, POST: permissions::change(visit).await? }
+    Requirements for Admins { GET: requirements::page(visit).await?, POST: requirements::change(visit).await? }
+    Appearance for Admins { GET | POST: appearance::show(visit)? }
+    Mail for Admins { GET | POST: mail::answer(visit).await? }
+    MailServer for Admins { GET | POST: mail::settings(visit).await? }
+    Backups for Admins { GET | POST: backups::answer(visit).await? }
+    BackupSettings for Admins { GET | POST: backups::settings(visit).await? }
+    PublicName for Admins { GET | POST: public_name::answer(visit).await? }
 
     Cluster for Admitted { GET: cluster::show(visit).await? }
     Elections for Admitted { GET: cluster::elections(visit) }
     Server for Admitted { GET: cluster::server(visit, name).await? }
-    Invite for Operators { GET | POST: members::invite(visit)? }
-    LeadServer for Operators { GET | POST: members::change(visit, name, WebConsoleClusterAction::Lead).await? }
-    RemoveServer for Operators { GET | POST: members::change(visit, name, WebConsoleClusterAction::Remove).await? }
+    Invite for Admins { GET | POST: members::invite(visit)? }
+    LeadServer for Admins { GET | POST: members::change(visit, name, WebConsoleClusterAction::Lead).await? }
+    RemoveServer for Admins { GET | POST: members::change(visit, name, WebConsoleClusterAction::Remove).await? }
 }
 
 async fn home(visit: &Visit) -> Result<Reply, ServiceError> {
@@ -266,8 +266,8 @@ pub(super) async fn answer(visit: &Visit, headers: &HeaderMap) -> Result<Reply, 
     if let Some(login) = confirmation::login_first(visit, route.path) {
         return Ok(Reply::To(login));
     }
-    if route.visitors == Visitors::Operators && !visit.has(Role::Operator) {
-        return Ok(for_operators_only(Page::new("Not allowed")).into());
+    if route.visitors == Visitors::Admins && !visit.has(Role::Operator) {
+        return Ok(for_admins_only(Page::new("Not allowed")).into());
     }
     if route.visitors == Visitors::Auditors && !visit.has(Role::Auditor) {
         let why = format!("This page is for {}.", Role::Auditor);

@@ -152,7 +152,7 @@ impl Visit {
     }
 
     /// Whether the web console shows its pages for apps: single sign-on is set up, or the visitor
-    /// is an operator, who can set it up.
+    /// is an admin, who can set it up.
     pub(super) fn has_apps(&self) -> bool {
         self.has(Role::Operator)
             || !matches!(

@@ -177,7 +177,7 @@ pub(crate) fn concerns_account(error: &Error) -> bool {
         && !matches!(error, Error::SecondFactor(_) | Error::Service(_))
 }
 
-/// Tells operators of a failure: in the metrics, in the audit log, and in the server's log if they must act.
+/// Tells admins of a failure: in the metrics, in the audit log, and in the server's log if they must act.
 pub(crate) fn report(web: &Web, caller: &Caller, provider: &str, error: &Error) {
     let is_fault =
         status(error) == StatusCode::FAILED_DEPENDENCY || status(error).is_server_error();
@@ -195,7 +195,7 @@ pub(crate) fn report(web: &Web, caller: &Caller, provider: &str, error: &Error) 
     }
 }
 
-/// Creates the page for a failure. It tells the user what to do, and quotes the cause for an operator.
+/// Creates the page for a failure. It tells the user what to do, and quotes the cause for an admin.
 pub(crate) fn failure(language: Language, error: &Error, back: &str) -> Page {
     let page = Page::translated(language, "problem-title-login")
         .link(language.text("providers-back"), back);

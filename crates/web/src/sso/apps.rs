@@ -243,7 +243,7 @@ pub(super) async fn revoke(request: &SsoHttpRequest) -> Result<Json, GrantError>
     Ok(Json::Null)
 }
 
-/// Registration endpoint (RFC 7591): returns the client id of an app that an operator has prepared.
+/// Registration endpoint (RFC 7591): returns the client id of an app that an admin has prepared.
 pub(super) async fn register(request: &SsoHttpRequest) -> Result<Json, GrantError> {
     let asked = RegistrationRequest::parse(&request.parameters);
     let asked = asked.map_err(|error| malformed(request, "register_client", error))?;

@@ -637,7 +637,7 @@ fn refusal(language: Language, fault: &NonRedirectableError) -> Page {
     )
 }
 
-/// Error page for a refused authorization request. If the visitor is an operator, the page also
+/// Error page for a refused authorization request. If the visitor is an admin, the page also
 /// says how to fix the app's registration, most often a slightly different redirect URI.
 pub(super) async fn refused_with_advice(
     request: &SsoHttpRequest,
@@ -651,16 +651,14 @@ pub(super) async fn refused_with_advice(
             .await?;
     }
     let visitor = login::visitor(request).await?;
-    let is_operator = visitor
-        .as_ref()
-        .is_some_and(LoggedInBrowserUser::is_operator);
-    let language = if is_operator {
+    let is_admin = visitor.as_ref().is_some_and(LoggedInBrowserUser::is_admin);
+    let language = if is_admin {
         Language::ENGLISH
     } else {
         request.language(visitor.as_ref().map(|visitor| &visitor.user.account))
     };
     let mut page = refusal(language, fault);
-    if is_operator {
+    if is_admin {
         let client_id = &app.login_name;
         let mut section = PageSection::new("For admins");
         section = section.fact("App", client_id);
@@ -693,7 +691,7 @@ pub(super) async fn refused_with_advice(
 }
 
 /// Whether a URL has the same host as one of the app's registered redirect URIs. Only such a URL
-/// can be registered by one click, so that an attacker's link cannot trick an operator into sending
+/// can be registered by one click, so that an attacker's link cannot trick an admin into sending
 /// logins to another host.
 fn is_own_host(app: &SsoApp, address: &str) -> bool {
     let sent = host(address);

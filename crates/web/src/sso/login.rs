@@ -36,7 +36,7 @@ impl LoggedInBrowserUser {
         request.language(Some(&self.user.account))
     }
 
-    pub(super) fn is_operator(&self) -> bool {
+    pub(super) fn is_admin(&self) -> bool {
         self.user.roles.contains(&Role::Operator)
     }
 }

@@ -1,4 +1,4 @@
-//! Requests that test clients send when they are logged in as accounts with roles. Operators give and remove these
+//! Requests that test clients send when they are logged in as accounts with roles. Admins give and remove these
 //! roles at the same time.
 
 use quorid_api::Client;
@@ -41,7 +41,7 @@ impl<W: TestClientEnvironment> TestClient<W> {
         }
     }
 
-    /// Chooses a request about the accounts with roles. If the returned index is `None`, an operator sends it;
+    /// Chooses a request about the accounts with roles. If the returned index is `None`, an admin sends it;
     /// otherwise the account with that index does.
     pub(super) fn choose_role_request(&mut self) -> (TestClientRequest, Option<usize>) {
         let request = self.request_id();

@@ -64,7 +64,7 @@ pub(super) async fn run(args: ShowAppArgs, context: &Context) -> CommandResult {
         .and_then(|url| spec::address(url).ok())
         .unwrap_or_default();
     let presets = presets(&app, &url, args.preset.as_deref())?;
-    // Reading the issuer takes an operator and a majority. The rest is shown without them.
+    // Reading the issuer takes an admin and a majority. The rest is shown without them.
     let issuer = if args.preset.is_some() {
         Some(Issuer::read(context).await?)
     } else if !presets.is_empty() && matches!(read, Read::Linearizable) {

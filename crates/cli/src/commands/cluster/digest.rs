@@ -70,7 +70,7 @@ pub(super) async fn compare(
 }
 
 /// Asks the servers for their digests again and returns the first refusal, for example because the client is not an
-/// operator. None if a server sends its digest.
+/// admin. None if a server sends its digest.
 async fn refusal(view: &ClusterView, context: &Context, revision: u64) -> Option<CommandFailure> {
     for server in &view.servers {
         let status = context

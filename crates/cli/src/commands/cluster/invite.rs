@@ -39,7 +39,7 @@ Examples:
 
 Requires an admin certificate. The new certificate is signed on this host, so you also need ca.key or the backup
 key.";
-pub(crate) const OPERATOR_EXAMPLES: &str = "\
+pub(crate) const ADMIN_EXAMPLES: &str = "\
 Examples:
   quorid admin invite ana --days 30       prints the command for Ana, and waits for her to run it
 
@@ -47,7 +47,7 @@ Requires an admin certificate. The new certificate is signed on this host, so yo
 key.";
 
 #[derive(Args, Debug)]
-pub(crate) struct InviteOperatorArgs {
+pub(crate) struct InviteAdminArgs {
     /// Name of the invited admin, which appears in logs
     name: String,
     #[command(flatten)]
@@ -179,8 +179,8 @@ pub(crate) async fn server(args: InviteServerArgs, context: &Context) -> Command
     }
 }
 
-pub(crate) async fn operator(args: InviteOperatorArgs, context: &Context) -> CommandResult {
-    certs::check_applicant(&NewCertificateSubject::Operator(&args.name))?;
+pub(crate) async fn admin(args: InviteAdminArgs, context: &Context) -> CommandResult {
+    certs::check_applicant(&NewCertificateSubject::Admin(&args.name))?;
     let view = context.client.cluster().await?;
     let name = args.name.clone();
     let invited = Invited::Operator(args.name);

@@ -1,4 +1,4 @@
-//! `quorid cluster revoke`: revokes the certificates of a server or an operator.
+//! `quorid cluster revoke`: revokes the certificates of a server or an admin.
 
 use std::{
     path::{Path, PathBuf},
@@ -105,7 +105,7 @@ pub(super) async fn outwait_second(revoked_ms: u64) {
 }
 
 /// Time in ms just before the certificate in a file was issued. Fails if the certificate belongs to another server or
-/// operator.
+/// admin.
 fn issued_before(file: &Path, holder: &str) -> CommandResult<u64> {
     let chain = pem::certificates("the --except certificate", file)
         .map_err(|error| CommandFailure::usage(error.to_string()))?;

@@ -8,7 +8,7 @@ use crate::{
     commands::cert::manage,
     shared::{
         errors::{CommandFailure, CommandResult},
-        installation::operator::OperatorCredentialsFolder,
+        installation::admin::AdminCredentialsFolder,
         terminal::CliOutputWriter,
     },
 };
@@ -27,7 +27,7 @@ impl ClusterCa {
     /// `can_seal` says whether the cluster will get the key, and `prefers_no_file` whether that
     /// should be the only copy.
     pub(super) fn choose(
-        admin: &OperatorCredentialsFolder,
+        admin: &AdminCredentialsFolder,
         source: Option<&Source<'_>>,
         can_seal: bool,
         prefers_no_file: bool,
@@ -65,7 +65,7 @@ impl ClusterCa {
     }
 
     /// Writes the files that the admin does not have yet.
-    pub(super) fn save(&self, admin: &OperatorCredentialsFolder) -> CommandResult {
+    pub(super) fn save(&self, admin: &AdminCredentialsFolder) -> CommandResult {
         if self.files.key.exists() {
             return Ok(());
         }

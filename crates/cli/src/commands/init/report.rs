@@ -14,7 +14,7 @@ use quorid_oidc::OidcIssuerUrl;
 use serde_json::json;
 
 use super::{
-    OPERATOR,
+    ADMIN,
     proxy::ProxyLines,
     recovery::{BackupKeys, Source},
 };
@@ -35,7 +35,7 @@ pub(super) struct Report<'a> {
     pub(super) cluster_id: String,
     pub(super) server: NamedServer,
     pub(super) installed: &'a LocalServerInstallation,
-    pub(super) operator_dir: &'a Path,
+    pub(super) admin_dir: &'a Path,
     pub(super) url: Option<&'a OidcIssuerUrl>,
     pub(super) proxy: Option<ProxyLines>,
     pub(super) floating_ip: Option<Ipv4Addr>,
@@ -45,7 +45,7 @@ pub(super) struct Report<'a> {
     pub(super) key_file: Option<PathBuf>,
     pub(super) has_ca_file: bool,
     pub(super) started: Option<LaunchMethod>,
-    /// The link for the first operator's account.
+    /// The link for the first admin's account.
     pub(super) link: Option<CreatePasswordLinkResponse>,
 }
 
@@ -53,7 +53,7 @@ impl Report<'_> {
     pub(super) fn print(&self, out: CliOutputWriter) -> CommandResult {
         let authority_key = self
             .has_ca_file
-            .then(|| CertPaths::authority(self.operator_dir).key);
+            .then(|| CertPaths::authority(self.admin_dir).key);
         let is_drill = self.source.is_some_and(|source| source.is_drill);
         let backup_dir =
             (!self.keys.recipients.is_empty() && !is_drill).then(|| self.installed.backup_dir());
@@ -86,8 +86,8 @@ impl Report<'_> {
                 .map(|source| format!("restored   {}", source.to_text())),
         );
         lines.push(format!(
-            "admin      credentials for `{OPERATOR}` saved to {}",
-            shown(&self.operator_dir.join("client.toml"))
+            "admin      credentials for `{ADMIN}` saved to {}",
+            shown(&self.admin_dir.join("client.toml"))
         ));
         lines.push(format!("browser    {}", self.browser()));
         lines.push(match authority_key {
@@ -115,7 +115,7 @@ impl Report<'_> {
     /// Moves a new backup key to a file, because the output goes to a log.
     pub(super) fn write_key_file(&mut self) -> CommandResult {
         if let Some(key) = self.keys.new.take() {
-            let path = self.operator_dir.join(BACKUP_KEY_FILE);
+            let path = self.admin_dir.join(BACKUP_KEY_FILE);
             write_file(&path, &key, 0o600, true)?;
             self.key_file = Some(path);
         }

@@ -19,12 +19,12 @@ use super::{
     setup::{self, KeyStore, SiteOptions},
 };
 use crate::{
-    commands::{admin::BACKUP_KEY_FILE, init::OPERATOR},
+    commands::{admin::BACKUP_KEY_FILE, init::ADMIN},
     shared::{
         bucket::BucketOptions,
         context::Context,
         errors::{CommandFailure, CommandResult, IntoCommandFailure as _},
-        installation::operator::{ClientDirOption, OperatorCredentialsFolder},
+        installation::admin::{AdminCredentialsFolder, ClientDirOption},
         terminal::CliOutputWriter,
     },
 };
@@ -122,7 +122,7 @@ pub(super) async fn certificates(args: &CertificatesArgs, out: CliOutputWriter) 
 /// Whether this server has begun to create the certificates, or there is no sign of a cluster.
 fn may_create(
     config: &ValidatedServerConfig,
-    admin: &OperatorCredentialsFolder,
+    admin: &AdminCredentialsFolder,
     names: &[String],
 ) -> bool {
     let Some((first, others)) = config.initial_servers.split_first() else {
@@ -150,7 +150,7 @@ fn is_listening(server: &NamedServer) -> bool {
 async fn create(
     store: &Store<'_>,
     config: &ValidatedServerConfig,
-    admin: &OperatorCredentialsFolder,
+    admin: &AdminCredentialsFolder,
     names: &[String],
 ) -> CommandResult {
     let mut files = credentials::issue_admin(&admin.dir)?;
@@ -159,7 +159,7 @@ async fn create(
         .clone()
         .map(|server| server.client_address.clone())
         .collect();
-    admin.write_config(OPERATOR, &addresses)?;
+    admin.write_config(ADMIN, &addresses)?;
     let client_config = credentials::read(&admin.dir.join("client.toml"))?;
     files.insert("client.toml".to_owned(), client_config);
     for (name, content) in &files {

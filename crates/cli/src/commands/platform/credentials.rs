@@ -9,7 +9,7 @@ use quorid_net::certs::{self, AUTHORITY_DAYS, CertOptions, CertPaths, DAYS_MAX};
 use rustls_pki_types::{CertificateDer, pem::PemObject as _};
 
 use crate::{
-    commands::init::OPERATOR,
+    commands::init::ADMIN,
     shared::errors::{CommandFailure, CommandResult, IntoCommandFailure as _},
 };
 
@@ -25,9 +25,9 @@ pub(super) fn issue_admin(dir: &Path) -> CommandResult<Files> {
     if !ca.key.exists() {
         certs::make_ca(dir, AUTHORITY_DAYS)?;
     }
-    let admin = CertPaths::named(dir, OPERATOR);
+    let admin = CertPaths::named(dir, ADMIN);
     if !read(&admin.certificate).is_ok_and(|pem| is_current(&pem, dir, &[])) {
-        certs::make_operator(OPERATOR, &options(dir, dir))?;
+        certs::make_admin(ADMIN, &options(dir, dir))?;
     }
     let paths = [ca.certificate, ca.key, admin.certificate, admin.key];
     let named = paths.iter().map(|path| {

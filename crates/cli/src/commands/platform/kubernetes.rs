@@ -24,10 +24,10 @@ use super::{
     setup::{self, SiteOptions},
 };
 use crate::{
-    commands::init::OPERATOR,
+    commands::init::ADMIN,
     shared::{
         errors::CommandResult,
-        installation::operator::{ClientDirOption, OperatorCredentialsFolder},
+        installation::admin::{AdminCredentialsFolder, ClientDirOption},
         terminal::CliOutputWriter,
     },
 };
@@ -122,7 +122,7 @@ pub(super) async fn run(args: &OperatorArgs, out: CliOutputWriter) -> CommandRes
 struct Operator<'a> {
     args: &'a OperatorArgs,
     api: Api,
-    admin: OperatorCredentialsFolder,
+    admin: AdminCredentialsFolder,
     session: Option<Session>,
     /// The cluster's revocations as of the last round.
     revoked: Vec<Revocation>,
@@ -157,7 +157,7 @@ impl Operator<'_> {
                 let addresses: Vec<_> = initial
                     .map(|server| server.client_address.clone())
                     .collect();
-                self.admin.write_config(OPERATOR, &addresses)?;
+                self.admin.write_config(ADMIN, &addresses)?;
                 outdated.insert(Session::open(&self.admin.dir, &addresses, files)?)
             }
         };
@@ -195,7 +195,7 @@ impl Operator<'_> {
 impl Session {
     fn open(dir: &Path, addresses: &[String], files: Files) -> CommandResult<Self> {
         let ca = CertPaths::authority(dir).certificate;
-        let own = CertPaths::named(dir, OPERATOR);
+        let own = CertPaths::named(dir, ADMIN);
         let probe = Probe::new(&ca)?;
         let tls = tls::load(&ClientTlsFiles {
             ca,

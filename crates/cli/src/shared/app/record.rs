@@ -91,7 +91,7 @@ pub(crate) struct SsoAppCliOutput {
     token_format: String,
     /// Patterns of an earlier identity server. They accept nothing.
     redirect_patterns: Vec<String>,
-    /// Refused addresses that a pattern matches, for an operator to accept.
+    /// Refused addresses that a pattern matches, for an admin to accept.
     tried_redirect_uris: Vec<String>,
     tried_logout_uris: Vec<String>,
 }

@@ -1,4 +1,4 @@
-//! Settings that an operator pastes into an app.
+//! Settings that an admin pastes into an app.
 
 use quorid_directory::app::{App, Kind};
 use quorid_plans::{

@@ -252,7 +252,7 @@ fn password_table(shared: &SharedSettings) -> String {
 
 /// Lines of the server's configuration file for the cluster's Raft time-outs. Time-outs that match
 /// a preset are written as its name, because explicit numbers would override a
-/// preset that an operator sets later.
+/// preset that an admin sets later.
 fn timing(shared: &SharedSettings) -> String {
     let timing = Timing {
         heartbeat_ms: shared.heartbeat_ms,

@@ -34,7 +34,7 @@ async fn invite_under_kills(users: usize, kills: &[usize]) {
     import(&site, (0..users).map(|i| format!("p{i}")));
     mail.fall_silent_at(kills[0]);
     let began = Instant::now();
-    let mut command = Command::from(site.operator(&["invitation", "send", "--all"]));
+    let mut command = Command::from(site.admin(&["invitation", "send", "--all"]));
     command.stdout(Stdio::piped()).stderr(Stdio::piped());
     let sending = command.kill_on_drop(true).spawn().expect("started");
     for (index, count) in kills.iter().enumerate() {

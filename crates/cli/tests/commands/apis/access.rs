@@ -23,7 +23,7 @@ impl CliTestCluster {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_app_is_open_to_everybody_only_when_an_operator_says_so() {
+async fn an_app_is_open_to_everybody_only_when_an_admin_says_so() {
     let directory = CliTestCluster::with_groups().await;
     for (command, admitted) in [
         (&*format!("{WIKI} --everybody"), [true, true]),

@@ -79,7 +79,7 @@ async fn a_document_is_copied_once_from_its_own_trusted_url() {
         ]
         .concat();
         let output = directory
-            .operator(&words)
+            .admin(&words)
             .env("SSL_CERT_FILE", trusted)
             .output();
         let output = output.expect("the command runs");

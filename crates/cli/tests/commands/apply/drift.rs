@@ -136,8 +136,8 @@ async fn a_check_sees_each_attribute_that_is_removed() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_check_sees_each_setting() {
     let (directory, before) = CliTestCluster::exported().await;
-    let operator = directory.cluster.operator().expect("a client");
-    let stored = operator.settings().await.expect("the settings");
+    let admin = directory.cluster.admin().expect("a client");
+    let stored = admin.settings().await.expect("the settings");
     for known in DirectorySetting::offered() {
         let setting = stored
             .iter()

@@ -135,7 +135,7 @@ async fn the_earlier_file_undoes_a_prune_and_a_rename_keeps_the_members() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_whole_file_that_takes_everything_or_the_last_operator_needs_force() {
+async fn a_whole_file_that_takes_everything_or_the_last_admin_needs_force() {
     let (directory, _) = CliTestCluster::for_file().await;
     let with = |members: &str| {
         whole(&format!(

@@ -59,7 +59,7 @@ fn content(path: &Path) -> Vec<u8> {
 
 /// Starts a server that was down, after the others have cut their logs. It then gets its state as a snapshot.
 async fn start_from_snapshot(cluster: &mut Testbed, server: usize) {
-    let operator = cluster.operator().expect("a client");
+    let admin = cluster.admin().expect("a client");
     let deadline = Instant::now() + PATIENCE;
     let mut needed = None;
     for number in 0.. {
@@ -67,8 +67,8 @@ async fn start_from_snapshot(cluster: &mut Testbed, server: usize) {
             group_name: format!("group {number}"),
             ..NewGroup::default()
         };
-        operator.create_group(group).await.expect("created");
-        let needed = *needed.get_or_insert(operator.session_revision());
+        admin.create_group(group).await.expect("created");
+        let needed = *needed.get_or_insert(admin.session_revision());
         let statuses = cluster.statuses().await;
         if statuses
             .iter()

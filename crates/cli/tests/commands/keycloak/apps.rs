@@ -283,7 +283,7 @@ async fn a_restriction_is_kept_and_an_unknown_one_closes_its_app() {
         "unauthorized_client"
     );
 
-    // An operator's decision holds until Keycloak has another restriction.
+    // An admin's decision holds until Keycloak has another restriction.
     directory.follow_advice(&report, "a.setting.of.next.year");
     directory.migrate_realm(&realm, &users, &[]);
     assert!(claims(at, &mut browser, &app("novel")).await.is_some());
@@ -340,10 +340,10 @@ async fn an_address_that_a_wildcard_took_is_listed_and_works_only_once_it_is_acc
     }
     assert_eq!(listed().as_array().expect("a list").len(), 16);
 
-    let mut operator = Browser::default();
-    operator.log_in(at, "ana").await;
+    let mut admin = Browser::default();
+    admin.log_in(at, "ana").await;
     let id = directory.lookup("shop")["id"].clone();
-    let page = operator
+    let page = admin
         .open(
             at,
             &format!("/console/apps/{}", id.as_str().expect("an id")),
@@ -351,7 +351,7 @@ async fn an_address_that_a_wildcard_took_is_listed_and_works_only_once_it_is_acc
         .await;
     assert!(between(page.body(), "has tried", "</table>").contains(CALLBACK));
     let accept = format!("Accept<span class=\"unseen\"> <bdi>{CALLBACK}</bdi></span>");
-    operator.press(at, &page, &accept, &[]).await;
+    admin.press(at, &page, &accept, &[]).await;
     assert!(directory.claims_of("ben", "shop").await.is_some());
     attempt("https://app.example.org/0").await;
 

@@ -1,4 +1,4 @@
-//! Tests of runs that meet the results of an earlier one, and of operators.
+//! Tests of runs that meet the results of an earlier one, and of admins.
 
 use quorid_test_support::{app::App, browser::PASSWORD, http::Server};
 use serde_json::{Value, json};
@@ -231,7 +231,7 @@ async fn what_is_gone_is_closed_and_named_and_comes_back_with_its_record() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_run_keeps_what_an_operator_has_added() {
+async fn a_run_keeps_what_an_admin_has_added() {
     let directory = CliTestCluster::with_sso().await;
     let mut realm = realm();
     directory.migrate_realm(&realm, &users(), &[]);
@@ -271,7 +271,7 @@ async fn a_run_keeps_what_an_operator_has_added() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn clients_swap_their_ids_and_each_keeps_its_secret_and_the_roles_from_an_operator() {
+async fn clients_swap_their_ids_and_each_keeps_its_secret_and_the_roles_from_an_admin() {
     let directory = CliTestCluster::with_sso().await;
     let at = Server(&directory.cluster, 0);
     let mut realm = realm();

@@ -184,7 +184,7 @@ async fn passkeys_work_as_in_keycloak_until_a_later_run_removes_them() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn only_operators_import_credentials() {
+async fn only_admins_import_credentials() {
     let directory = CliTestCluster::with_sso().await;
     directory.migrate_realm(&realm(), &users(), &[]);
     directory.succeed(&["group", "create", "desk", "--set", "role=user_manager"]);

@@ -27,7 +27,7 @@ use crate::directory::CliTestCluster;
 const USERS: [&str; 4] = ["ana", "ben", "cleo", "dora"];
 const CLIENTS: [&str; 3] = ["wiki", "Shop", "orders"];
 const NAMES: [&str; 3] = ["admin", "staff", "read all"];
-/// The group to which an operator gives an app of Quorid's own.
+/// The group to which an admin gives an app of Quorid's own.
 const TRUSTED: u32 = 1;
 
 #[tokio::test(flavor = "multi_thread")]
@@ -56,7 +56,7 @@ async fn nobody_gets_more_than_keycloak_gives_after_any_sequence_of_exports() {
     let mut exports = vec![history.realm.clone()];
     let mut tokens = 0;
     for _ in 0..number("QUORID_TEST_TRIES", 12) {
-        // An operator may take an old export by mistake.
+        // An admin may take an old export by mistake.
         if history.random.random_ratio(1, 8) {
             history.realm = exports
                 .iter()

@@ -200,7 +200,7 @@ async fn a_reset_of_passkeys_that_still_work_is_never_silent() {
         .add_user_with_passkey("ben", "--set mail=ben@example.org")
         .await;
     let mail = directory.set_mail().await;
-    let client = directory.cluster.operator().expect("a client");
+    let client = directory.cluster.admin().expect("a client");
     for name in ["ana", "ben"] {
         let account = AccountName::meant_by(name);
         let reset = client.reset_factors_to_reinvite(&account, None).await;

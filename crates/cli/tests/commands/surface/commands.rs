@@ -415,7 +415,7 @@ impl Recorder {
             agree_tos: true,
             ..ChangeCertificatesRequest::default()
         };
-        let client = self.directory.cluster.operator().expect("a client");
+        let client = self.directory.cluster.admin().expect("a client");
         client.change_certificates(acme).await.expect("ACME is on");
         wait_for(&self.directory, "acme show", |shown| shown["error"] != "").await;
         self.note_all(&[

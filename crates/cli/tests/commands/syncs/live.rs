@@ -347,7 +347,7 @@ async fn an_endless_source_blocks_no_other_and_can_be_stopped() {
 
     let mut waiting = site
         .cluster
-        .operator(&words("source sync broken"))
+        .admin(&words("source sync broken"))
         .spawn()
         .expect("started");
     wait_until("the sync begins again", || broken.state().connections == 1).await;

@@ -17,10 +17,10 @@ use quorid_test_support::{
 use serde_json::{Value, json};
 use tokio::time::sleep;
 
-use crate::{PATIENCE, commands::OperatorCliTestRunner};
+use crate::{PATIENCE, commands::AdminCliTestRunner};
 
 pub(super) struct Users {
-    operator: OperatorCliTestRunner,
+    admin: AdminCliTestRunner,
     /// App with a client secret, which takes logout notices.
     notes: App,
     /// Public app on a device. Its refresh token is replaced at each use.
@@ -49,19 +49,19 @@ impl Users {
     /// Sets up single sign-on, and a second factor for each of the next `checks`.
     pub(super) async fn set_up(
         cluster: &Testbed,
-        operator: OperatorCliTestRunner,
+        admin: AdminCliTestRunner,
         checks: usize,
     ) -> Self {
         let notices = Notices::listen().await;
-        operator.succeed(&["sso", "init", ISSUER]).await;
-        operator.succeed(proxy::ADD).await;
+        admin.succeed(&["sso", "init", ISSUER]).await;
+        admin.succeed(proxy::ADD).await;
         let add = async |options: &[&str]| {
             let command = [
                 &["app", "create", "--everybody", "--redirect-uri", CALLBACK],
                 options,
             ]
             .concat();
-            App(operator.succeed(&command).await)
+            App(admin.succeed(&command).await)
         };
         let notes = add(&["notes", "--backchannel-logout", &notices.url]).await;
         let cli = add(&[
@@ -71,7 +71,7 @@ impl Users {
             "--flow=refresh_token",
         ])
         .await;
-        operator
+        admin
             .succeed(&["mfa", "require", "--app", "notes", "--yes"])
             .await;
         // Setting up waits only for a majority to have the keys.
@@ -83,7 +83,7 @@ impl Users {
             }
         }
         let mut users = Self {
-            operator,
+            admin,
             notes,
             cli,
             notices,
@@ -139,7 +139,7 @@ impl Users {
     /// The user with the newest login is disabled.
     pub(super) async fn disable(&mut self) {
         let login = self.active.pop().expect("a login");
-        self.operator.succeed(&["disable", &login.name]).await;
+        self.admin.succeed(&["disable", &login.name]).await;
         self.await_notice(login).await;
     }
 
@@ -179,10 +179,10 @@ impl Users {
     /// Deletes the users and the apps.
     pub(super) async fn remove(self) {
         for name in &self.names {
-            self.operator.succeed(&["delete", name]).await;
+            self.admin.succeed(&["delete", name]).await;
         }
         for name in ["notes", "cli", "wiki"] {
-            self.operator.succeed(&["app", "delete", name]).await;
+            self.admin.succeed(&["app", "delete", name]).await;
         }
     }
 
@@ -191,7 +191,7 @@ impl Users {
         let name = format!("person{}", self.names.len());
         let password = format!("--password={PASSWORD}");
         // Both versions must store the same bytes for this name, however they normalize it.
-        self.operator
+        self.admin
             .succeed(&["create", &name, "Mª Lima", &password])
             .await;
         self.names.push(name.clone());

@@ -303,8 +303,8 @@ fn is_still_entitled<V: StateView>(
 ) -> Result<bool, V::Error> {
     match &request.actor {
         ChangeAuthor::Unauthenticated => Ok(false),
-        ChangeAuthor::Operator(name) => {
-            let revoked = view.revoked_until(&HolderName::Operator(name.clone()))?;
+        ChangeAuthor::Admin(name) => {
+            let revoked = view.revoked_until(&HolderName::Admin(name.clone()))?;
             Ok(revoked < Some(request.time))
         }
         ChangeAuthor::Account(author) => may_set_password(view, now, author, account),

@@ -2,7 +2,7 @@
 //!
 //! **Invariant:** only `open_to=everybody` opens a service. Any other command that would open it,
 //! such as one that takes its last group or gives it its first redirect URI, also sets
-//! `open_to=groups`, which only operators change.
+//! `open_to=groups`, which only admins change.
 
 use std::collections::BTreeSet;
 

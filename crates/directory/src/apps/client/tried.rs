@@ -1,6 +1,6 @@
 //! Addresses that a migrated app has sent, and that a pattern of its earlier identity server would have accepted.
 //!
-//! **Invariant:** a pattern admits nothing. It only decides which refused addresses are listed for operators.
+//! **Invariant:** a pattern admits nothing. It only decides which refused addresses are listed for admins.
 
 use crate::{
     engine::{
@@ -66,7 +66,7 @@ impl AddressKind {
         }
     }
 
-    /// The tried addresses that no operator has accepted yet.
+    /// The tried addresses that no admin has accepted yet.
     pub fn waiting(self, app: &DirectoryObject) -> impl Iterator<Item = &str> {
         app.texts(self.listed())
             .filter(move |tried| app.texts(self.registered()).all(|known| known != *tried))

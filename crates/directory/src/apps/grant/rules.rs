@@ -129,7 +129,7 @@ pub(crate) fn check_new_grant<V: StateView>(
         Principal::Token { id, account } if *id == grant.session => *account,
         Principal::Token { .. }
         | Principal::Unauthenticated
-        | Principal::Operator(_)
+        | Principal::Admin(_)
         | Principal::Account { .. } => {
             let token = grant.session;
             return reject(Rejection::TokenEnded { token });

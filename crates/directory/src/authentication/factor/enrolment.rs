@@ -172,7 +172,7 @@ impl<V: StateView> OperationExecution<'_, V> {
         }
         let kept_session = match self.principal {
             Principal::Token { id, .. } => only.and(Some(*id)),
-            Principal::Unauthenticated | Principal::Operator(_) | Principal::Account { .. } => None,
+            Principal::Unauthenticated | Principal::Admin(_) | Principal::Account { .. } => None,
         };
         let events = Remedy::MfaRemoved.apply(view, self.stamp.time, &account.id, kept_session)?;
         let change = SecondFactorChanges {
@@ -222,7 +222,7 @@ pub(crate) fn check_own_change<V: StateView>(
     check_rights(view, now, principal, action)?;
     let session = match principal {
         Principal::Token { id, .. } => view.token(id)?,
-        Principal::Unauthenticated | Principal::Operator(_) | Principal::Account { .. } => None,
+        Principal::Unauthenticated | Principal::Admin(_) | Principal::Account { .. } => None,
     };
     let checked = match session.filter(|token| token.purpose == TokenPurpose::Session) {
         _ if account.kind != ObjectKind::User => Err(Rejection::WrongKind {

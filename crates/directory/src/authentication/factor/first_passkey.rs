@@ -38,7 +38,7 @@ pub(crate) fn has_passkey(account: &DirectoryObject) -> bool {
         .any(|kind| kind == SecondFactorKind::Passkey.as_str())
 }
 
-/// Whether a user has no way to log in yet. The random password of an account for a new operator is none.
+/// Whether a user has no way to log in yet. The random password of an account for a new admin is none.
 pub fn is_newcomer<O: ObjectView>(
     objects: &O,
     account: &DirectoryObject,

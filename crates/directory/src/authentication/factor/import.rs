@@ -1,4 +1,4 @@
-//! Second factors and links that a user had at another identity server. Only operators import them.
+//! Second factors and links that a user had at another identity server. Only admins import them.
 //!
 //! A new user gets them in the command that creates the account, so the password never works without them.
 

@@ -107,7 +107,7 @@ pub(super) fn record_origin<V: StateView>(
         Principal::Token { id, .. } if is_own => view.token(id)?,
         Principal::Token { .. }
         | Principal::Account { .. }
-        | Principal::Operator(_)
+        | Principal::Admin(_)
         | Principal::Unauthenticated => None,
     };
     let inherited = session.as_ref().and_then(|session| session.provider);
@@ -137,6 +137,6 @@ fn is_api_token(purpose: TokenPurpose, account: &DirectoryObject) -> bool {
 fn author(session: &AccountToken) -> Option<ObjectId> {
     match session.created.actor {
         ChangeAuthor::Account(id) => Some(id),
-        ChangeAuthor::Operator(_) | ChangeAuthor::Unauthenticated => None,
+        ChangeAuthor::Admin(_) | ChangeAuthor::Unauthenticated => None,
     }
 }

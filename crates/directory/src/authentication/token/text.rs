@@ -62,20 +62,20 @@ pub struct PresentedToken {
 }
 
 impl PresentedToken {
-    /// Shortest client secret that an operator may choose. Its digest is fast to compute, so it must be hard to guess.
+    /// Shortest client secret that an admin may choose. Its digest is fast to compute, so it must be hard to guess.
     pub const CHOSEN_CHARS_MIN: usize = 32;
 
-    /// Whether an operator may choose this text as a client secret.
+    /// Whether an admin may choose this text as a client secret.
     pub fn can_be_chosen(secret: &str) -> bool {
         secret.len() >= Self::CHOSEN_CHARS_MIN && Self::can_be_imported(secret)
     }
 
-    /// Whether a client secret can be stored, if an operator accepts that it is short.
+    /// Whether a client secret can be stored, if an admin accepts that it is short.
     pub fn can_be_imported(secret: &str) -> bool {
         (1..=512).contains(&secret.len()) && secret.bytes().all(|byte| byte.is_ascii_graphic())
     }
 
-    /// The token that stores a client secret which an operator has chosen for an app. `None` if the text cannot be one.
+    /// The token that stores a client secret which an admin has chosen for an app. `None` if the text cannot be one.
     pub fn chosen(app: &ObjectId, secret: &str) -> Option<Self> {
         let derive = |purpose: &str| {
             Sha256::new_with_prefix(purpose)

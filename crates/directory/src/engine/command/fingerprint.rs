@@ -115,7 +115,7 @@ impl Command {
             }) => {
                 hash.tag(13).tag(match holder {
                     HolderName::Server(_) => 0,
-                    HolderName::Operator(_) => 1,
+                    HolderName::Admin(_) => 1,
                 });
                 hash.text(holder.name().as_str()).number(issued_until.0)
             }

@@ -86,7 +86,7 @@ pub(super) fn rows() -> Vec<SchemaAttribute> {
             .unique()
             .ldap(&["cn"])
             .scim("displayName"),
-        operators(15, "posix_number", AttributeSyntax::PosixNumber)
+        admins(15, "posix_number", AttributeSyntax::PosixNumber)
             .kinds(ObjectKind::ALL)
             .unique()
             .never_reused()
@@ -106,7 +106,7 @@ pub(super) fn rows() -> Vec<SchemaAttribute> {
             .scim("active"),
         managers(20, "valid_from", Time).kinds(ObjectKind::ACCOUNTS),
         managers(21, "expires", Time).kinds(ObjectKind::ACCOUNTS),
-        operators(22, "role", AttributeSyntax::Role)
+        admins(22, "role", AttributeSyntax::Role)
             .kinds(ObjectKind::GROUPS)
             .values_max(Role::ALL.len())
             .indexed(),
@@ -283,7 +283,7 @@ pub(super) fn rows() -> Vec<SchemaAttribute> {
             .values_max(HOLDS_MAX)
             .level(FeatureLevel::HOLDS)
             .staff_only(),
-        operators(126, "password_source", line(256))
+        admins(126, "password_source", line(256))
             .unique()
             .level(FeatureLevel::SOURCES)
             .staff_only(),
@@ -294,11 +294,11 @@ pub(super) fn rows() -> Vec<SchemaAttribute> {
         step_up_option(131, "saml_logout_post", Flag),
         step_up_option(132, "saml_app_key", Oauth(OauthSyntax::PublicKey)).values_max(4),
         step_up_option(133, "introspects_own_audience", Flag),
-        operators(134, "source_password_time", line(64))
+        admins(134, "source_password_time", line(64))
             .level(FeatureLevel::SAFE_DEFAULTS)
             .staff_only(),
         app_option(135, "allows_plain_http", Flag).level(FeatureLevel::SAFE_DEFAULTS),
-        operators(136, "login_alias", line(256))
+        admins(136, "login_alias", line(256))
             .values_max(4)
             .unique()
             .level(FeatureLevel::SAFE_DEFAULTS)
@@ -310,7 +310,7 @@ pub(super) fn rows() -> Vec<SchemaAttribute> {
 
 /// An attribute in which syncs keep their state for an account or a group. Only staff read it.
 fn sync_state(number: u32, name: &'static str, bytes_max: usize) -> SchemaAttribute {
-    operators(number, name, line(bytes_max))
+    admins(number, name, line(bytes_max))
         .kinds(ObjectKind::ALL)
         .values_max(16)
         .level(FeatureLevel::SAFE_DEFAULTS)
@@ -358,7 +358,7 @@ fn restriction(number: u32, name: &'static str, syntax: AttributeSyntax) -> Sche
 
 /// An attribute that says where an object comes from. Only staff read it.
 fn of_imports(number: u32, name: &'static str, bytes_max: usize) -> SchemaAttribute {
-    operators(number, name, line(bytes_max))
+    admins(number, name, line(bytes_max))
         .kinds(ObjectKind::USERS)
         .level(FeatureLevel::IMPORTS)
         .staff_only()
@@ -396,7 +396,7 @@ fn of_delegated_groups(
 
 /// An attribute of groups that users may join. Only staff read it, because it names other groups.
 fn of_joinable_groups(number: u32, name: &'static str, syntax: AttributeSyntax) -> SchemaAttribute {
-    operators(number, name, syntax)
+    admins(number, name, syntax)
         .kinds(ObjectKind::GROUPS)
         .level(FeatureLevel::DEADLINES)
         .staff_only()
@@ -409,13 +409,13 @@ fn of_clients(number: u32, name: &'static str, syntax: AttributeSyntax) -> Schem
 
 /// A flag by which an app or a group sets a requirement for logins.
 fn login_requirement(number: u32, name: &'static str) -> SchemaAttribute {
-    operators(number, name, Flag)
+    admins(number, name, Flag)
         .kinds(&[ObjectKind::Group, ObjectKind::Service])
         .indexed()
         .level(FeatureLevel::SECOND_FACTORS)
 }
 
-/// A single-valued attribute of users that the account's owner, user managers and operators can change.
+/// A single-valued attribute of users that the account's owner, user managers and admins can change.
 pub(super) fn owners(number: u32, name: &'static str, syntax: AttributeSyntax) -> SchemaAttribute {
     SchemaAttribute {
         number: AttributeNumber(number),
@@ -435,20 +435,20 @@ pub(super) fn owners(number: u32, name: &'static str, syntax: AttributeSyntax) -
     }
 }
 
-/// A single-valued attribute of users that only user managers and operators can change.
+/// A single-valued attribute of users that only user managers and admins can change.
 fn managers(number: u32, name: &'static str, syntax: AttributeSyntax) -> SchemaAttribute {
     owners(number, name, syntax).changed_by(WriteAccess::Manager)
 }
 
-/// A single-valued attribute of users that only operators can change.
-fn operators(number: u32, name: &'static str, syntax: AttributeSyntax) -> SchemaAttribute {
+/// A single-valued attribute of users that only admins can change.
+fn admins(number: u32, name: &'static str, syntax: AttributeSyntax) -> SchemaAttribute {
     owners(number, name, syntax).changed_by(WriteAccess::Operator)
 }
 
-/// A single-valued attribute of apps, that is, of service accounts that use single sign-on. Only operators can change it,
+/// A single-valued attribute of apps, that is, of service accounts that use single sign-on. Only admins can change it,
 /// because it decides where users's logins are sent.
 fn of_apps(number: u32, name: &'static str, syntax: AttributeSyntax) -> SchemaAttribute {
-    operators(number, name, syntax)
+    admins(number, name, syntax)
         .kinds(ObjectKind::SERVICES)
         .level(FeatureLevel::SSO)
 }

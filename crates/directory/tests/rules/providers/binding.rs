@@ -95,7 +95,7 @@ fn the_binding_outlasts_changes_of_the_account_and_the_provider() {
         let mut log = older_directory();
         raise_level(&mut log);
         for operation in &operations {
-            run(&mut log, operator(), operation.clone()).expect("done");
+            run(&mut log, admin(), operation.clone()).expect("done");
         }
         assert_eq!(
             run(&mut log, STRANGER, password_link()),
@@ -131,7 +131,7 @@ fn undoing_the_permission_stops_mailed_links_and_other_providers() {
 }
 
 #[test]
-fn only_an_operator_gives_a_first_password() {
+fn only_an_admin_gives_a_first_password() {
     let mut log = directory();
     log.run(create_with_password(9, "mia", "m")).expect("made");
     let manager = logged_in(9, log.revision);

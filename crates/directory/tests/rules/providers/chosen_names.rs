@@ -31,14 +31,14 @@ fn a_name_from_a_provider_gets_keys_once_a_manager_has_confirmed_it() {
     let ben = ben(&mut log);
     assert!(run(&mut log, ben.clone(), confirm("ben")).is_err());
     assert_eq!(run(&mut log, ben.clone(), add_key("ben")), UNCONFIRMED);
-    assert_eq!(run(&mut log, operator(), add_key("ben")), UNCONFIRMED);
+    assert_eq!(run(&mut log, admin(), add_key("ben")), UNCONFIRMED);
 
     log.run(confirm("ben")).expect("confirmed");
     let revision = Revision(log.revision);
     assert_eq!(run(&mut log, ben.clone(), add_key("ben")), Ok(()));
 
     assert_eq!(
-        run(&mut log, operator(), Operation::Revert { revision }),
+        run(&mut log, admin(), Operation::Revert { revision }),
         UNCONFIRMED
     );
     assert_eq!(
@@ -74,8 +74,8 @@ fn a_provider_may_confirm_the_names_of_its_new_accounts() {
         .expect("set");
     let step = create(&log, 9, "cleo");
     ask(&mut log, by(ACME), step).expect("created");
-    assert_eq!(run(&mut log, operator(), add_key("cleo")), Ok(()));
-    assert_eq!(run(&mut log, operator(), add_key("ben")), UNCONFIRMED);
+    assert_eq!(run(&mut log, admin(), add_key("cleo")), Ok(()));
+    assert_eq!(run(&mut log, admin(), add_key("ben")), UNCONFIRMED);
 }
 
 #[test]

@@ -50,7 +50,7 @@ async fn import(tour: &mut DemoTourState<'_>, samples: Option<PathBuf>) -> LabRe
             said
         }
     };
-    let client = tour.cluster.operator()?;
+    let client = tour.cluster.admin()?;
     let accounts: Vec<Account> = client.accounts(Read::Linearizable).try_collect().await?;
     let created = format!("{} created", accounts.len());
     // On a busy machine, the output of the import may also contain a line about waiting.
@@ -68,7 +68,7 @@ async fn import(tour: &mut DemoTourState<'_>, samples: Option<PathBuf>) -> LabRe
 
 /// Selects the account that the tour of `quorid demo` looks up.
 async fn pick(tour: &DemoTourState<'_>) -> LabResult<Account> {
-    let client = tour.cluster.operator()?;
+    let client = tour.cluster.admin()?;
     let preferred = AccountName::Login(PREFERRED.to_owned());
     if let Ok(account) = client.get_account(&preferred, Read::Linearizable).await {
         return Ok(account);
@@ -92,7 +92,7 @@ async fn lookup(tour: &mut DemoTourState<'_>, account: &Account) -> LabResult {
 
 async fn rename_and_delete(tour: &mut DemoTourState<'_>, account: &Account) -> LabResult {
     let new_name = format!("{}.renamed", account.login_name);
-    let client = tour.cluster.operator()?;
+    let client = tour.cluster.admin()?;
     let id = account.id.parse().map(AccountName::Id).map_err(|_| {
         LabError::fault(format!("a server gave the malformed UUID `{}`", account.id))
     })?;

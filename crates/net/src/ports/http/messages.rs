@@ -39,7 +39,7 @@ impl Remote {
                 walk: FrameBoundaryTracker::after(0),
                 long: None,
             }),
-            Holder::Server(_) | Holder::Operator(_) => body,
+            Holder::Server(_) | Holder::Admin(_) => body,
         }
     }
 }

@@ -118,7 +118,7 @@ impl Remote {
                 let place = Arc::clone(places).try_acquire_owned();
                 place.map(Some).map_err(|_| most)
             }
-            Holder::Server(_) | Holder::Operator(_) => Ok(None),
+            Holder::Server(_) | Holder::Admin(_) => Ok(None),
         }
     }
 

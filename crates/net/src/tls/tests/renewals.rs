@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, time::Duration};
 use quorid_api::pem;
 
 use super::*;
-use crate::certs::{Authority, CertError, CertOptions, facts, make_ca, make_operator, make_server};
+use crate::certs::{Authority, CertError, CertOptions, facts, make_admin, make_ca, make_server};
 
 const DAY: u64 = 86_400;
 const SIGNED: Time = Time(7);
@@ -118,7 +118,7 @@ fn every_revocation_of_a_server_covers_its_future_renewals() {
 #[test]
 fn the_ca_renews_only_its_own_certificate_of_that_server() {
     let site = Site::new();
-    let admin = make_operator("s1-admin", &CertOptions::in_dir(site.dir.path())).unwrap();
+    let admin = make_admin("s1-admin", &CertOptions::in_dir(site.dir.path())).unwrap();
     for (name, certificate) in [
         ("s2", site.original.clone()),
         ("s1", Site::new().original),

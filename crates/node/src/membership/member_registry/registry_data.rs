@@ -37,7 +37,7 @@ impl ClusterMemberList {
     }
 }
 
-/// New addresses of a member. An operator sets them on each server while all servers are stopped.
+/// New addresses of a member. An admin sets them on each server while all servers are stopped.
 #[derive(Debug, Clone)]
 pub(super) struct AddressChange {
     /// The member's old peer address, as in the log.

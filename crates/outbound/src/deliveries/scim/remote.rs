@@ -119,7 +119,7 @@ impl Remote {
         progress.shows_in_lists = self.shows_in_lists;
     }
 
-    /// Whether the operator or an earlier request says that the receiver lacks a feature.
+    /// Whether the admin or an earlier request says that the receiver lacks a feature.
     pub(super) fn is_lacking(&self, feature: Feature) -> bool {
         self.options.lacks.union(self.lacks).contains(feature)
     }

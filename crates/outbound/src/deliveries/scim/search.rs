@@ -311,7 +311,7 @@ impl Remote {
     }
 
     /// The users with an address. Without a filter, the whole list is read if one `is_expected`. Otherwise only its
-    /// beginning is, because the refusal may have come by chance, or nothing if the operator has stated the lack.
+    /// beginning is, because the refusal may have come by chance, or nothing if the admin has stated the lack.
     pub(super) async fn addressed(
         &mut self,
         address: &str,

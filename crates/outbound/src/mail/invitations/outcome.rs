@@ -93,7 +93,7 @@ impl Outcomes {
 }
 
 /// Whether a reply to `RCPT` refuses the recipient for good. Postfix and Exim also give their refusals of the client, the
-/// sender and the relay only there, and the operator can mend those for the whole queue.
+/// sender and the relay only there, and the admin can mend those for the whole queue.
 fn blames_recipient(status: u16, text: &str) -> bool {
     let text = text.to_ascii_lowercase();
     let has_word = |beginnings: &[&str]| {

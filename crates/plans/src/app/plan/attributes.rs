@@ -111,7 +111,7 @@ impl Stored<'_> {
                 Keys::Published(address) => (CLIENT_KEYS_ADDRESS, vec![address]),
             };
             let present = self.after(spec, attribute);
-            // The present keys may be an operator's own choice.
+            // The present keys may be an admin's own choice.
             if !has_key {
                 spec.set(attribute, named);
             } else if named.len() != present.len() || named.iter().any(|key| !present.contains(key))

@@ -42,7 +42,7 @@ impl Baseline {
     }
 
     /// The values that an attribute gets. It loses those that the source has lost, and gets the source's new ones. An
-    /// operator's additions and removals stay, but a new value replaces the stored one if there can be only one.
+    /// admin's additions and removals stay, but a new value replaces the stored one if there can be only one.
     pub(super) fn merge(
         &self,
         key: &str,

@@ -110,7 +110,7 @@ impl<'a> Matcher<'a> {
         }
         let directory = self.directory;
         let namesake = directory.get(kind, &record.name);
-        // Versions before 0.4 stored no ids, and an operator can hand an object to the migration.
+        // Versions before 0.4 stored no ids, and an admin can hand an object to the migration.
         let is_doubtful = kind == Kind::Group && self.doubtful.contains(&key(&record.name));
         let unnumbered =
             namesake.filter(|stored| directory.text(stored, SOURCE_ID).is_empty() && !is_doubtful);

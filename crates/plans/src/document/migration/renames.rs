@@ -78,7 +78,7 @@ impl Migration<'_> {
             .map(drop)
     }
 
-    /// Groups grant the roles of a client by its login name. An operator's grants follow it, and the run sets its own anew.
+    /// Groups grant the roles of a client by its login name. An admin's grants follow it, and the run sets its own anew.
     async fn move_grants(&self, old: &str, new: &str, client: &Client) -> Result {
         let prefix = format!("{old}:");
         for group in self.directory.objects.values() {

@@ -180,7 +180,7 @@ impl Migration<'_> {
         end_s.map_or(0, |end_s| end_s.saturating_sub(now_s))
     }
 
-    /// Operators decide later whom a provider admits, and whether it creates accounts. So its settings stay until
+    /// Admins decide later whom a provider admits, and whether it creates accounts. So its settings stay until
     /// Keycloak has another client id, issuer or domain.
     pub(super) async fn send_provider(
         &self,

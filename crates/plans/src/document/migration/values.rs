@@ -47,7 +47,7 @@ impl<'a> Wanted<'a> {
         }
     }
 
-    /// Disables a client that Keycloak has disabled or restricts. A new reason overrides an operator who has enabled it.
+    /// Disables a client that Keycloak has disabled or restricts. A new reason overrides an admin who has enabled it.
     pub(super) fn close(&mut self, client: &Client, last: &mut Baseline) {
         let disabled = client.is_disabled.then(|| "disabled".to_owned());
         let restrictions = client
@@ -73,7 +73,7 @@ impl Migration<'_> {
             .map(|text| Baseline::parse(text))
     }
 
-    /// The values that version 0.3 has set at a client, as far as they can be told from an operator's.
+    /// The values that version 0.3 has set at a client, as far as they can be told from an admin's.
     pub(super) fn former_baseline(&self, client: &Client, stored: &Stored) -> Baseline {
         let mut baseline = Baseline::default();
         let has_patterns = !client.record.values(REDIRECT_PATTERN).is_empty();

@@ -1,4 +1,4 @@
-//! Effects of a plan that are rarely meant: many losses at once, and the loss of operators.
+//! Effects of a plan that are rarely meant: many losses at once, and the loss of admins.
 
 use std::collections::BTreeSet;
 
@@ -18,8 +18,8 @@ impl Plan<'_> {
     /// A sentence for each danger. `caller` is the login name by which the run has its rights, unless it has a certificate.
     pub async fn dangers(&self, caller: Option<&str>, client: &Client) -> Result<Vec<String>> {
         let mut dangers = self.losses();
-        let before = self.operators(client, None).await?;
-        let after = self.operators(client, Some(&self.objects)).await?;
+        let before = self.admins(client, None).await?;
+        let after = self.admins(client, Some(&self.objects)).await?;
         if let Some(caller) = caller.filter(|name| before.contains(*name) && !after.contains(*name))
         {
             dangers.push(format!(
@@ -62,7 +62,7 @@ impl Plan<'_> {
     }
 
     /// The login names of the accounts with the role `operator`: now, or after these steps and the deletions.
-    async fn operators(&self, client: &Client, steps: Option<&[Step]>) -> Result<BTreeSet<String>> {
+    async fn admins(&self, client: &Client, steps: Option<&[Step]>) -> Result<BTreeSet<String>> {
         let is_deleted = |kind, name: &str| {
             steps.is_some()
                 && self
@@ -86,7 +86,7 @@ impl Plan<'_> {
             .collect();
         next.retain(|name| self.has(steps, Kind::Group, name, ROLE, Role::Operator.as_str()));
         let mut seen = BTreeSet::new();
-        let mut operators = BTreeSet::new();
+        let mut admins = BTreeSet::new();
         while let Some(group) = next.pop() {
             if is_deleted(Kind::Group, &group) || !seen.insert(group.clone()) {
                 continue;
@@ -113,14 +113,14 @@ impl Plan<'_> {
                     }
                 }
             }
-            operators.append(&mut accounts);
+            admins.append(&mut accounts);
             next.extend(groups);
         }
-        operators.retain(|name| {
+        admins.retain(|name| {
             !is_deleted(Kind::Service, name)
                 && !self.has(steps, Kind::Service, name, DISABLED, "true")
         });
-        Ok(operators)
+        Ok(admins)
     }
 
     /// Whether an object has a value after these steps.

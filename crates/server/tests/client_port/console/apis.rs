@@ -34,7 +34,7 @@ W+TWSJQfzlAPj9Hr3VsbocFvEP3jo+QJ/Przfmq7XNYfarbX/QYE2xTtRg==
 -----END PUBLIC KEY-----
 ";
 
-/// The browser of the operator ana.
+/// The browser of the admin ana.
 struct Console {
     server: TestServer,
     cookie: String,
@@ -357,8 +357,8 @@ async fn every_server_previews_claims() {
 async fn a_user_without_the_role_gets_no_preview_even_of_themselves() {
     let (mut console, _) = Console::with_billing().await;
     let portal = console.create("new", PORTAL).await;
-    let mut operator = accounts(&console.server.connect_as_operator().await);
-    let ben = operator.create_account(new_user("ben", "secret")).await;
+    let mut admin = accounts(&console.server.connect_as_admin().await);
+    let ben = admin.create_account(new_user("ben", "secret")).await;
     ben.expect("created");
     let allowed = console.preview(&portal, &[("person", "ben")]).await;
     assert_rows(&allowed, &[r#"name|"Somebody""#]);

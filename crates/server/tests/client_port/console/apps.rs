@@ -17,7 +17,7 @@ use crate::{
 const CUSTOM: &str = "/console/apps/new?protocol=oidc";
 const GITEA: &str = "a-app_name=Gitea&a-login_name=gitea&a-redirect_uri=https://git.example.org/callback&password=sesame";
 
-/// Starts a server with single sign-on, at which the operator ana is logged in. Returns her session cookie and the CSRF
+/// Starts a server with single sign-on, at which the admin ana is logged in. Returns her session cookie and the CSRF
 /// token of her forms.
 pub(super) async fn start() -> (TestServer, String, String) {
     let server = TestServer::start(AccessMode::Closed).await;
@@ -31,18 +31,18 @@ pub(super) async fn set_up(server: &TestServer) -> (String, String) {
         issuer: "https://id.example.org".to_owned(),
         ..ChangeSsoRequest::default()
     };
-    SsoClient::new(server.connect_as_operator().await)
+    SsoClient::new(server.connect_as_admin().await)
         .change_sso(issuer)
         .await
         .expect("set up");
-    log_in_operator(server).await
+    log_in_admin(server).await
 }
 
-async fn log_in_operator(server: &TestServer) -> (String, String) {
+async fn log_in_admin(server: &TestServer) -> (String, String) {
     create_ana(server).await;
-    let operator = server.connect_as_operator().await;
-    change_setting(&operator, "roles_need_second_factor", Some(0)).await;
-    let mut groups = GroupsClient::new(operator);
+    let admin = server.connect_as_admin().await;
+    change_setting(&admin, "roles_need_second_factor", Some(0)).await;
+    let mut groups = GroupsClient::new(admin);
     for (name, role) in [("operators", Some("operator")), ("writers", None)] {
         groups
             .create_group(group(name, role))
@@ -195,7 +195,7 @@ async fn the_page_about_sessions_shows_their_limits() {
         ],
         ..ChangeSettingsRequest::default()
     };
-    let mut cluster = ClusterClient::new(server.connect_as_operator().await);
+    let mut cluster = ClusterClient::new(server.connect_as_admin().await);
     cluster.change_settings(change).await.expect("changed");
     let page = server.get_with("/console/sessions", &[&cookie]).await;
     assert!(
@@ -247,10 +247,10 @@ async fn the_fields_for_login_requirements_name_their_consequence() {
 #[tokio::test(flavor = "multi_thread")]
 async fn the_pages_of_an_app_use_built_in_attributes_whose_names_the_site_has_taken() {
     let (server, cookie, seal) = start().await;
-    let operator = server.connect_as_operator().await;
+    let admin = server.connect_as_admin().await;
     let mut form = format!("{GITEA}&access=all&a-public_client=true&seal={seal}");
     for name in ["app_name", "redirect_uri", "public_client"] {
-        define(&operator, name).await;
+        define(&admin, name).await;
         form = form.replace(name, &format!("quorid_{name}"));
     }
     let page = server.get_with(CUSTOM, &[&cookie]).await;
@@ -383,7 +383,7 @@ async fn single_sign_on_is_set_up_in_the_console_at_the_suggested_address() {
         settings.console_address = Some("id.example.org:443".to_owned());
     })
     .await;
-    let (cookie, seal) = log_in_operator(&server).await;
+    let (cookie, seal) = log_in_admin(&server).await;
     let page = server.get_with("/console/apps/new", &[&cookie]).await;
     assert!(
         page.contains("Set up single sign-on") && !page.contains("quorid sso"),

@@ -61,7 +61,7 @@ async fn a_new_password_cannot_be_undone_and_has_no_button_for_that() {
 
     let server = TestServer::start(AccessMode::Closed).await;
     create_ana(&server).await;
-    let mut groups = GroupsClient::new(server.connect_as_operator().await);
+    let mut groups = GroupsClient::new(server.connect_as_admin().await);
     groups
         .create_group(group("ops", Some("operator")))
         .await
@@ -77,8 +77,8 @@ async fn a_new_password_cannot_be_undone_and_has_no_button_for_that() {
     };
     let before = buttons("sesame").await;
     let password = (Replace, ("userPassword", "quiet harbour"));
-    let mut operator = LdapTestClient::operator(&server).await;
-    operator
+    let mut admin = LdapTestClient::admin(&server).await;
+    admin
         .modify("uid=ana,ou=people,dc=example,dc=org", &[password])
         .await;
     // Only the new membership can be undone: it prevents undoing the creation of the account and of the group.

@@ -16,9 +16,9 @@ use crate::{
 #[tokio::test(flavor = "multi_thread")]
 async fn the_page_of_changes_counts_further_members_and_shows_a_new_change() {
     let server = TestServer::start(AccessMode::Closed).await;
-    let operator = server.connect_as_operator().await;
+    let admin = server.connect_as_admin().await;
     create_ana(&server).await;
-    let mut groups = GroupsClient::new(operator.clone());
+    let mut groups = GroupsClient::new(admin.clone());
     groups
         .create_group(group("managers", Some("user_manager")))
         .await
@@ -28,7 +28,7 @@ async fn the_page_of_changes_counts_further_members_and_shows_a_new_change() {
         .await
         .expect("joined");
     let cookie = log_in(&server, "sesame").await.expect("logged in");
-    large_changes(&operator, 41).await;
+    large_changes(&admin, 41).await;
 
     let page = server.get_with("/console/changes", &[&cookie]).await;
     assert_eq!(page.matches("More membership changes: 180").count(), 40);
@@ -53,10 +53,10 @@ async fn the_page_of_changes_counts_further_members_and_shows_a_new_change() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_family_name_is_found_on_the_first_page() {
     let server = TestServer::start(AccessMode::Closed).await;
-    let operator = server.connect_as_operator().await;
+    let admin = server.connect_as_admin().await;
     // These accounts also match, and fill the first page of a search that reads all accounts.
     for number in 0..41 {
-        create_without_password(&operator, &format!("casanova{number}")).await;
+        create_without_password(&admin, &format!("casanova{number}")).await;
     }
     create_ana(&server).await;
     set(&server, "family_name", "Novak").await;

@@ -13,7 +13,7 @@ use crate::{
 };
 
 pub(super) async fn give_ana(server: &TestServer, role: &str) {
-    let mut groups = GroupsClient::new(server.connect_as_operator().await);
+    let mut groups = GroupsClient::new(server.connect_as_admin().await);
     groups
         .create_group(group(role, Some(role)))
         .await
@@ -30,7 +30,7 @@ async fn a_user_manager_saves_a_rule_after_its_preview() {
     create_ana(&server).await;
     set(&server, "department", "Sales").await;
     give_ana(&server, "help_desk").await;
-    let mut groups = GroupsClient::new(server.connect_as_operator().await);
+    let mut groups = GroupsClient::new(server.connect_as_admin().await);
     let sales = groups
         .create_group(group("sales", None))
         .await
@@ -61,11 +61,11 @@ async fn a_user_manager_saves_a_rule_after_its_preview() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_dormant_user_gets_a_mail_once_an_operator_has_approved_the_list() {
+async fn a_dormant_user_gets_a_mail_once_an_admin_has_approved_the_list() {
     let (server, mut mails) = mail::with_notices().await;
     create_ana(&server).await;
     give_ana(&server, "user_manager").await;
-    let operator = server.connect_as_operator().await;
+    let admin = server.connect_as_admin().await;
     let ben = CreateAccountRequest {
         account: Some(Account {
             login_name: "ben".to_owned(),
@@ -74,11 +74,8 @@ async fn a_dormant_user_gets_a_mail_once_an_operator_has_approved_the_list() {
         }),
         ..CreateAccountRequest::default()
     };
-    accounts(&operator)
-        .create_account(ben)
-        .await
-        .expect("created");
-    crate::changes::set(&operator, "ben", "mail", "ben@example.org").await;
+    accounts(&admin).create_account(ben).await.expect("created");
+    crate::changes::set(&admin, "ben", "mail", "ben@example.org").await;
     server.clock.advance(Duration::from_hours(49));
     let cookie = log_in(&server, "sesame").await.expect("logged in");
     let page = async |query: &str| {

@@ -24,7 +24,7 @@ pub(super) async fn link(server: &TestServer, with_names: bool) -> String {
         with_names,
         ..CreatePasswordLinkRequest::default()
     };
-    let mut tokens = TokensClient::new(server.connect_as_operator().await);
+    let mut tokens = TokensClient::new(server.connect_as_admin().await);
     let created = tokens.create_password_link(request).await;
     let link = created.expect("created").into_inner();
     assert!(link.expire_time.is_some());
@@ -130,8 +130,8 @@ async fn a_link_ends_with_a_newer_link_or_password_and_only_sets_passwords() {
     assert_eq!(status(&page), "303");
 
     assert_eq!(status(&set(&server, &newer, "four+words").await), "303");
-    let operator = server.connect_as_operator().await;
-    let lines = audit.new_ones(&operator).await;
+    let admin = server.connect_as_admin().await;
+    let lines = audit.new_ones(&admin).await;
     let actions: BTreeSet<_> = lines
         .iter()
         .filter_map(|line| line["action"].as_str())
@@ -147,7 +147,7 @@ async fn a_link_ends_with_a_newer_link_or_password_and_only_sets_passwords() {
         name: ANA.to_owned(),
         ..ListHistoryRequest::default()
     };
-    let history = ChangesClient::new(operator).list_history(request).await;
+    let history = ChangesClient::new(admin).list_history(request).await;
     let changes = history.expect("read").into_inner().changes;
     let told = changes.iter().flat_map(|change| &change.tokens);
     let told: Vec<_> = told
@@ -157,7 +157,7 @@ async fn a_link_ends_with_a_newer_link_or_password_and_only_sets_passwords() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_new_operator_chooses_a_login_name_in_the_browser() {
+async fn a_new_admin_chooses_a_login_name_in_the_browser() {
     let server = TestServer::start(AccessMode::Closed).await;
     create_ana(&server).await;
     let link = link(&server, true).await;
@@ -171,8 +171,8 @@ async fn a_new_operator_chooses_a_login_name_in_the_browser() {
     // A password link of an account without a role does not let the user choose a login name.
     assert!(!server.get(&link).await.contains("login_name"));
 
-    let operator = server.connect_as_operator().await;
-    let mut groups = GroupsClient::new(operator);
+    let admin = server.connect_as_admin().await;
+    let mut groups = GroupsClient::new(admin);
     let made = groups
         .create_group(group("operators", Some("operator")))
         .await;
@@ -195,12 +195,12 @@ async fn a_new_operator_chooses_a_login_name_in_the_browser() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_link_for_a_role_other_than_operator_does_not_ask_for_a_login_name() {
+async fn a_link_for_a_role_other_than_admin_does_not_ask_for_a_login_name() {
     let server = TestServer::start_with(AccessMode::Closed, true).await;
     create_ana(&server).await;
     let link = link(&server, true).await;
     assert!(server.get(&link).await.contains("login_name"));
-    let mut groups = GroupsClient::new(server.connect_as_operator().await);
+    let mut groups = GroupsClient::new(server.connect_as_admin().await);
     let made = groups.create_group(group("readers", Some("reader"))).await;
     made.expect("made");
     let joined = groups.change_members(join("readers", "ana")).await;

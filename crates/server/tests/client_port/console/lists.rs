@@ -40,7 +40,7 @@ struct Console {
 impl Console {
     async fn start() -> Self {
         let (server, cookie, seal) = start().await;
-        let mut client = accounts(&server.connect_as_operator().await);
+        let mut client = accounts(&server.connect_as_admin().await);
         let user = client.create_account(new_user("ben-okri", "")).await;
         user.expect("a user");
         for (name, attribute) in SERVICES {
@@ -79,7 +79,7 @@ impl Console {
     }
 
     async fn accounts(&self) -> Vec<Account> {
-        let mut client = accounts(&self.server.connect_as_operator().await);
+        let mut client = accounts(&self.server.connect_as_admin().await);
         let listed = client.list_accounts(ListAccountsRequest::default()).await;
         listed.expect("a list").into_inner().accounts
     }

@@ -247,7 +247,7 @@ async fn a_mailed_link_ends_when_its_account_gets_a_role() {
     let mail = next(&mut mails).await;
     let link = link(&mail);
     assert_eq!(status(&server.get(link).await), "200");
-    let mut groups = GroupsClient::new(server.connect_as_operator().await);
+    let mut groups = GroupsClient::new(server.connect_as_admin().await);
     let made = groups.create_group(group("readers", Some("reader"))).await;
     made.expect("made");
     let joined = groups.change_members(join("readers", "ana")).await;
@@ -292,11 +292,11 @@ async fn a_link_is_mailed_again_if_the_mail_server_was_busy() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_operator_can_send_a_password_link_to_the_owner_of_an_account() {
+async fn an_admin_can_send_a_password_link_to_the_owner_of_an_account() {
     let (server, mut mails) = with_mail(MailTlsMode::Implicit).await;
     create_ana(&server).await;
-    let operator = server.connect_as_operator().await;
-    let mut groups = GroupsClient::new(operator.clone());
+    let admin = server.connect_as_admin().await;
+    let mut groups = GroupsClient::new(admin.clone());
     let made = groups.create_group(group("admins", Some("operator"))).await;
     made.expect("made");
     let joined = groups.change_members(join("admins", "ana")).await;
@@ -313,7 +313,7 @@ async fn an_operator_can_send_a_password_link_to_the_owner_of_an_account() {
         }),
         ..CreateAccountRequest::default()
     };
-    let ben = accounts(&operator).create_account(ben).await;
+    let ben = accounts(&admin).create_account(ben).await;
     let ben = ben.expect("created").into_inner().id;
 
     let cookie = log_in(&server, "sesame").await.expect("logged in");
@@ -345,7 +345,7 @@ async fn a_link_reaches_an_international_domain_and_ends_with_the_address() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_operator_sends_a_test_mail_through_a_local_relay_and_sees_its_refusal() {
+async fn an_admin_sends_a_test_mail_through_a_local_relay_and_sees_its_refusal() {
     let (server, mut mails) = with_mail(MailTlsMode::None).await;
     let (cookie, seal) = super::apps::set_up(&server).await;
     let page = server.get_with("/console/mail", &[&cookie]).await;

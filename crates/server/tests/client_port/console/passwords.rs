@@ -32,14 +32,14 @@ async fn create(server: &TestServer, login_name: &str, password: &str) -> Result
         password: password.to_owned(),
         ..CreateAccountRequest::default()
     };
-    let mut client = accounts(&server.connect_as_operator().await);
+    let mut client = accounts(&server.connect_as_admin().await);
     Ok(client.create_account(request).await?.into_inner())
 }
 
-/// Makes ana an operator, and returns the cookie of her session.
-async fn ana_as_operator(server: &TestServer) -> String {
+/// Makes ana an admin, and returns the cookie of her session.
+async fn ana_as_admin(server: &TestServer) -> String {
     create_ana(server).await;
-    let mut groups = GroupsClient::new(server.connect_as_operator().await);
+    let mut groups = GroupsClient::new(server.connect_as_admin().await);
     let created = groups.create_group(group("operators", Some("operator")));
     created.await.expect("created");
     let joined = groups.change_members(join("operators", "ana"));
@@ -59,7 +59,7 @@ async fn no_interface_stores_a_password_with_a_name() {
         "WEAK_PASSWORD"
     );
 
-    let mut client = accounts(&server.connect_as_operator().await);
+    let mut client = accounts(&server.connect_as_admin().await);
     for (name, login_name, real_name) in [
         ("olga", "", ""),
         ("ana", "", WEAK),
@@ -81,7 +81,7 @@ async fn no_interface_stores_a_password_with_a_name() {
         );
     }
 
-    let mut ldap = LdapTestClient::operator(&server).await;
+    let mut ldap = LdapTestClient::admin(&server).await;
     let dn = |name| format!("uid={name},ou=people,dc=example,dc=org");
     let password = attribute(("userPassword", WEAK));
     let extended = LdapPasswordModifyRequest {
@@ -108,7 +108,7 @@ async fn no_interface_stores_a_password_with_a_name() {
         assert!(result.message.contains("username"), "{result:?}");
     }
 
-    let mut scim = ScimTestClient::operator(std::slice::from_ref(&server));
+    let mut scim = ScimTestClient::admin(std::slice::from_ref(&server));
     let own = format!("/Users/{}", olga.id);
     let rejected = scim
         .ask("PUT", &own, json!({"userName": "olga", "password": WEAK}))
@@ -139,7 +139,7 @@ async fn no_interface_stores_a_password_with_a_name() {
 #[tokio::test(flavor = "multi_thread")]
 async fn scim_creates_no_user_without_their_password_in_an_open_directory() {
     let server = TestServer::start(AccessMode::Open).await;
-    let mut scim = ScimTestClient::operator(std::slice::from_ref(&server));
+    let mut scim = ScimTestClient::admin(std::slice::from_ref(&server));
     for (password, status) in [(WEAK, 400), ("warm banana bread", 201)] {
         let user = json!({"userName": "olga", "password": password});
         let answer = scim.ask("POST", "/Users", user).await;
@@ -165,7 +165,7 @@ async fn every_page_refuses_a_password_with_the_login_name() {
     );
 
     let server = TestServer::start(AccessMode::Closed).await;
-    let cookie = ana_as_operator(&server).await;
+    let cookie = ana_as_admin(&server).await;
     let olga = create(&server, "olga", "banana bread")
         .await
         .expect("created");
@@ -212,7 +212,7 @@ async fn password_managers_find_and_understand_the_forms_for_new_passwords() {
         settings.password.length_min = Some(5);
     })
     .await;
-    let cookie = ana_as_operator(&server).await;
+    let cookie = ana_as_admin(&server).await;
     let olga = create(&server, "olga", "").await.expect("created");
     let redirect = server.get("/.well-known/change-password").await;
     assert_eq!(

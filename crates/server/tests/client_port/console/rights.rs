@@ -16,7 +16,7 @@ use crate::{
 };
 
 /// Requests to the web console: method, path, form, and the callers that are allowed. The letters for callers are those
-/// of `CALLERS`. Operators with a certificate (`o`) are skipped, because the console does not accept a certificate as a
+/// of `CALLERS`. Admins with a certificate (`o`) are skipped, because the console does not accept a certificate as a
 /// login.
 const TABLE: &[(&str, &str, &str, &str)] = &[
     ("GET", "accounts", "", READERS),
@@ -216,19 +216,19 @@ const TABLE: &[(&str, &str, &str, &str)] = &[
 
 /// Asks the server for all accounts and groups. Returns one map with the replacement of each placeholder in `TABLE`,
 /// such as `accounts/{otto}`, and the etag of each object by its path.
-async fn known(operator: &Channel) -> BTreeMap<String, String> {
-    let (mut accounts, mut known) = (accounts(operator), BTreeMap::new());
+async fn known(admin: &Channel) -> BTreeMap<String, String> {
+    let (mut accounts, mut known) = (accounts(admin), BTreeMap::new());
     let listed = accounts.list_accounts(ListAccountsRequest::default()).await;
     let listed = listed.expect("listed").into_inner().accounts;
     let mut objects: Vec<_> = listed
         .into_iter()
         .map(|account| ("accounts", account.login_name, account.id, account.etag))
         .collect();
-    let mut groups = GroupsClient::new(operator.clone());
+    let mut groups = GroupsClient::new(admin.clone());
     let listed = groups.list_groups(ListGroupsRequest::default()).await;
     let listed = listed.expect("listed").into_inner().groups.into_iter();
     objects.extend(listed.map(|group| ("groups", group.group_name, group.id, group.etag)));
-    let mut deleted = DeletedClient::new(operator.clone());
+    let mut deleted = DeletedClient::new(admin.clone());
     let listed = deleted.list_deleted(ListDeletedRequest::default()).await;
     for gone in listed.expect("listed").into_inner().objects {
         if let Some(Object::Account(account)) = gone.object {
@@ -265,9 +265,9 @@ async fn every_page_and_form_is_allowed_as_in_the_table() {
 /// Sends each request of the table as each caller, with this value of the setting `visible_attributes`.
 async fn walk_table(visible: &str) {
     let server = TestServer::start(AccessMode::Closed).await;
-    let operator = server.connect_as_operator().await;
-    fill(&operator).await;
-    set_visible_attributes(&operator, visible).await;
+    let admin = server.connect_as_admin().await;
+    fill(&admin).await;
+    set_visible_attributes(&admin, visible).await;
     for (number, (column, login)) in CALLERS.into_iter().enumerate().skip(1) {
         let (mut cookie, mut seal) = ("X-Nothing: said".to_owned(), String::new());
         if let Some((name, password)) = login.and_then(|login| login.split_once(':')) {
@@ -276,7 +276,7 @@ async fn walk_table(visible: &str) {
             let page = server.get_with("/console", &[&cookie]).await;
             hidden(&page, "seal").clone_into(&mut seal);
         }
-        let mut objects = known(&operator).await;
+        let mut objects = known(&admin).await;
         for (method, path, form, may) in TABLE {
             let told = |text: &str| {
                 let text = text.replace("{n}", &number.to_string());
@@ -308,7 +308,7 @@ async fn walk_table(visible: &str) {
             };
             assert!(expected, "{method} {path} {form} by {column}: {answer}");
             if *method != "GET" && may.contains(column) {
-                objects = known(&operator).await;
+                objects = known(&admin).await;
             }
         }
     }

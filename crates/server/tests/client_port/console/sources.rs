@@ -16,7 +16,7 @@ pub(crate) async fn record_failed_sync(server: &TestServer) {
             ..SourceRun::default()
         }),
     };
-    let mut sources = SourcesClient::new(server.connect_as_operator().await);
+    let mut sources = SourcesClient::new(server.connect_as_admin().await);
     sources.record_file_sync(request).await.expect("recorded");
 }
 

@@ -115,8 +115,8 @@ impl LdapTestClient {
         Self::new(server.ldap_stream(None).await)
     }
 
-    pub(crate) async fn operator(server: &TestServer) -> Self {
-        let files = server.ca.operator("root");
+    pub(crate) async fn admin(server: &TestServer) -> Self {
+        let files = server.ca.admin("root");
         let mut client = Self::new(server.ldap_stream(Some(&files)).await);
         let external = LdapBindCred::SASL(SaslCredentials {
             mechanism: "EXTERNAL".to_owned(),
@@ -346,9 +346,9 @@ pub(crate) fn values(entry: &LdapSearchResultEntry, name: &str) -> Vec<String> {
 }
 
 /// Creates accounts and groups for the LDAP tests: ana in the group staff, which is in the group all; ben without a
-/// POSIX number; and the service gitea. Returns an LDAP client that is logged in as an operator.
+/// POSIX number; and the service gitea. Returns an LDAP client that is logged in as an admin.
 pub(super) async fn filled(server: &TestServer) -> LdapTestClient {
-    let mut operator = LdapTestClient::operator(server).await;
+    let mut admin = LdapTestClient::admin(server).await;
     let users = "ou=people,dc=example,dc=org";
     for (dn, attributes) in [
         (
@@ -382,8 +382,8 @@ pub(super) async fn filled(server: &TestServer) -> LdapTestClient {
             vec![("member", STAFF), ("description", "Everybody")],
         ),
     ] {
-        let code = operator.add(&dn, &attributes).await;
+        let code = admin.add(&dn, &attributes).await;
         assert_eq!(code, LdapResultCode::Success, "{dn}");
     }
-    operator
+    admin
 }

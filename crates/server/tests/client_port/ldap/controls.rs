@@ -117,11 +117,11 @@ async fn names(
 #[tokio::test(flavor = "multi_thread")]
 async fn entries_are_sorted_as_requested() {
     let server = TestServer::start(AccessMode::Closed).await;
-    let mut operator = filled(&server).await;
+    let mut admin = filled(&server).await;
     for (name, surname) in [("carla", "Abreu"), ("dora", "Lima")] {
         let dn = format!("uid={name},ou=people,dc=example,dc=org");
         let attributes = [("cn", "Somebody"), ("sn", surname)];
-        let code = operator.add(&dn, &attributes).await;
+        let code = admin.add(&dn, &attributes).await;
         assert_eq!(code, LdapResultCode::Success);
     }
     // The surnames of the four accounts are Lima, (Jr.), Abreu and Lima; the service account gitea
@@ -131,7 +131,7 @@ async fn entries_are_sorted_as_requested() {
         (&["-sn", "uid"], "gitea ana dora carla ben"),
         (&["uid"], "ana ben carla dora gitea"),
     ] {
-        let (found, answer) = names(&mut operator, "(uid=*)", vec![sort(keys, true)]).await;
+        let (found, answer) = names(&mut admin, "(uid=*)", vec![sort(keys, true)]).await;
         assert_eq!(found, expected, "{keys:?}");
         // The sort control in the response has the result code 0 (success) and names no attribute.
         let sorted = answered(&answer, SORTED);
@@ -142,7 +142,7 @@ async fn entries_are_sorted_as_requested() {
     loop {
         let page = LdapControl::SimplePagedResults { size: 2, cookie };
         let controls = vec![page, sort(&["sn", "uid"], false)];
-        let (found, answer) = names(&mut operator, "(uid=*)", controls).await;
+        let (found, answer) = names(&mut admin, "(uid=*)", controls).await;
         pages.push(found);
         cookie = answer.cookie.expect("a page");
         if cookie.is_empty() {
@@ -152,10 +152,10 @@ async fn entries_are_sorted_as_requested() {
     assert_eq!(pages, ["ben carla", "ana dora", "gitea"]);
 
     // If the sort control is not critical, the server reports an unknown sort key and returns the entries unsorted.
-    let (found, answer) = names(&mut operator, "(uid=ana)", vec![sort(&["colour"], false)]).await;
+    let (found, answer) = names(&mut admin, "(uid=ana)", vec![sort(&["colour"], false)]).await;
     assert_eq!(found, "ana");
     has(answered(&answer, SORTED), &["colour"], &[]);
-    let (found, answer) = names(&mut operator, "(uid=ana)", vec![sort(&["colour"], true)]).await;
+    let (found, answer) = names(&mut admin, "(uid=ana)", vec![sort(&["colour"], true)]).await;
     assert_eq!(found, "");
     let refused = LdapResultCode::UnavailableCriticalExtension;
     has(answered(&answer, SORTED), &["colour"], &[]);
@@ -165,7 +165,7 @@ async fn entries_are_sorted_as_requested() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_change_can_return_the_entry_before_and_after_it_and_have_a_condition() {
     let server = TestServer::start(AccessMode::Closed).await;
-    let mut operator = filled(&server).await;
+    let mut admin = filled(&server).await;
     let title = |title: &str| {
         LdapOp::ModifyRequest(LdapModifyRequest {
             dn: ANA.to_owned(),
@@ -186,7 +186,7 @@ async fn a_change_can_return_the_entry_before_and_after_it_and_have_a_condition(
             control(POST_READ, true, wanted()),
         ]
     };
-    let first = operator.ask_with(title("Head of Sales"), read()).await;
+    let first = admin.ask_with(title("Head of Sales"), read()).await;
     has(answered(&first, PRE_READ), &[ANA, "entryUSN"], &["title"]);
     has(
         answered(&first, POST_READ),
@@ -196,17 +196,17 @@ async fn a_change_can_return_the_entry_before_and_after_it_and_have_a_condition(
     assert_eq!(first.result().code, LdapResultCode::Success);
 
     let stale = vec![only_if("(!(title=*))")];
-    let refused = operator.ask_with(title("Boss"), stale).await.result();
+    let refused = admin.ask_with(title("Boss"), stale).await.result();
     assert_eq!(refused.code, LdapResultCode::AssertionFailed);
     let fresh = [vec![only_if("(title=head*)")], read()].concat();
-    let second = operator.ask_with(title("Boss"), fresh).await;
+    let second = admin.ask_with(title("Boss"), fresh).await;
     has(answered(&second, PRE_READ), &["Head of Sales"], &["Boss"]);
     has(answered(&second, POST_READ), &["Boss"], &["Head of Sales"]);
 
     // With the pre-read control, the response to a deletion contains the deleted entry.
     let delete = LdapOp::DelRequest(STAFF.to_owned());
     let wanted = control(PRE_READ, true, Some(texts(&["member"])));
-    let deleted = operator.ask_with(delete, vec![wanted]).await;
+    let deleted = admin.ask_with(delete, vec![wanted]).await;
     has(answered(&deleted, PRE_READ), &[STAFF, ANA], &[]);
     assert_eq!(deleted.result().code, LdapResultCode::Success);
 }
@@ -214,7 +214,7 @@ async fn a_change_can_return_the_entry_before_and_after_it_and_have_a_condition(
 #[tokio::test(flavor = "multi_thread")]
 async fn a_search_can_include_attributes_of_referenced_entries() {
     let server = TestServer::start(AccessMode::Closed).await;
-    let mut operator = filled(&server).await;
+    let mut admin = filled(&server).await;
     let specification = sequence(vec![octets("member"), texts(&["uid", "title", "mail"])]);
     let deref = || {
         vec![control(
@@ -223,14 +223,14 @@ async fn a_search_can_include_attributes_of_referenced_entries() {
             Some(sequence(vec![specification.clone()])),
         )]
     };
-    let (_, answer) = names(&mut operator, "(cn=staff)", deref()).await;
+    let (_, answer) = names(&mut admin, "(cn=staff)", deref()).await;
     has(
         answered(&answer, DEREF),
         &["member", ANA, "a.lima@"],
         &["title", "Lima"],
     );
     // For an entry without members, the response has no LDAP dereference control.
-    let (found, answer) = names(&mut operator, "(uid=ben)", deref()).await;
+    let (found, answer) = names(&mut admin, "(uid=ben)", deref()).await;
     assert_eq!(found, "ben");
     assert_eq!(answered(&answer, DEREF), None);
 }
@@ -281,9 +281,9 @@ async fn the_password_policy_control_gives_the_reason_of_a_refusal() {
 #[tokio::test(flavor = "multi_thread")]
 async fn controls_are_listed_and_unusable_critical_ones_are_refused() {
     let server = TestServer::start(AccessMode::Closed).await;
-    let mut operator = filled(&server).await;
+    let mut admin = filled(&server).await;
     let root = search("", LdapSearchScope::Base, "(objectClass=*)", &[]);
-    let answer = operator
+    let answer = admin
         .ask_with(LdapOp::SearchRequest(root), Vec::new())
         .await;
     let listed = values(&answer.entries[0], "supportedControl");
@@ -318,7 +318,7 @@ async fn controls_are_listed_and_unusable_critical_ones_are_refused() {
                 modification: attribute(("title", "Boss")),
             }],
         };
-        let answer = operator
+        let answer = admin
             .ask_with(LdapOp::ModifyRequest(request), vec![control.clone()])
             .await;
         assert_eq!(answer.result().code, expected, "{control:?}");

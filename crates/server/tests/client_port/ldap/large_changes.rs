@@ -22,7 +22,7 @@ use super::{
 };
 use crate::{
     scim::ScimTestClient,
-    support::{LDAP_BASE, TestServer, operator_caller},
+    support::{LDAP_BASE, TestServer, admin_caller},
 };
 
 #[tokio::test(flavor = "multi_thread")]
@@ -31,41 +31,38 @@ async fn ldap_and_scim_change_all_of_5001_members_or_none() {
     const COUNT: usize = 5_001;
     let servers = [TestServer::start(AccessMode::Closed).await];
     let [server] = &servers;
-    let mut operator = filled(server).await;
+    let mut admin = filled(server).await;
     add_users(server, COUNT).await;
-    let (channel, mut audit) = (server.connect_as_operator().await, server.audit());
-    let members = async |operator: &mut LdapTestClient| {
-        let found = operator.search(LDAP_BASE, "(cn=many)").await.entries;
+    let (channel, mut audit) = (server.connect_as_admin().await, server.audit());
+    let members = async |admin: &mut LdapTestClient| {
+        let found = admin.search(LDAP_BASE, "(cn=many)").await.entries;
         found.first().map(|entry| values(entry, "member").len())
     };
     let everybody = (0..COUNT).map(dn).collect::<Vec<_>>().join("|");
     let with_unknown = format!("{everybody}|{}", dn(COUNT * 10));
     let (ok, unknown) = (LdapResultCode::Success, LdapResultCode::NoSuchObject);
 
-    assert_eq!(
-        operator.add(MANY, &[("member", &with_unknown)]).await,
-        unknown
-    );
-    assert_eq!(members(&mut operator).await, None);
+    assert_eq!(admin.add(MANY, &[("member", &with_unknown)]).await, unknown);
+    assert_eq!(members(&mut admin).await, None);
     audit.new_ones(&channel).await;
-    assert_eq!(operator.add(MANY, &[("member", &everybody)]).await, ok);
+    assert_eq!(admin.add(MANY, &[("member", &everybody)]).await, ok);
     let lines = audit.new_ones(&channel).await;
     let actions: Vec<_> = lines
         .iter()
         .filter_map(|line| line["action"].as_str())
         .collect();
     assert_eq!(actions, [&["stage_members"; 6][..], &["create"]].concat());
-    assert_eq!(members(&mut operator).await, Some(COUNT));
+    assert_eq!(members(&mut admin).await, Some(COUNT));
 
     // The cycle is found by the commit, after all removals were staged.
     let cycle = [(LdapModifyType::Replace, ("member", MANY))];
     assert_eq!(
-        operator.modify(MANY, &cycle).await,
+        admin.modify(MANY, &cycle).await,
         LdapResultCode::ConstraintViolation
     );
-    assert_eq!(members(&mut operator).await, Some(COUNT));
+    assert_eq!(members(&mut admin).await, Some(COUNT));
 
-    let mut scim = ScimTestClient::operator(&servers);
+    let mut scim = ScimTestClient::admin(&servers);
     let path = "/Groups?filter=displayName%20eq%20%22many%22&attributes=id";
     let id = &scim.get(path).await.body["Resources"][0]["id"];
     let path = format!("/Groups/{}", id.as_str().expect("an id"));
@@ -82,7 +79,7 @@ async fn ldap_and_scim_change_all_of_5001_members_or_none() {
 /// Number of accounts in the test of interruptions. It exceeds the 1,000 members that a commit writes to the history.
 const USERS: usize = 1_200;
 
-/// An operator who calls the service directly, and so can stop a request between two of its commands.
+/// An admin who calls the service directly, and so can stop a request between two of its commands.
 struct ServiceTestClient<'s> {
     service: &'s DirectoryService,
     caller: Caller,
@@ -91,7 +88,7 @@ struct ServiceTestClient<'s> {
 
 impl<'s> ServiceTestClient<'s> {
     fn new(server: &'s TestServer, dry_run: bool) -> Self {
-        let mut caller = operator_caller();
+        let mut caller = admin_caller();
         caller.dry_run = dry_run;
         Self {
             service: server.server.service(),
@@ -162,16 +159,16 @@ impl<'s> ServiceTestClient<'s> {
 #[tokio::test(flavor = "multi_thread")]
 async fn fewer_members_are_staged_if_they_are_in_many_groups() {
     let server = TestServer::start(AccessMode::Closed).await;
-    let mut operator = filled(&server).await;
+    let mut admin = filled(&server).await;
     add_users(&server, 2).await;
     for number in 0..40 {
         let group = MANY.replace("many", &format!("g{number}"));
-        let code = operator.add(&group, &[("member", &dn(1))]).await;
+        let code = admin.add(&group, &[("member", &dn(1))]).await;
         assert_eq!(code, LdapResultCode::Success);
     }
-    let code = operator.add(MANY, &[("description", "Empty")]).await;
+    let code = admin.add(MANY, &[("description", "Empty")]).await;
     assert_eq!(code, LdapResultCode::Success);
-    let channel = server.connect_as_operator().await;
+    let channel = server.connect_as_admin().await;
     let mut audit = server.audit();
     let client = ServiceTestClient::new(&server, false);
 
@@ -197,7 +194,7 @@ async fn fewer_members_are_staged_if_they_are_in_many_groups() {
             .filter(|line| line["action"] == "stage_members");
         assert_eq!(steps.count(), expected_steps, "{name}");
     }
-    let found = operator.search(LDAP_BASE, "(cn=many)").await.entries;
+    let found = admin.search(LDAP_BASE, "(cn=many)").await.entries;
     assert_eq!(values(&found[0], "member").len(), 2);
 }
 
@@ -248,8 +245,8 @@ async fn wait_for_leader(is_done: impl AsyncFn() -> bool) {
 #[tokio::test]
 async fn an_interrupted_change_is_discarded_before_its_commit_and_completed_after_it() {
     let server = TestServer::start(AccessMode::Closed).await;
-    let mut operator = filled(&server).await;
-    let code = operator.add(MANY, &[("description", "All of them")]).await;
+    let mut admin = filled(&server).await;
+    let code = admin.add(MANY, &[("description", "All of them")]).await;
     assert_eq!(code, LdapResultCode::Success);
     add_users(&server, USERS).await;
     let [client, dry_run] =
@@ -288,7 +285,7 @@ async fn an_interrupted_change_is_discarded_before_its_commit_and_completed_afte
     wait_for_leader(async || client.recorded_since(began).await == USERS).await;
 
     client.interrupt(false, |(_, count)| count == 0).await;
-    let found = operator.search(LDAP_BASE, "(cn=many)").await.entries;
+    let found = admin.search(LDAP_BASE, "(cn=many)").await.entries;
     let names: Vec<_> = found[0]
         .attributes
         .iter()

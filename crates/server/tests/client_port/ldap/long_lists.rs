@@ -21,9 +21,9 @@ pub(super) fn dn(number: usize) -> String {
 
 pub(super) async fn add_users(server: &TestServer, count: usize) {
     let clients = (0..CLIENTS).map(|client| async move {
-        let mut operator = LdapTestClient::operator(server).await;
+        let mut admin = LdapTestClient::admin(server).await;
         for number in (client..count).step_by(CLIENTS) {
-            let code = operator.add(&dn(number), &[("cn", "Somebody")]).await;
+            let code = admin.add(&dn(number), &[("cn", "Somebody")]).await;
             assert_eq!(code, LdapResultCode::Success, "{number}");
         }
     });
@@ -34,21 +34,21 @@ pub(super) async fn add_users(server: &TestServer, count: usize) {
 #[ignore = "slow: make long-tests"]
 async fn all_members_of_a_large_group_are_found() {
     let server = TestServer::start(AccessMode::Closed).await;
-    let mut operator = filled(&server).await;
+    let mut admin = filled(&server).await;
     add_users(&server, MEMBERS).await;
     let ok = LdapResultCode::Success;
     // The account ana is a member of this group twice: directly, and through the group staff.
     let named = [("member", super::ANA), ("description", "All of them")];
-    assert_eq!(operator.add(MANY, &named).await, ok);
+    assert_eq!(admin.add(MANY, &named).await, ok);
     let everybody: Vec<_> = (0..MEMBERS)
         .map(dn)
         .chain([super::STAFF.to_owned()])
         .collect();
     let change = [(LdapModifyType::Add, ("member", &*everybody.join("|")))];
-    assert_eq!(operator.modify(MANY, &change).await, ok);
+    assert_eq!(admin.modify(MANY, &change).await, ok);
 
     let request = || search(LDAP_BASE, LdapSearchScope::Subtree, "(cn=many)", &["*"]);
-    let answer = operator
+    let answer = admin
         .ask_with(LdapOp::SearchRequest(request()), Vec::new())
         .await;
     let [many] = answer.entries.as_slice() else {
@@ -84,7 +84,7 @@ async fn all_members_of_a_large_group_are_found() {
         criticality: true,
         value: Some([&[0x30, length(&condition)], &*condition].concat()),
     };
-    let answer = operator
+    let answer = admin
         .ask_with(LdapOp::SearchRequest(request()), vec![only])
         .await;
     assert_eq!(values(&answer.entries[0], "member"), [seventh]);
@@ -102,7 +102,7 @@ async fn all_members_of_a_large_group_are_found() {
         (true, LdapResultCode::UnavailableCriticalExtension),
     ] {
         let request = search(LDAP_BASE, LdapSearchScope::Subtree, "(cn=many)", &["cn"]);
-        let answer = operator
+        let answer = admin
             .ask_with(LdapOp::SearchRequest(request), vec![deref(is_critical)])
             .await;
         assert_eq!(answer.entries.len(), usize::from(!is_critical));
@@ -118,13 +118,13 @@ async fn all_members_of_a_large_group_are_found() {
             atype: "member".to_owned(),
             val: member.into_bytes(),
         };
-        let result = operator.ask(LdapOp::CompareRequest(compare)).await;
+        let result = admin.ask(LdapOp::CompareRequest(compare)).await;
         assert_eq!(result.code, expected);
     }
     // Replacing the list of members by a single one removes all other members.
     let change = [(LdapModifyType::Replace, ("member", super::ANA))];
-    assert_eq!(operator.modify(MANY, &change).await, ok);
-    assert_eq!(operator.found(&format!("(memberOf={MANY})")).await, "ana");
+    assert_eq!(admin.modify(MANY, &change).await, ok);
+    assert_eq!(admin.found(&format!("(memberOf={MANY})")).await, "ana");
 }
 
 fn length(value: impl AsRef<[u8]>) -> u8 {

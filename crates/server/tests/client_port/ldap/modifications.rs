@@ -46,14 +46,10 @@ pub(super) async fn read(client: &mut LdapTestClient, dn: &str, name: &str) -> S
 
 async fn run(steps: &[Step<'_>]) {
     let server = TestServer::start(AccessMode::Closed).await;
-    let mut operator = filled(&server).await;
+    let mut admin = filled(&server).await;
     for (dn, changes, code, (name, expected)) in steps {
-        assert_eq!(operator.modify(dn, changes).await, *code, "{changes:?}");
-        assert_eq!(
-            read(&mut operator, dn, name).await,
-            *expected,
-            "{changes:?}"
-        );
+        assert_eq!(admin.modify(dn, changes).await, *code, "{changes:?}");
+        assert_eq!(read(&mut admin, dn, name).await, *expected, "{changes:?}");
     }
 }
 
@@ -191,7 +187,7 @@ async fn a_value_is_neither_added_twice_nor_deleted_when_it_is_missing() {
 #[tokio::test(flavor = "multi_thread")]
 async fn the_permissive_modify_control_allows_both() {
     let server = TestServer::start(AccessMode::Closed).await;
-    let mut operator = filled(&server).await;
+    let mut admin = filled(&server).await;
     let changes = [
         (Add, ("member", ANA)),
         (Delete, ("member", BEN)),
@@ -210,11 +206,11 @@ async fn the_permissive_modify_control_allows_both() {
         criticality: true,
         value: None,
     };
-    let answer = operator
+    let answer = admin
         .ask_with(LdapOp::ModifyRequest(request), vec![control])
         .await;
     assert_eq!(answer.result().code, Success);
-    assert_eq!(read(&mut operator, STAFF, "member").await, ANA);
+    assert_eq!(read(&mut admin, STAFF, "member").await, ANA);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -222,7 +218,7 @@ async fn of_clients_that_replace_the_same_old_value_at_once_exactly_one_succeeds
     let servers = TestServer::start_three(AccessMode::Closed).await;
     filled(&servers[0]).await;
     let tries = (0..6).map(async |number| {
-        let mut client = LdapTestClient::operator(&servers[number % 3]).await;
+        let mut client = LdapTestClient::admin(&servers[number % 3]).await;
         let (title, phone) = (format!("Boss {number}"), format!("11{number}"));
         assert_eq!(
             client
@@ -240,9 +236,9 @@ async fn of_clients_that_replace_the_same_old_value_at_once_exactly_one_succeeds
     let mut codes = futures_util::future::join_all(tries).await;
     codes.retain(|code| *code != NoSuchAttribute);
     assert_eq!(codes, [Success]);
-    let mut operator = LdapTestClient::operator(&servers[0]).await;
+    let mut admin = LdapTestClient::admin(&servers[0]).await;
     assert_eq!(
-        read(&mut operator, BEN, "telephoneNumber").await,
+        read(&mut admin, BEN, "telephoneNumber").await,
         "110|111|112|113|114|115"
     );
 }
@@ -404,7 +400,7 @@ async fn a_change_of_classes_is_made_or_refused() {
 #[tokio::test(flavor = "multi_thread")]
 async fn tools_create_unix_users_in_an_existing_group() {
     let server = TestServer::start(AccessMode::Closed).await;
-    let mut operator = filled(&server).await;
+    let mut admin = filled(&server).await;
     let cleo = |group| {
         [
             ("objectClass", "posixAccount"),
@@ -413,56 +409,48 @@ async fn tools_create_unix_users_in_an_existing_group() {
             ("gidNumber", group),
         ]
     };
-    assert_eq!(
-        operator.add(CLEO, &cleo("30001")).await,
-        ConstraintViolation
-    );
-    assert_eq!(operator.found("(uid=cleo)").await, "");
-    let staff = read(&mut operator, STAFF, "gidNumber").await;
-    assert_eq!(operator.add(CLEO, &cleo(&staff)).await, Success);
-    assert_eq!(read(&mut operator, STAFF, "memberUid").await, "ana|cleo");
-    assert_eq!(read(&mut operator, CLEO, "uidNumber").await, "20101");
+    assert_eq!(admin.add(CLEO, &cleo("30001")).await, ConstraintViolation);
+    assert_eq!(admin.found("(uid=cleo)").await, "");
+    let staff = read(&mut admin, STAFF, "gidNumber").await;
+    assert_eq!(admin.add(CLEO, &cleo(&staff)).await, Success);
+    assert_eq!(read(&mut admin, STAFF, "memberUid").await, "ana|cleo");
+    assert_eq!(read(&mut admin, CLEO, "uidNumber").await, "20101");
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn placeholders_of_keycloak_are_no_values() {
     let server = TestServer::start(AccessMode::Closed).await;
-    let mut operator = filled(&server).await;
+    let mut admin = filled(&server).await;
     let (ops, nobody) = (
         "cn=ops,ou=groups,dc=example,dc=org",
         "cn=empty-membership-placeholder",
     );
     assert_eq!(
-        operator
+        admin
             .add(ops, &[("member", &format!("{nobody}|{ops}| "))])
             .await,
         Success
     );
     assert_eq!(
-        operator
-            .modify(STAFF, &[(Replace, ("member", nobody))])
-            .await,
+        admin.modify(STAFF, &[(Replace, ("member", nobody))]).await,
         Success
     );
     assert_eq!(
-        operator
+        admin
             .found("(memberOf=cn=staff,ou=groups,dc=example,dc=org)")
             .await,
         ""
     );
-    assert_eq!(
-        operator.add(CLEO, &[("cn", " "), ("sn", " ")]).await,
-        Success
-    );
+    assert_eq!(admin.add(CLEO, &[("cn", " "), ("sn", " ")]).await, Success);
     let changes = [(Replace, ("cn", " ")), (Replace, ("sn", "Moss"))];
-    assert_eq!(operator.modify(CLEO, &changes).await, Success);
-    assert_eq!(operator.found("(&(cn=cleo)(sn=Moss))").await, "cleo");
+    assert_eq!(admin.modify(CLEO, &changes).await, Success);
+    assert_eq!(admin.found("(&(cn=cleo)(sn=Moss))").await, "cleo");
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_new_entry_is_stored_without_its_invalid_descriptive_values() {
     let server = TestServer::start(AccessMode::Closed).await;
-    let mut operator = filled(&server).await;
+    let mut admin = filled(&server).await;
     let attributes = [
         ("cn", "Cleo Moss|C. Moss"),
         ("telephoneNumber", "ask Ana|+1 425 555 0100 ext. 12"),
@@ -473,13 +461,13 @@ async fn a_new_entry_is_stored_without_its_invalid_descriptive_values() {
         dn: CLEO.to_owned(),
         attributes: attributes.map(attribute).into(),
     };
-    let result = operator.ask(LdapOp::AddRequest(request)).await;
+    let result = admin.ask(LdapOp::AddRequest(request)).await;
     assert_eq!(result.code, Success, "{}", result.message);
     for name in ["cn", "telephoneNumber", "manager"] {
         assert!(result.message.contains(name), "{}", result.message);
     }
     assert_eq!(
-        read(&mut operator, CLEO, "telephoneNumber").await,
+        read(&mut admin, CLEO, "telephoneNumber").await,
         "+1 425 555 0100 x12"
     );
     assert_eq!(
@@ -510,7 +498,7 @@ async fn a_new_entry_is_stored_without_its_invalid_descriptive_values() {
         ),
     ] {
         assert_eq!(
-            operator.add(dn, &[("cn", "Dora"), attribute]).await,
+            admin.add(dn, &[("cn", "Dora"), attribute]).await,
             expected,
             "{dn} {attribute:?}"
         );
@@ -520,7 +508,7 @@ async fn a_new_entry_is_stored_without_its_invalid_descriptive_values() {
 #[tokio::test(flavor = "multi_thread")]
 async fn renamed_entries_keep_their_home_directory_and_may_have_separators_in_their_names() {
     let server = TestServer::start(AccessMode::Closed).await;
-    let mut operator = filled(&server).await;
+    let mut admin = filled(&server).await;
     for (dn, newrdn) in [(ANA, "uid=ana-lima"), (ALL, r"cn=R/D: Lisbon\, Porto")] {
         let (dn, newrdn) = (dn.to_owned(), newrdn.to_owned());
         let request = LdapModifyDNRequest {
@@ -530,7 +518,7 @@ async fn renamed_entries_keep_their_home_directory_and_may_have_separators_in_th
             new_superior: None,
         };
         assert_eq!(
-            operator.ask(LdapOp::ModifyDNRequest(request)).await.code,
+            admin.ask(LdapOp::ModifyDNRequest(request)).await.code,
             Success
         );
     }
@@ -538,10 +526,7 @@ async fn renamed_entries_keep_their_home_directory_and_may_have_separators_in_th
         ANA.replace("ana", "ana-lima"),
         r"cn=R/D: Lisbon\, Porto,ou=groups,dc=example,dc=org",
     );
-    assert_eq!(
-        read(&mut operator, &ana, "homeDirectory").await,
-        "/home/ana"
-    );
-    assert_eq!(read(&mut operator, STAFF, "memberOf").await, group);
-    assert_eq!(read(&mut operator, group, "memberUid").await, "ana-lima");
+    assert_eq!(read(&mut admin, &ana, "homeDirectory").await, "/home/ana");
+    assert_eq!(read(&mut admin, STAFF, "memberOf").await, group);
+    assert_eq!(read(&mut admin, group, "memberUid").await, "ana-lima");
 }

@@ -21,32 +21,30 @@ use crate::support::{LDAP_BASE, TestServer};
 
 async fn start() -> (TestServer, LdapTestClient) {
     let server = TestServer::start(AccessMode::Closed).await;
-    let operator = filled(&server).await;
-    (server, operator)
+    let admin = filled(&server).await;
+    (server, admin)
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_disabled_account_has_the_attribute_that_jenkins_reads() {
-    let (_server, mut operator) = start().await;
-    assert_eq!(read(&mut operator, ANA, "pwdAccountLockedTime").await, "");
-    operator
-        .modify(ANA, &[(Replace, ("disabled", "TRUE"))])
-        .await;
+    let (_server, mut admin) = start().await;
+    assert_eq!(read(&mut admin, ANA, "pwdAccountLockedTime").await, "");
+    admin.modify(ANA, &[(Replace, ("disabled", "TRUE"))]).await;
     assert_eq!(
-        read(&mut operator, ANA, "pwdAccountLockedTime").await,
+        read(&mut admin, ANA, "pwdAccountLockedTime").await,
         "000001010000Z"
     );
     for locked in ["(pwdAccountLockedTime=*)", "(loginDisabled=TRUE)"] {
         assert_eq!(
-            operator.found(&format!("(&(uid=*)(!{locked}))")).await,
+            admin.found(&format!("(&(uid=*)(!{locked}))")).await,
             "ben gitea"
         );
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_certificate_binds_as_its_operator_only() {
-    let (_server, mut operator) = start().await;
+async fn a_certificate_binds_as_its_admin_only() {
+    let (_server, mut admin) = start().await;
     for (identity, is_own) in [
         ("u:root", true),
         ("dn:CN=root, ou=operators,dc=example,dc=org", true),
@@ -58,11 +56,11 @@ async fn a_certificate_binds_as_its_operator_only() {
             mechanism: "EXTERNAL".to_owned(),
             credentials: identity.into(),
         };
-        let code = operator
+        let code = admin
             .ask(bind_by("", LdapBindCred::SASL(external)))
             .await
             .code;
-        let found = operator.search(LDAP_BASE, "(uid=ana)").await.entries.len();
+        let found = admin.search(LDAP_BASE, "(uid=ana)").await.entries.len();
         let expected = if is_own {
             (LdapResultCode::Success, 1)
         } else {
@@ -74,26 +72,26 @@ async fn a_certificate_binds_as_its_operator_only() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_real_name_provides_the_given_name() {
-    let (_server, mut operator) = start().await;
-    assert_eq!(read(&mut operator, ANA, "givenName").await, "Ana");
+    let (_server, mut admin) = start().await;
+    assert_eq!(read(&mut admin, ANA, "givenName").await, "Ana");
     for (filter, expected) in [
         ("(givenName=ana)", "ana"),
         ("(givenName=*)", "ana ben"),
         ("(givenName=*ima)", ""),
     ] {
-        assert_eq!(operator.found(filter).await, expected, "{filter}");
+        assert_eq!(admin.found(filter).await, expected, "{filter}");
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn filters_ignore_insignificant_spaces_and_unicode_forms() {
-    let (_server, mut operator) = start().await;
+    let (_server, mut admin) = start().await;
     let changes = [
         (Replace, ("cn", "Ana Müller")),
         (Replace, ("sn", "van Berg")),
         (Replace, ("title", "Head  of Außendienst")),
     ];
-    operator.modify(ANA, &changes).await;
+    admin.modify(ANA, &changes).await;
     let equal = |name: &str, value: &str| LdapFilter::Equality(name.to_owned(), value.to_owned());
     let like = |name: &str, value: &str| LdapFilter::Substring(name.to_owned(), value.into());
     for (condition, expected) in [
@@ -112,9 +110,9 @@ async fn filters_ignore_insignificant_spaces_and_unicode_forms() {
             filter: condition.clone(),
             ..search(LDAP_BASE, LdapSearchScope::Subtree, "(uid=*)", &[])
         };
-        operator.send(LdapOp::SearchRequest(request)).await;
+        admin.send(LdapOp::SearchRequest(request)).await;
         assert_eq!(
-            operator.answer().await.entries.len(),
+            admin.answer().await.entries.len(),
             expected,
             "{condition:?}"
         );
@@ -123,9 +121,9 @@ async fn filters_ignore_insignificant_spaces_and_unicode_forms() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn attributes_have_second_names_and_oids() {
-    let (_server, mut operator) = start().await;
+    let (_server, mut admin) = start().await;
     assert_eq!(
-        operator
+        admin
             .found("(&(userid=ana)(commonName=Ana*)(!(surname=x)))")
             .await,
         "ana"
@@ -134,7 +132,7 @@ async fn attributes_have_second_names_and_oids() {
         filter: LdapFilter::Equality("2.5.4.3".to_owned(), "ana lima".to_owned()),
         ..search(LDAP_BASE, LdapSearchScope::Subtree, "(uid=*)", &["userid"])
     };
-    let found = operator
+    let found = admin
         .ask_with(LdapOp::SearchRequest(by_oid), Vec::new())
         .await;
     assert_eq!(values(&found.entries[0], "uid"), ["ana"]);
@@ -142,16 +140,16 @@ async fn attributes_have_second_names_and_oids() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn authelia_finds_groups() {
-    let (_server, mut operator) = start().await;
+    let (_server, mut admin) = start().await;
     let filter = format!(
         "(&(|(member={ANA})(uniqueMember={ANA}))(objectClass=groupOfNames)(!(pwdReset=TRUE)))"
     );
-    assert_eq!(operator.found(&filter).await, "staff");
+    assert_eq!(admin.found(&filter).await, "staff");
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn nextcloud_finds_the_members_of_a_large_group() {
-    let (_server, mut operator) = start().await;
+    let (_server, mut admin) = start().await;
     let login = |name: &str| {
         filter(&format!(
             "(&(uid={name})(memberOf={STAFF})(!(nsAccountLock=TRUE)))"
@@ -172,7 +170,7 @@ async fn nextcloud_finds_the_members_of_a_large_group() {
             filter: LdapFilter::Or(alternatives),
             ..search(LDAP_BASE, LdapSearchScope::Subtree, "(uid=*)", &["1.1"])
         };
-        let answer = operator
+        let answer = admin
             .ask_with(LdapOp::SearchRequest(request), Vec::new())
             .await;
         assert_eq!((answer.entries.len(), answer.result().code), expected);
@@ -219,7 +217,7 @@ async fn values_that_are_not_utf8_do_not_end_the_connection() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn comparisons_know_dns_and_all_entries() {
-    let (_server, mut operator) = start().await;
+    let (_server, mut admin) = start().await;
     for (dn, atype, value, expected) in [
         (
             STAFF,
@@ -247,7 +245,7 @@ async fn comparisons_know_dns_and_all_entries() {
             val: value.into(),
         };
         assert_eq!(
-            operator.ask(LdapOp::CompareRequest(request)).await.code,
+            admin.ask(LdapOp::CompareRequest(request)).await.code,
             expected,
             "{dn} {value}"
         );
@@ -256,7 +254,7 @@ async fn comparisons_know_dns_and_all_entries() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_root_dse_and_the_schema_are_searched_like_other_entries() {
-    let (_server, mut operator) = start().await;
+    let (_server, mut admin) = start().await;
     for (base, filter, selection, name, count) in [
         ("", "(objectClass=*)", "+", "namingContexts", 1),
         ("", "(supportedLDAPVersion=3)", "*", "namingContexts", 1),
@@ -277,7 +275,7 @@ async fn the_root_dse_and_the_schema_are_searched_like_other_entries() {
         ),
     ] {
         let request = search(base, LdapSearchScope::Base, filter, &[selection]);
-        let answer = operator
+        let answer = admin
             .ask_with(LdapOp::SearchRequest(request), Vec::new())
             .await;
         let found: Vec<_> = answer
@@ -295,12 +293,12 @@ async fn the_root_dse_and_the_schema_are_searched_like_other_entries() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_size_limit_counts_the_base_and_the_units() {
-    let (_server, mut operator) = start().await;
+    let (_server, mut admin) = start().await;
     let request = LdapSearchRequest {
         sizelimit: 1,
         ..search(LDAP_BASE, LdapSearchScope::Subtree, "(ou=*)", &[])
     };
-    let answer = operator
+    let answer = admin
         .ask_with(LdapOp::SearchRequest(request), Vec::new())
         .await;
     assert_eq!(
@@ -311,27 +309,27 @@ async fn the_size_limit_counts_the_base_and_the_units() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_request_to_generate_a_password_is_declined() {
-    let (_server, mut operator) = start().await;
+    let (_server, mut admin) = start().await;
     let request = LdapExtendedRequest {
         name: OID_PASSWORD_MODIFY.to_owned(),
         value: None,
     };
     assert_eq!(
-        operator.ask(LdapOp::ExtendedRequest(request)).await.code,
+        admin.ask(LdapOp::ExtendedRequest(request)).await.code,
         LdapResultCode::UnwillingToPerform
     );
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_password_that_is_the_name_of_its_user_is_rejected() {
-    let (_server, mut operator) = start().await;
+    let (_server, mut admin) = start().await;
     for password in ["ana lima", "AnaLima"] {
         let request = LdapPasswordModifyRequest {
             user_identity: Some(ANA.to_owned()),
             old_password: None,
             new_password: Some(password.to_owned()),
         };
-        let result = operator.ask(LdapOp::ExtendedRequest(request.into())).await;
+        let result = admin.ask(LdapOp::ExtendedRequest(request.into())).await;
         assert_eq!(
             result.code,
             LdapResultCode::ConstraintViolation,

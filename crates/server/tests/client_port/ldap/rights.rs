@@ -62,12 +62,12 @@ async fn every_request_is_allowed_as_in_the_table() {
 /// Sends each request of the table as each caller, with this value of the setting `visible_attributes`.
 async fn walk_table(visible: &str) {
     let server = TestServer::start(AccessMode::Closed).await;
-    let operator = server.connect_as_operator().await;
-    fill(&operator).await;
-    set_visible_attributes(&operator, visible).await;
+    let admin = server.connect_as_admin().await;
+    fill(&admin).await;
+    set_visible_attributes(&admin, visible).await;
     for (number, (column, login)) in CALLERS.into_iter().enumerate() {
         let mut client = match column {
-            'o' => LdapTestClient::operator(&server).await,
+            'o' => LdapTestClient::admin(&server).await,
             _ => LdapTestClient::stranger(&server).await,
         };
         for (operation, entry, (attribute, value), may) in TABLE {

@@ -136,12 +136,12 @@ async fn clients_that_read_no_answers_do_not_block_others() {
 #[tokio::test(flavor = "multi_thread")]
 async fn guessers_are_held_up_and_learn_nothing() {
     let server = TestServer::start(AccessMode::Closed).await;
-    let mut operator = filled(&server).await;
+    let mut admin = filled(&server).await;
     let disabled = [(LdapModifyType::Replace, ("disabled", "TRUE"))];
     let ben = "uid=ben,ou=people,dc=example,dc=org";
     let password = [(LdapModifyType::Replace, ("userPassword", "sesame"))];
     for change in [password, disabled] {
-        assert_eq!(operator.modify(ben, &change).await, LdapResultCode::Success);
+        assert_eq!(admin.modify(ben, &change).await, LdapResultCode::Success);
     }
     let nobody = "uid=nobody,ou=people,dc=example,dc=org";
     for dn in [ANA, ben, nobody] {
@@ -157,5 +157,5 @@ async fn guessers_are_held_up_and_learn_nothing() {
         metrics.contains("quorid_logins_failed_total 9\n"),
         "{metrics}"
     );
-    assert_eq!(operator.found(&format!("(memberOf={STAFF})")).await, "ana");
+    assert_eq!(admin.found(&format!("(memberOf={STAFF})")).await, "ana");
 }

@@ -12,14 +12,14 @@ use crate::support::{TestServer, accounts};
 #[tokio::test(flavor = "multi_thread")]
 async fn an_auditor_is_refused_every_call_but_the_reads_of_a_user_manager() {
     let server = TestServer::start(AccessMode::Closed).await;
-    let operator = server.connect_as_operator().await;
-    fill(&operator).await;
-    add_leaver(&operator).await;
-    accounts(&operator)
+    let admin = server.connect_as_admin().await;
+    fill(&admin).await;
+    add_leaver(&admin).await;
+    accounts(&admin)
         .create_account(new_user("audrey", "secret"))
         .await
         .expect("made");
-    let mut groups = GroupsClient::new(operator);
+    let mut groups = GroupsClient::new(admin);
     groups
         .create_group(group("auditors", Some("auditor")))
         .await

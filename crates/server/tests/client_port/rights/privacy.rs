@@ -86,7 +86,7 @@ const UNRESTRICTED: [&str; 6] = [
 /// The only caller without a role who is another user.
 const XENA: &str = "xena:secret";
 
-pub(crate) async fn set_visible_attributes(operator: &Channel, categories: &str) {
+pub(crate) async fn set_visible_attributes(admin: &Channel, categories: &str) {
     let categories: VisibleAttributes = categories.parse().expect("categories");
     let request = ChangeSettingsRequest {
         changes: vec![SettingChange {
@@ -95,7 +95,7 @@ pub(crate) async fn set_visible_attributes(operator: &Channel, categories: &str)
         }],
         request_id: String::new(),
     };
-    cluster(operator)
+    cluster(admin)
         .change_settings(request)
         .await
         .expect("changed");
@@ -103,8 +103,8 @@ pub(crate) async fn set_visible_attributes(operator: &Channel, categories: &str)
 
 /// Creates the callers and otto's attributes. Otto is in the group `union`, which is a member of xena's group `chess`.
 /// Returns the ids of otto and of `chess`.
-async fn fill(operator: &Channel) -> [String; 2] {
-    let (mut users, mut groups) = (accounts(operator), GroupsClient::new(operator.clone()));
+async fn fill(admin: &Channel) -> [String; 2] {
+    let (mut users, mut groups) = (accounts(admin), GroupsClient::new(admin.clone()));
     let mut otto = String::new();
     for name in ["opal", "mona", "hedy", "rita", "xena", "gitea", "otto"] {
         let mut request = new_user(name, "secret");
@@ -153,12 +153,12 @@ async fn fill(operator: &Channel) -> [String; 2] {
         }),
         ..AddAttributeRequest::default()
     };
-    SchemaClient::new(operator.clone())
+    SchemaClient::new(admin.clone())
         .add_attribute(badge)
         .await
         .expect("added");
     for (_, attribute, value, _) in ATTRIBUTES {
-        set(operator, "otto", attribute, value).await;
+        set(admin, "otto", attribute, value).await;
     }
     [otto, chess]
 }
@@ -348,8 +348,8 @@ impl<'s> AllInterfacesTestClient<'s> {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_user_without_a_role_sees_only_the_categories_of_the_setting() {
     let servers = [TestServer::start(AccessMode::Closed).await];
-    let operator = servers[0].connect_as_operator().await;
-    let ids = fill(&operator).await;
+    let admin = servers[0].connect_as_admin().await;
+    let ids = fill(&admin).await;
     let mut xena = AllInterfacesTestClient::log_in(&servers, XENA).await;
     xena.check("the default", &ids, |_| false).await;
 
@@ -357,7 +357,7 @@ async fn a_user_without_a_role_sees_only_the_categories_of_the_setting() {
         .iter()
         .filter_map(|attribute| attribute.0.split(' ').next());
     for setting in categories.chain(["groups", "all", "none"]) {
-        set_visible_attributes(&operator, setting).await;
+        set_visible_attributes(&admin, setting).await;
         xena.check(setting, &ids, |category| {
             [category, "all"].contains(&setting)
         })
@@ -368,7 +368,7 @@ async fn a_user_without_a_role_sees_only_the_categories_of_the_setting() {
 #[tokio::test(flavor = "multi_thread")]
 async fn staff_services_and_the_user_itself_are_not_restricted() {
     let servers = [TestServer::start(AccessMode::Closed).await];
-    let ids = fill(&servers[0].connect_as_operator().await).await;
+    let ids = fill(&servers[0].connect_as_admin().await).await;
     for login in UNRESTRICTED {
         let mut client = AllInterfacesTestClient::log_in(&servers, login).await;
         client.check("the default", &ids, |_| true).await;
@@ -376,12 +376,12 @@ async fn staff_services_and_the_user_itself_are_not_restricted() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_existing_directory_keeps_its_behaviour_until_an_operator_changes_it() {
+async fn an_existing_directory_keeps_its_behaviour_until_an_admin_changes_it() {
     let server = TestServer::start_at_level(FeatureLevel(11)).await;
-    fill(&server.connect_as_operator().await).await;
+    fill(&server.connect_as_admin().await).await;
     let server = server.upgraded().await;
-    let (operator, stranger) = (
-        server.connect_as_operator().await,
+    let (admin, stranger) = (
+        server.connect_as_admin().await,
         server.connect_without_certificate().await,
     );
     let sees_mail = async || {
@@ -400,12 +400,12 @@ async fn an_existing_directory_keeps_its_behaviour_until_an_operator_changes_it(
     };
     assert!(sees_mail().await);
 
-    cluster(&operator)
+    cluster(&admin)
         .raise_level(RaiseLevelRequest::default())
         .await
         .expect("raised");
     assert!(sees_mail().await);
-    let settings = cluster(&operator)
+    let settings = cluster(&admin)
         .get_settings(GetSettingsRequest {})
         .await
         .expect("read")
@@ -420,14 +420,14 @@ async fn an_existing_directory_keeps_its_behaviour_until_an_operator_changes_it(
         (Some(1), None)
     );
 
-    set_visible_attributes(&operator, "none").await;
+    set_visible_attributes(&admin, "none").await;
     assert!(!sees_mail().await);
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_refusal_does_not_tell_a_user_who_has_a_role() {
     let server = TestServer::start(AccessMode::Closed).await;
-    fill(&server.connect_as_operator().await).await;
+    fill(&server.connect_as_admin().await).await;
     let mut tokens = TokensClient::new(server.connect_without_certificate().await);
     for name in ["otto", "opal"] {
         let request = CreatePasswordLinkRequest {
@@ -446,7 +446,7 @@ async fn a_refusal_does_not_tell_a_user_who_has_a_role() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_hidden_group_gets_the_answers_of_one_that_does_not_exist() {
     let server = TestServer::start(AccessMode::Closed).await;
-    fill(&server.connect_as_operator().await).await;
+    fill(&server.connect_as_admin().await).await;
     let mut groups = GroupsClient::new(server.connect_without_certificate().await);
     let mut answers = Vec::new();
     for group_name in ["union", "nowhere"] {
@@ -485,11 +485,11 @@ async fn a_hidden_group_gets_the_answers_of_one_that_does_not_exist() {
 #[tokio::test(flavor = "multi_thread")]
 async fn searches_and_their_pages_do_not_reveal_that_a_user_is_in_hidden_groups() {
     let servers = [TestServer::start(AccessMode::Closed).await];
-    fill(&servers[0].connect_as_operator().await).await;
+    fill(&servers[0].connect_as_admin().await).await;
     let AllInterfacesTestClient {
         mut ldap, mut scim, ..
     } = AllInterfacesTestClient::log_in(&servers, XENA).await;
-    let union = ScimTestClient::operator(&servers)
+    let union = ScimTestClient::admin(&servers)
         .get(&filtered("/Groups", "displayName eq \"union\""))
         .await;
     let by_id = format!("groups.value eq {}", union.body["Resources"][0]["id"]);
@@ -546,10 +546,10 @@ async fn a_search_that_needs_a_hidden_attribute_fails_instead_of_finding_nothing
     use AccountKinds::{Persons, Services, Unspecified as All};
 
     let server = TestServer::start(AccessMode::Closed).await;
-    let operator = server.connect_as_operator().await;
-    fill(&operator).await;
-    set(&operator, "xena", "mail", "xena@example.org").await;
-    set(&operator, "gitea", "mail", "git@example.org").await;
+    let admin = server.connect_as_admin().await;
+    fill(&admin).await;
+    set(&admin, "xena", "mail", "xena@example.org").await;
+    set(&admin, "gitea", "mail", "git@example.org").await;
     let channel = server.connect_without_certificate().await;
     for (kinds, filter, expected) in [
         (All, "mail=otto@private.example", "needs mail"),

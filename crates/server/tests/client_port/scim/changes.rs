@@ -11,7 +11,7 @@ const PATCH: &str = "urn:ietf:params:scim:api:messages:2.0:PatchOp";
 #[tokio::test(flavor = "multi_thread")]
 async fn a_change_with_an_etag_needs_the_newest_one() {
     let servers = [TestServer::start(AccessMode::Closed).await];
-    let mut client = ScimTestClient::operator(&servers);
+    let mut client = ScimTestClient::admin(&servers);
     let [ana, ..] = filled(&mut client).await;
     let path = format!("/Users/{ana}");
     let before = client.get(&path).await;
@@ -55,7 +55,7 @@ async fn a_change_with_an_etag_needs_the_newest_one() {
         ids.push(client.made("/Users", user).await);
     }
     let adding = ids.iter().map(|id| {
-        let mut client = ScimTestClient::operator(&servers);
+        let mut client = ScimTestClient::admin(&servers);
         let path = format!("/Groups/{group}");
         let member = json!({"op": "add", "path": "members", "value": [{"value": id}]});
         let name = json!({"op": "replace", "path": "externalId", "value": id});
@@ -75,7 +75,7 @@ async fn a_change_with_an_etag_needs_the_newest_one() {
 #[tokio::test(flavor = "multi_thread")]
 async fn an_invalid_change_gets_its_scim_error_type_and_changes_nothing() {
     let servers = [TestServer::start(AccessMode::Closed).await];
-    let mut client = ScimTestClient::operator(&servers);
+    let mut client = ScimTestClient::admin(&servers);
     let [ana, _, staff, all] = filled(&mut client).await;
     let (user, group) = (format!("/Users/{ana}"), format!("/Groups/{staff}"));
     let before = (client.get(&user).await.body, client.get(&group).await.body);
@@ -194,7 +194,7 @@ async fn an_invalid_change_gets_its_scim_error_type_and_changes_nothing() {
         .send("POST", "/Users", broken, "{\"userName\":")
         .await;
     assert_eq!(refused.body["scimType"], "invalidSyntax");
-    // A form on another web site could make a browser send this request with the operator's
+    // A form on another web site could make a browser send this request with the admin's
     // certificate, so the server refuses it.
     let form = client.send(
         "POST",
@@ -229,7 +229,7 @@ async fn an_invalid_change_gets_its_scim_error_type_and_changes_nothing() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_change_about_one_member_leaves_the_others() {
     let servers = [TestServer::start(AccessMode::Closed).await];
-    let mut client = ScimTestClient::operator(&servers);
+    let mut client = ScimTestClient::admin(&servers);
     let [ana, ..] = filled(&mut client).await;
     let members = json!([{"value": ana}]);
     let group = json!({"displayName": "new", "members": members});
@@ -255,7 +255,7 @@ async fn a_change_about_one_member_leaves_the_others() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_list_that_is_sent_in_pieces_has_all_members_of_all_groups() {
     let servers = [TestServer::start(AccessMode::Closed).await];
-    let mut client = ScimTestClient::operator(&servers);
+    let mut client = ScimTestClient::admin(&servers);
     let mut ids = Vec::new();
     for number in 0..300 {
         let user = json!({"userName": format!("u{number}"), "displayName": "Somebody"});
@@ -280,7 +280,7 @@ async fn a_list_that_is_sent_in_pieces_has_all_members_of_all_groups() {
 #[tokio::test(flavor = "multi_thread")]
 async fn requests_are_in_the_metrics_and_changes_in_the_audit_log() {
     let servers = [TestServer::start(AccessMode::Closed).await];
-    let mut client = ScimTestClient::operator(&servers);
+    let mut client = ScimTestClient::admin(&servers);
     let [ana, ..] = filled(&mut client).await;
     let title = json!({"Operations": [{"op": "add", "path": "title", "value": "Boss"}]});
     let changed = client.ask("PATCH", &format!("/Users/{ana}"), title).await;

@@ -17,7 +17,7 @@ async fn a_client_lifts_only_its_own_hold_and_offboards_users_with_a_role() {
     let servers = [TestServer::start(AccessMode::Closed).await];
     let token = with_program(&servers).await;
     let mut okta = ScimTestClient::with_token(&servers, &token);
-    let mut other = ScimTestClient::operator(&servers);
+    let mut other = ScimTestClient::admin(&servers);
     let user = |active: bool| json!({"userName": "ana", "active": active});
     let ana = format!("/Users/{}", okta.made("/Users", user(false)).await);
 
@@ -32,7 +32,7 @@ async fn a_client_lifts_only_its_own_hold_and_offboards_users_with_a_role() {
         true
     );
 
-    let mut groups = GroupsClient::new(servers[0].connect_as_operator().await);
+    let mut groups = GroupsClient::new(servers[0].connect_as_admin().await);
     let support = groups.create_group(group("support", Some("help_desk")));
     support.await.expect("created");
     let joined = groups.change_members(join("support", "ana")).await;

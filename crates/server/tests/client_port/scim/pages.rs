@@ -21,7 +21,7 @@ async fn assert_page(client: &mut ScimTestClient<'_>, start: usize, names: &str,
 #[tokio::test(flavor = "multi_thread")]
 async fn a_start_index_counts_the_users_that_exist_now() {
     let servers = [TestServer::start(AccessMode::Closed).await];
-    let mut client = ScimTestClient::operator(&servers);
+    let mut client = ScimTestClient::admin(&servers);
     let user = |name: &str| json!({"userName": name, "displayName": name});
     let mut paths = Vec::new();
     for name in ["a", "b", "c", "d", "e", "f", "g"] {
@@ -48,7 +48,7 @@ async fn a_start_index_counts_the_users_that_exist_now() {
         name: "accounts/login:a".to_owned(),
         ..RestoreRequest::default()
     };
-    let mut deleted = DeletedClient::new(servers[0].connect_as_operator().await);
+    let mut deleted = DeletedClient::new(servers[0].connect_as_admin().await);
     deleted.restore(restore).await.expect("restored");
     assert_page(&mut client, 5, "f h", 6).await;
     assert_page(&mut client, 7, "", 6).await;

@@ -18,7 +18,7 @@ fn replacing(changes: &[(&str, Json)]) -> Json {
 #[tokio::test(flavor = "multi_thread")]
 async fn standard_spellings_are_normalised_and_other_invalid_values_left_out_by_name() {
     let servers = [TestServer::start(AccessMode::Closed).await];
-    let mut client = ScimTestClient::operator(&servers);
+    let mut client = ScimTestClient::admin(&servers);
     let user = json!({
         "userName": "ana",
         "phoneNumbers": [{"type": "work", "value": "tel:+1-201-555-0123;ext=4"}],
@@ -93,7 +93,7 @@ async fn standard_spellings_are_normalised_and_other_invalid_values_left_out_by_
 #[tokio::test(flavor = "multi_thread")]
 async fn a_derived_display_name_follows_the_names_and_a_chosen_one_stays() {
     let servers = [TestServer::start(AccessMode::Closed).await];
-    let mut client = ScimTestClient::operator(&servers);
+    let mut client = ScimTestClient::admin(&servers);
     let name = json!({"givenName": "Rosa", "familyName": "Quint"});
     let id = client
         .made("/Users", json!({"userName": "rosa", "name": name}))
@@ -117,7 +117,7 @@ async fn a_derived_display_name_follows_the_names_and_a_chosen_one_stays() {
 #[tokio::test(flavor = "multi_thread")]
 async fn guests_of_entra_id_and_groups_with_separators_are_provisioned() {
     let servers = [TestServer::start(AccessMode::Closed).await];
-    let mut client = ScimTestClient::operator(&servers);
+    let mut client = ScimTestClient::admin(&servers);
     let guest = "ana_example.com#EXT#@example.onmicrosoft.com";
     let id = client.made("/Users", json!({"userName": guest})).await;
     let found = client
@@ -139,7 +139,7 @@ async fn guests_of_entra_id_and_groups_with_separators_are_provisioned() {
 #[tokio::test(flavor = "multi_thread")]
 async fn generic_clients_get_what_the_standard_says() {
     let servers = [TestServer::start(AccessMode::Closed).await];
-    let mut client = ScimTestClient::operator(&servers);
+    let mut client = ScimTestClient::admin(&servers);
     client
         .made(
             "/Users",

@@ -61,13 +61,13 @@ async fn every_request_is_allowed_as_in_the_table() {
 /// Sends each request of the table as each caller, with this value of the setting `visible_attributes`.
 async fn walk_table(visible: &str) {
     let servers = [TestServer::start(AccessMode::Closed).await];
-    let channel = servers[0].connect_as_operator().await;
+    let channel = servers[0].connect_as_admin().await;
     fill(&channel).await;
     set_visible_attributes(&channel, visible).await;
-    let mut operator = ScimTestClient::operator(&servers);
+    let mut admin = ScimTestClient::admin(&servers);
     for (number, (column, login)) in CALLERS.into_iter().enumerate() {
         let mut asking = match column {
-            'o' => ScimTestClient::operator(&servers),
+            'o' => ScimTestClient::admin(&servers),
             _ => ScimTestClient::new(&servers, login),
         };
         let mut ids = HashMap::from([("{n}".to_owned(), number.to_string())]);
@@ -80,7 +80,7 @@ async fn walk_table(visible: &str) {
                     "doomed" => format!("doomed{number}"),
                     name => name.to_owned(),
                 };
-                let found = operator
+                let found = admin
                     .get(&filtered(path, &format!("{by} eq \"{own}\"")))
                     .await;
                 let id = found.body["Resources"][0]["id"].as_str().expect("an id");
@@ -126,8 +126,8 @@ async fn walk_table(visible: &str) {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_logged_in_account_reads_and_changes_its_own_attributes() {
     let servers = [TestServer::start(AccessMode::Closed).await];
-    let mut operator = ScimTestClient::operator(&servers);
-    let [ana, ..] = filled(&mut operator).await;
+    let mut admin = ScimTestClient::admin(&servers);
+    let [ana, ..] = filled(&mut admin).await;
     with_program(&servers).await;
     let mut stranger = ScimTestClient::new(&servers, None);
     let refused = stranger.get("/Users").await;
@@ -161,9 +161,9 @@ async fn a_logged_in_account_reads_and_changes_its_own_attributes() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_cursor_does_not_depend_on_a_hidden_value() {
     let servers = [TestServer::start(AccessMode::Closed).await];
-    let operator = servers[0].connect_as_operator().await;
-    fill(&operator).await;
-    crate::changes::set(&operator, "xena", "employee_number", "417").await;
+    let admin = servers[0].connect_as_admin().await;
+    fill(&admin).await;
+    crate::changes::set(&admin, "xena", "employee_number", "417").await;
     let mut otto = ScimTestClient::new(&servers, Some("otto:secret"));
     let number = "urn:ietf:params:scim:schemas:extension:enterprise:2.0:User:employeeNumber";
     for guesses in [["sw \"4\"", "sw \"5\""], ["eq \"417\"", "eq \"418\""]] {

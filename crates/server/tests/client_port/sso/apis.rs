@@ -66,8 +66,8 @@ impl Apis {
 
     pub(super) async fn with(testbed: SsoTestbed) -> Self {
         let service = async |client_id, attributes: &[_]| {
-            create(&testbed.operator, "service", client_id, attributes).await;
-            let secret = Some(create_secret(&testbed.operator, client_id).await);
+            create(&testbed.admin, "service", client_id, attributes).await;
+            let secret = Some(create_secret(&testbed.admin, client_id).await);
             Client { client_id, secret }
         };
         let billing = service(
@@ -109,7 +109,7 @@ impl Apis {
             apis.create_group(group, None, "ana").await;
             apis.replace_of_group(group, "grants", grants).await;
         }
-        let mut groups = GroupsClient::new(apis.operator.clone());
+        let mut groups = GroupsClient::new(apis.admin.clone());
         groups
             .change_members(join("readers", "reports"))
             .await
@@ -132,7 +132,7 @@ impl Apis {
             edits: replacement(attribute, values),
             ..UpdateAccountRequest::default()
         };
-        accounts(&self.operator)
+        accounts(&self.admin)
             .update_account(request)
             .await
             .map(drop)
@@ -144,7 +144,7 @@ impl Apis {
             edits: replacement(attribute, values),
             ..UpdateGroupRequest::default()
         };
-        GroupsClient::new(self.operator.clone())
+        GroupsClient::new(self.admin.clone())
             .update_group(request)
             .await
             .expect("changed");
@@ -157,7 +157,7 @@ impl Apis {
             add: Vec::new(),
             ..joined
         };
-        GroupsClient::new(self.operator.clone())
+        GroupsClient::new(self.admin.clone())
             .change_members(request)
             .await
             .expect("left");

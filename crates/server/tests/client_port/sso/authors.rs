@@ -30,7 +30,7 @@ async fn end_membership(testbed: &SsoTestbed) -> Value {
         seconds: 60,
         ..AddTimedMembersRequest::default()
     };
-    let mut groups = GroupsClient::new(testbed.operator.clone());
+    let mut groups = GroupsClient::new(testbed.admin.clone());
     groups.add_timed_members(request).await.expect("added");
     testbed.pass_s(61);
     let mut audit = testbed.servers[0].audit();
@@ -40,7 +40,7 @@ async fn end_membership(testbed: &SsoTestbed) -> Value {
 
 /// Returns the author and the address of the newest change.
 async fn last_author(testbed: &SsoTestbed) -> [String; 2] {
-    let mut client = ChangesClient::new(testbed.operator.clone());
+    let mut client = ChangesClient::new(testbed.admin.clone());
     let page = client.list_changes(ListChangesRequest::default()).await;
     let mut changes = page.expect("listed").into_inner().changes;
     let last = changes.pop().expect("a change");
@@ -60,10 +60,10 @@ async fn the_server_ends_a_membership_and_has_no_address() {
         name: GROUP.to_owned(),
         ..GetGroupRequest::default()
     };
-    let mut groups = GroupsClient::new(testbed.operator.clone());
+    let mut groups = GroupsClient::new(testbed.admin.clone());
     let group = groups.get_group(request).await.expect("found").into_inner();
     assert_eq!([group.update_actor, group.update_address], ["server", ""]);
-    let mut ldap = LdapTestClient::operator(&testbed.servers[0]).await;
+    let mut ldap = LdapTestClient::admin(&testbed.servers[0]).await;
     let request = search(LDAP_BASE, LdapSearchScope::Subtree, "(cn=on-call)", &["+"]);
     let found = ldap
         .ask_with(LdapOp::SearchRequest(request), Vec::new())

@@ -187,7 +187,7 @@ async fn apps_of_an_earlier_session_stay_listed_for_the_receipt_of_disable() {
             purpose: purpose.to_owned(),
             ..ListTokensRequest::default()
         };
-        let mut client = TokensClient::new(testbed.operator.clone());
+        let mut client = TokensClient::new(testbed.admin.clone());
         let listed = client
             .list_tokens(request)
             .await
@@ -207,7 +207,7 @@ async fn an_app_is_told_of_a_lost_group_and_an_expired_account_and_its_tokens_st
     let testbed = SsoTestbed::start().await;
     let (app, http) = (&testbed.gitea, testbed.http());
     let gitea = listen(&testbed, "gitea").await;
-    let mut groups = GroupsClient::new(testbed.operator.clone());
+    let mut groups = GroupsClient::new(testbed.admin.clone());
     let mut staff = group("staff", None);
     staff
         .group
@@ -266,7 +266,7 @@ async fn new_keys_end_all_sessions_and_refresh_tokens_and_apps_are_told() {
         renew_keys: true,
         ..ChangeSsoRequest::default()
     };
-    let mut sso = SsoClient::new(testbed.operator.clone());
+    let mut sso = SsoClient::new(testbed.admin.clone());
     sso.change_sso(rekey).await.expect("replaced");
 
     for tokens in [&online, &offline] {
@@ -345,7 +345,7 @@ async fn logins_from_before_level_14_stay_and_their_session_gets_its_deadline() 
         .tokens(&testbed.gitea, &mut testbed.browser_of_ana().await, &[])
         .await;
     let server = testbed.servers.remove(0).upgraded().await;
-    testbed.operator = server.connect_as_operator().await;
+    testbed.admin = server.connect_as_admin().await;
     testbed.http[0].0 = server.connect_http().await;
     testbed.servers.push(server);
 

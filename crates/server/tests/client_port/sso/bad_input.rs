@@ -8,7 +8,7 @@ use serde_json::json;
 use super::testbed::{CALLBACK, SsoTestAppCredentials, SsoTestbed, VERIFIER, encoded};
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_wrong_app_or_address_gets_a_page_that_tells_operators_what_to_change() {
+async fn a_wrong_app_or_address_gets_a_page_that_tells_admins_what_to_change() {
     let testbed = SsoTestbed::start().await;
     testbed
         .create_group("operators", Some("operator"), "ana")

@@ -185,12 +185,12 @@ async fn add_users(apis: &Apis) {
             }),
             ..CreateAccountRequest::default()
         };
-        let created = accounts(&apis.operator).create_account(request).await;
+        let created = accounts(&apis.admin).create_account(request).await;
         created.expect("created");
         if number == 0 {
             return apis.create_group("staff", None, &name).await;
         }
-        let mut groups = GroupsClient::new(apis.operator.clone());
+        let mut groups = GroupsClient::new(apis.admin.clone());
         let joined = groups.change_members(join("staff", &name)).await;
         joined.expect("added");
     };
@@ -218,13 +218,13 @@ async fn frequent_requests_stay_within_their_budgets() {
     }
     let apis = Apis::start().await;
     add_users(&apis).await;
-    create(&apis.operator, "service", "wiki", &[]).await;
+    create(&apis.admin, "service", "wiki", &[]).await;
     let request = CreateTokenRequest {
         account: "accounts/login:wiki".to_owned(),
         scope: "read".to_owned(),
         ..CreateTokenRequest::default()
     };
-    let token = TokensClient::new(apis.operator.clone())
+    let token = TokensClient::new(apis.admin.clone())
         .create_token(request)
         .await;
     let token = token.expect("created").into_inner().text;
@@ -257,7 +257,7 @@ async fn frequent_requests_stay_within_their_budgets() {
     };
     complaints.extend(check(&apis, "ES256 token", (12, 330), issue).await);
     let add = async |number| {
-        create_without_password(&apis.operator, &format!("new{number}")).await;
+        create_without_password(&apis.admin, &format!("new{number}")).await;
     };
     complaints.extend(check(&apis, "create", (30, 580), add).await);
     assert!(complaints.is_empty(), "{}", complaints.join("\n"));

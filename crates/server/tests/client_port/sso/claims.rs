@@ -138,7 +138,7 @@ async fn the_claims_about_a_user_do_not_depend_on_what_others_see_of_it() {
     let tokens = testbed.tokens(&testbed.gitea, &mut browser, &scopes).await;
     let mut answers = Vec::new();
     for setting in ["all", "none"] {
-        set_visible_attributes(&testbed.operator, setting).await;
+        set_visible_attributes(&testbed.admin, setting).await;
         answers.push(testbed.http().user_info(&tokens["access_token"]).await);
     }
     assert_eq!(answers[0], answers[1]);

@@ -1,4 +1,4 @@
-//! Tests of client secrets that an operator has chosen.
+//! Tests of client secrets that an admin has chosen.
 
 use quorid_api::proto::{ImportClientSecretRequest, imports_client::ImportsClient};
 
@@ -9,7 +9,7 @@ const PREFIX: &str = "Zk3vQ8wYt1LmN5xRb7HcJ2dPs9GfA4eU";
 #[tokio::test(flavor = "multi_thread")]
 async fn a_basic_header_may_have_the_secret_encoded_or_as_it_is() {
     let testbed = SsoTestbed::start().await;
-    let mut imports = ImportsClient::new(testbed.operator.clone());
+    let mut imports = ImportsClient::new(testbed.admin.clone());
     for ending in ["+%41", "%FF"] {
         let request = ImportClientSecretRequest {
             account: "accounts/login:gitea".to_owned(),

@@ -63,7 +63,7 @@ async fn only_members_of_the_groups_that_name_an_app_may_open_it() {
         name: "accounts/login:gitea".to_owned(),
         ..GetAccountRequest::default()
     };
-    let gitea = accounts(&testbed.operator)
+    let gitea = accounts(&testbed.admin)
         .get_account(request)
         .await
         .expect("found");
@@ -78,7 +78,7 @@ async fn only_members_of_the_groups_that_name_an_app_may_open_it() {
         }),
         ..CreateGroupRequest::default()
     };
-    let mut groups = GroupsClient::new(testbed.operator.clone());
+    let mut groups = GroupsClient::new(testbed.admin.clone());
     groups.create_group(group).await.expect("created");
 
     let (status, refused) = testbed.gitea.redeem(testbed.http(), &code).await;

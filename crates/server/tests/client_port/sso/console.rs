@@ -1,4 +1,4 @@
-//! Tests of the console's pages for the help desk and operators, in a directory with single sign-on.
+//! Tests of the console's pages for the help desk and admins, in a directory with single sign-on.
 
 use quorid_api::proto::{
     DeleteAccountRequest, PreviewAccessRequest, ResetFactorsRequest, ValidateRequest,
@@ -256,7 +256,7 @@ async fn a_preview_stops_counting_at_its_limit() {
             }],
             accounts_max,
         };
-        let mut reports = ReportsClient::new(testbed.operator.clone());
+        let mut reports = ReportsClient::new(testbed.admin.clone());
         let effects = reports.preview_access(request).await;
         let effects = effects.expect("a preview").into_inner();
         (effects.losing, effects.partial)
@@ -297,7 +297,7 @@ async fn mfa_coverage_follows_enrolments_resets_and_deletions() {
         account: "accounts/login:carl".to_owned(),
         ..ResetFactorsRequest::default()
     };
-    let mut factors = FactorsClient::new(testbed.operator.clone());
+    let mut factors = FactorsClient::new(testbed.admin.clone());
     factors.reset_factors(reset).await.expect("reset");
     assert_eq!(coverage().await, share(1, users));
 
@@ -305,7 +305,7 @@ async fn mfa_coverage_follows_enrolments_resets_and_deletions() {
         name: "accounts/login:dora".to_owned(),
         ..DeleteAccountRequest::default()
     };
-    let mut client = accounts(&testbed.operator);
+    let mut client = accounts(&testbed.admin);
     client.delete_account(delete).await.expect("deleted");
     assert_eq!(coverage().await, share(0, users - 1));
 }
@@ -468,7 +468,7 @@ async fn filters_find_a_change_behind_many_newer_ones() {
     let between_both = testbed.servers[0].server.service().time();
     testbed.pass_s(1);
     for number in 0..45 {
-        crate::changes::create_without_password(&testbed.operator, &format!("new{number}")).await;
+        crate::changes::create_without_password(&testbed.admin, &format!("new{number}")).await;
     }
     let before = format!("before={between_both}");
     for (query, finds_title, finds_new) in [

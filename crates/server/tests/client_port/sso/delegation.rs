@@ -21,14 +21,14 @@ const DAY_S: u64 = 24 * 60 * 60;
 async fn delegate(testbed: &SsoTestbed) -> String {
     // The mail server defers the first mail to this address.
     create(
-        &testbed.operator,
+        &testbed.admin,
         "person",
         "olga",
         &[("mail", "busy@example.org")],
     )
     .await;
     create(
-        &testbed.operator,
+        &testbed.admin,
         "person",
         "ben",
         &[("mail", "ben@example.org")],
@@ -47,7 +47,7 @@ async fn delegate(testbed: &SsoTestbed) -> String {
             values: vec![value.to_owned()],
         })
         .to_vec();
-    let created = GroupsClient::new(testbed.operator.clone())
+    let created = GroupsClient::new(testbed.admin.clone())
         .create_group(writers)
         .await;
     format!("{REQUESTS}/{}", created.expect("created").into_inner().id)
@@ -239,13 +239,13 @@ async fn only_active_apps_of_requestable_groups_are_offered() {
         ("redirect_uri", "https://hr.example.org/in"),
         ("app_address", "https://hr.example.org"),
     ];
-    create(&testbed.operator, "service", "severance", &app).await;
+    create(&testbed.admin, "service", "severance", &app).await;
     let mut hidden = group("board", None);
     hidden.group.as_mut().expect("a group").attributes = vec![Attribute {
         name: "opens_app".to_owned(),
         values: vec!["severance".to_owned()],
     }];
-    let mut groups = GroupsClient::new(testbed.operator.clone());
+    let mut groups = GroupsClient::new(testbed.admin.clone());
     groups.create_group(hidden).await.expect("created");
     for path in [APPS, REQUESTS] {
         let (_, page) = ben.open(path).await.page();

@@ -21,7 +21,7 @@ use crate::rights::group;
 
 /// Sends a control to the SCIM receiver of `gitea`, and waits for a status.
 async fn control(testbed: &SsoTestbed, control: Control, is_done: fn(&Receiver) -> bool) {
-    let mut client = DeliveriesClient::new(testbed.operator.clone());
+    let mut client = DeliveriesClient::new(testbed.admin.clone());
     let request = ControlReceiverRequest {
         app: "accounts/login:gitea".to_owned(),
         protocol: "scim".to_owned(),
@@ -54,7 +54,7 @@ async fn receipt(testbed: &SsoTestbed) -> Vec<bool> {
         account: "accounts/login:ana".to_owned(),
         ..GetReceiptRequest::default()
     };
-    let mut client = DeliveriesClient::new(testbed.operator.clone());
+    let mut client = DeliveriesClient::new(testbed.admin.clone());
     let receipt = client.get_receipt(request).await.expect("a receipt");
     let lines = receipt.into_inner().confirmations;
     lines.iter().map(|line| line.confirmed).collect()
@@ -91,7 +91,7 @@ async fn an_active_namesake_is_reported_and_not_confirmed() {
             name: "opens_app".to_owned(),
             values: vec!["gitea".to_owned()],
         });
-    let created = GroupsClient::new(testbed.operator.clone())
+    let created = GroupsClient::new(testbed.admin.clone())
         .create_group(staff)
         .await;
     created.expect("created");

@@ -23,7 +23,7 @@ pub(super) async fn allow_devices(testbed: &SsoTestbed) {
         edits: replacement("client_flow", &flows),
         ..UpdateAccountRequest::default()
     };
-    accounts(&testbed.operator)
+    accounts(&testbed.admin)
         .update_account(request)
         .await
         .expect("changed");
@@ -174,8 +174,8 @@ async fn after_an_upgrade_only_an_app_with_device_logins_keeps_the_flow() {
     assert_eq!(begin_at_gitea(&testbed).await.0, 200);
 
     let server = testbed.servers.remove(0).upgraded().await;
-    testbed.operator = server.connect_as_operator().await;
-    let raised = cluster(&testbed.operator)
+    testbed.admin = server.connect_as_admin().await;
+    let raised = cluster(&testbed.admin)
         .raise_level(RaiseLevelRequest::default())
         .await;
     raised.expect("raised");

@@ -135,7 +135,7 @@ async fn rotate_keys_of(algorithm: &str) {
     let is_published = verified(&tokens[0]["id_token"], &cached).is_some();
     assert!(!is_published, "the first key was replaced");
 
-    // An operator can replace all signing keys at once, for example after they were stolen.
+    // An admin can replace all signing keys at once, for example after they were stolen.
     let last = tokens.pop().expect("tokens");
     assert_eq!(http.user_info(&last["access_token"]).await.0, 200);
     let code = testbed
@@ -148,7 +148,7 @@ async fn rotate_keys_of(algorithm: &str) {
         renew_keys: true,
         ..ChangeSsoRequest::default()
     };
-    SsoClient::new(testbed.operator.clone())
+    SsoClient::new(testbed.admin.clone())
         .change_sso(change)
         .await
         .expect("changed");

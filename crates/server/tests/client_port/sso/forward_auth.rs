@@ -12,7 +12,7 @@ use super::{
     browser::{SsoTestBrowser, TestBrowserRedirectEnd},
     testbed::{ISSUER, SsoTestbed},
 };
-use crate::support::{operator_caller, wait_until};
+use crate::support::{admin_caller, wait_until};
 
 pub(super) const PAGE: &str = "https://wiki.example.org/page?a=b";
 pub(super) const CALLBACK: &str = "https://wiki.example.org/.quorid/callback";
@@ -249,11 +249,11 @@ async fn the_host_cookie_of_a_stored_grant_is_found_among_large_and_foreign_ones
 async fn requests_keep_the_session_alive() {
     let (bed, mut ana) = start().await;
     ana.log_in(PAGE).await;
-    let (service, operator) = (bed.servers[0].server.service(), operator_caller());
+    let (service, admin) = (bed.servers[0].server.service(), admin_caller());
     let named = ObjectSelector::LoginName(LoginName::parse("ana").expect("valid"));
     let found = service
         .objects()
-        .get(&operator, &named, false, ReadConsistency::Stale);
+        .get(&admin, &named, false, ReadConsistency::Stale);
     let id = found.await.expect("found").value.shown.object.id;
     for _ in 0..3 {
         let before = service.time();
@@ -261,11 +261,7 @@ async fn requests_keep_the_session_alive() {
         assert!(ana.passes(PAGE).await);
         // A new revision is no proof, because the use of the grant is a command of its own.
         wait_until("the use of the session is stored", async || {
-            let sessions = service
-                .sessions()
-                .list(&operator, &id)
-                .await
-                .expect("listed");
+            let sessions = service.sessions().list(&admin, &id).await.expect("listed");
             sessions[0].used > Some(before)
         })
         .await;

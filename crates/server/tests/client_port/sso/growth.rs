@@ -69,7 +69,7 @@ impl Costs {
 async fn add_users(testbed: &SsoTestbed, numbers: Range<usize>) {
     let add = async |number| {
         let name = format!("p{number}");
-        create_without_password(&testbed.operator, &name).await;
+        create_without_password(&testbed.admin, &name).await;
         testbed.create_group(&name, None, &name).await;
     };
     stream::iter(numbers).for_each_concurrent(16, add).await;
@@ -81,7 +81,7 @@ async fn id_of(testbed: &SsoTestbed, login_name: &str) -> String {
         with_groups: true,
         ..GetAccountRequest::default()
     };
-    accounts(&testbed.operator)
+    accounts(&testbed.admin)
         .get_account(request)
         .await
         .expect("found")
@@ -89,7 +89,7 @@ async fn id_of(testbed: &SsoTestbed, login_name: &str) -> String {
         .id
 }
 
-/// Asks for every route that has the method `GET`, as an operator.
+/// Asks for every route that has the method `GET`, as an admin.
 async fn count_routes(
     testbed: &SsoTestbed,
     browser: &SsoTestBrowser,
@@ -135,8 +135,8 @@ async fn count_routes(
 
 /// Takes a user and a group through their lives.
 async fn count_commands(testbed: &SsoTestbed, name: &str, costs: &mut Costs) {
-    let mut groups = GroupsClient::new(testbed.operator.clone());
-    let mut users = accounts(&testbed.operator);
+    let mut groups = GroupsClient::new(testbed.admin.clone());
+    let mut users = accounts(&testbed.admin);
     costs
         .count(testbed, "create", testbed.create_user(name))
         .await;
@@ -215,7 +215,7 @@ async fn count_commands(testbed: &SsoTestbed, name: &str, costs: &mut Costs) {
         assert_eq!(costs.count(testbed, path, list).await.status(), 200);
     }
     costs
-        .count(testbed, "secret", create_secret(&testbed.operator, "gitea"))
+        .count(testbed, "secret", create_secret(&testbed.admin, "gitea"))
         .await;
     let page = ListAccountsRequest {
         page_size: 20,
@@ -237,7 +237,7 @@ async fn count_commands(testbed: &SsoTestbed, name: &str, costs: &mut Costs) {
         .count(
             testbed,
             "status",
-            cluster(&testbed.operator).get_server(GetServerRequest::default()),
+            cluster(&testbed.admin).get_server(GetServerRequest::default()),
         )
         .await
         .expect("a status");
@@ -273,7 +273,7 @@ async fn count_commands(testbed: &SsoTestbed, name: &str, costs: &mut Costs) {
 }
 
 async fn count_ldap(testbed: &SsoTestbed, name: &str, costs: &mut Costs) {
-    let mut client = LdapTestClient::operator(&testbed.servers[0]).await;
+    let mut client = LdapTestClient::admin(&testbed.servers[0]).await;
     let user = format!("uid={name},ou=people,{LDAP_BASE}");
     let team = format!("cn=p2,ou=groups,{LDAP_BASE}");
     let mail = format!("{name}@example.org");
@@ -344,7 +344,7 @@ async fn count_forms(
         name: join(&team, name).name,
         ..GetGroupRequest::default()
     };
-    let group = GroupsClient::new(testbed.operator.clone())
+    let group = GroupsClient::new(testbed.admin.clone())
         .get_group(request)
         .await;
     let group = format!(
@@ -356,13 +356,13 @@ async fn count_forms(
     press(&account, "Enable", &[]).await;
 }
 
-/// Logs in a new user, because the pages of the operator read each of her own sessions and grants.
+/// Logs in a new user, because the pages of the admin read each of her own sessions and grants.
 async fn count_api_tokens(apis: &Apis, name: &str, costs: &mut Costs) {
     let billing = [("resource", BILLING)];
     let own = costs.count(apis, "client credentials", apis.machine_token(&billing));
     assert!(own.await["access_token"].is_string());
     apis.create_user(name).await;
-    GroupsClient::new(apis.operator.clone())
+    GroupsClient::new(apis.admin.clone())
         .change_members(join("readers", name))
         .await
         .expect("added");
@@ -385,11 +385,11 @@ async fn only_searches_read_more_rows_in_a_larger_directory() {
     testbed
         .create_group("admins", Some("operator"), "ana")
         .await;
-    let team = GroupsClient::new(testbed.operator.clone())
+    let team = GroupsClient::new(testbed.admin.clone())
         .create_group(group("team", None))
         .await;
     let team = team.expect("created").into_inner().id;
-    GroupsClient::new(testbed.operator.clone())
+    GroupsClient::new(testbed.admin.clone())
         .change_members(join("team", "ana"))
         .await
         .expect("added");

@@ -24,7 +24,7 @@ async fn the_home_has_the_apps_first_and_offers_a_passkey_until_there_is_one() {
         ("redirect_uri", "https://pay.example.org/callback"),
         ("app_address", "https://pay.example.org"),
     ];
-    create(&testbed.operator, "service", "payroll", &app).await;
+    create(&testbed.admin, "service", "payroll", &app).await;
     let mut staff = group("staff", None);
     staff
         .group
@@ -35,7 +35,7 @@ async fn the_home_has_the_apps_first_and_offers_a_passkey_until_there_is_one() {
             name: "opens_app".to_owned(),
             values: vec!["payroll".to_owned()],
         });
-    let mut groups = GroupsClient::new(testbed.operator.clone());
+    let mut groups = GroupsClient::new(testbed.admin.clone());
     groups.create_group(staff).await.expect("created");
     testbed
         .set("gitea", "app_address", "https://git.example.org")

@@ -189,7 +189,7 @@ async fn mails_have_the_language_of_the_account_and_name_the_site() {
         name: Some(SITE.to_owned()),
         ..ChangeSsoRequest::default()
     };
-    SsoClient::new(testbed.operator.clone())
+    SsoClient::new(testbed.admin.clone())
         .change_sso(name)
         .await
         .expect("named");
@@ -217,7 +217,7 @@ async fn mails_have_the_language_of_the_account_and_name_the_site() {
         request_id: request_id(),
         reinvite: false,
     };
-    FactorsClient::new(testbed.operator.clone())
+    FactorsClient::new(testbed.admin.clone())
         .reset_factors(reset)
         .await
         .expect("reset");

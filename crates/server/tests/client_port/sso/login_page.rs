@@ -31,7 +31,7 @@ async fn a_current_mail_address_replaces_the_login_name() {
 #[tokio::test]
 async fn addresses_share_the_guesses_of_their_account_and_unknown_ones_are_counted_too() {
     let testbed = SsoTestbed::start().await;
-    change_setting(&testbed.operator, "lockout_failures", Some(2)).await;
+    change_setting(&testbed.admin, "lockout_failures", Some(2)).await;
     let mut browser = testbed.browser();
     let (_, page) = browser.open("/console/login").await.page();
     for (first, second) in [
@@ -187,8 +187,8 @@ async fn a_session_outlasts_the_browser_if_the_site_allows_it_and_the_user_asks(
         (24, "other", None),
         (24, "stay", Some("172800")),
     ] {
-        change_setting(&testbed.operator, "session_lifetime", Some(172_800_000)).await;
-        change_setting(&testbed.operator, "session_idle", Some(idle_h * 3_600_000)).await;
+        change_setting(&testbed.admin, "session_lifetime", Some(172_800_000)).await;
+        change_setting(&testbed.admin, "session_idle", Some(idle_h * 3_600_000)).await;
         let mut browser = testbed.browser();
         let (_, page) = browser.open(&testbed.gitea.authorization(&[])).await.page();
         assert_eq!(page.contains("Stay logged in"), idle_h == 24);

@@ -32,7 +32,7 @@ async fn start() -> (SsoTestbed, SsoTestBrowser) {
 }
 
 async fn leave(testbed: &SsoTestbed, name: &str) {
-    create_without_password(&testbed.operator, name).await;
+    create_without_password(&testbed.admin, name).await;
     testbed.set(name, "disabled", "true").await;
 }
 
@@ -59,7 +59,7 @@ async fn mark(testbed: &SsoTestbed, name: &str, is_done: bool) {
         undo: !is_done,
         ..TickOffRequest::default()
     };
-    let mut client = DeliveriesClient::new(testbed.operator.clone());
+    let mut client = DeliveriesClient::new(testbed.admin.clone());
     client.tick_off(request).await.expect("marked");
 }
 
@@ -89,7 +89,7 @@ async fn an_app_behind_a_proxy_is_a_task_only_for_users_who_have_logged_in_there
     let (testbed, mut mona) = start().await;
     let callback = "https://wiki.example.org/.quorid/callback";
     let wiki = [("redirect_uri", callback), ("open_to", "everybody")];
-    create(&testbed.operator, "service", "wiki", &wiki).await;
+    create(&testbed.admin, "service", "wiki", &wiki).await;
     testbed.set("gitea", "redirect_uri", callback).await;
     testbed.set("ana", "disabled", "true").await;
     leave(&testbed, "ben").await;
@@ -122,13 +122,13 @@ async fn set_secret(testbed: &SsoTestbed) {
         control: Some(Control::Secret("token".to_owned())),
         ..ControlReceiverRequest::default()
     };
-    let mut client = DeliveriesClient::new(testbed.operator.clone());
+    let mut client = DeliveriesClient::new(testbed.admin.clone());
     client.control_receiver(request).await.expect("accepted");
 }
 
 /// The target's answer about a user, once it has given one.
 async fn answer(testbed: &SsoTestbed, name: &str) -> Confirmation {
-    let mut client = DeliveriesClient::new(testbed.operator.clone());
+    let mut client = DeliveriesClient::new(testbed.admin.clone());
     for _ in 0..30 {
         let request = GetReceiptRequest {
             account: format!("accounts/login:{name}"),

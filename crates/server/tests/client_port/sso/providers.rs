@@ -1,11 +1,11 @@
 //! Logins and workloads by other providers, and the fixture of their tests.
 
+mod admins;
 mod answers;
 mod factors;
 pub(super) mod groups;
 mod linking;
 mod mock;
-mod operators;
 mod quirks;
 mod workloads;
 
@@ -83,7 +83,7 @@ impl Site {
             settings: Some(settings),
             client_secret: secret.to_owned(),
         };
-        let saved = ProvidersClient::new(self.operator.clone())
+        let saved = ProvidersClient::new(self.admin.clone())
             .save_provider(request)
             .await;
         saved.map(tonic::Response::into_inner)
@@ -138,7 +138,7 @@ impl Site {
             name: format!("accounts/login:{login_name}"),
             ..GetAccountRequest::default()
         };
-        let found = accounts(&self.operator).get_account(request).await;
+        let found = accounts(&self.admin).get_account(request).await;
         found
             .map(tonic::Response::into_inner)
             .inspect_err(|error| assert_eq!(error.code(), tonic::Code::NotFound))

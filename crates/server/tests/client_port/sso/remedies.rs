@@ -226,7 +226,7 @@ impl Holder {
     async fn undergo(&mut self, site: &Site, remedy: Remedy) {
         let name = &self.name;
         let account = resource(name);
-        let admin = site.operator.clone();
+        let admin = site.admin.clone();
         match remedy {
             Remedy::PasswordChanged if self.setup == Setup::Source => {
                 site.set(name, "source_password_time", "2").await;
@@ -335,9 +335,7 @@ async fn apply_to_site(site: &mut Site, remedy: Remedy, holders: &mut [Holder]) 
             renew_keys: true,
             ..ChangeSsoRequest::default()
         };
-        let replaced = SsoClient::new(site.operator.clone())
-            .change_sso(rekey)
-            .await;
+        let replaced = SsoClient::new(site.admin.clone()).change_sso(rekey).await;
         replaced.expect("replaced");
     } else if remedy == Remedy::Restored {
         restore_server(&mut site.testbed).await;
@@ -356,7 +354,7 @@ async fn every_remedy_ends_exactly_the_credentials_of_its_column() {
     for &remedy in Remedy::ALL {
         // A server slows down an address that has sent many ended tokens.
         let mut site = Site::start().await;
-        testbed::create(&site.operator, "service", "desk", &[]).await;
+        testbed::create(&site.admin, "service", "desk", &[]).await;
         site.create_group("desks", Some("help_desk"), "desk").await;
         let desk = format!("desk:{}", admin_token(&site, "desk", "write").await);
         let mut holders = Vec::new();
@@ -403,7 +401,7 @@ fn token_request(name: &str, scope: &str) -> CreateTokenRequest {
 }
 
 async fn admin_token(site: &Site, name: &str, scope: &str) -> String {
-    let mut tokens = TokensClient::new(site.operator.clone());
+    let mut tokens = TokensClient::new(site.admin.clone());
     let created = tokens.create_token(token_request(name, scope)).await;
     created.expect("created").into_inner().text
 }
@@ -417,6 +415,6 @@ async fn set_password(site: &Site, name: &str, password: &str) {
         new_password: password.to_owned(),
         ..UpdateAccountRequest::default()
     };
-    let changed = accounts(&site.operator).update_account(change).await;
+    let changed = accounts(&site.admin).update_account(change).await;
     changed.expect("changed");
 }

@@ -61,7 +61,7 @@ fn status(server: &TestServer) -> quorid_service::ServerStatus {
         .expect("a status")
 }
 
-/// Starts three servers. Browsers and apps ask a follower, which is the first, and the operator asks the leader.
+/// Starts three servers. Browsers and apps ask a follower, which is the first, and the admin asks the leader.
 async fn start() -> (Apis, Visitor) {
     let mut testbed = SsoTestbed::start_three().await;
     testbed.servers.swap(0, 2);
@@ -74,7 +74,7 @@ async fn start() -> (Apis, Visitor) {
 }
 
 async fn set_lease_ms(site: &SsoTestbed, value: Option<u64>) {
-    change_setting(&site.operator, "read_lease", value).await;
+    change_setting(&site.admin, "read_lease", value).await;
     let follows = |server| status(server).holds_read_lease == value.is_some();
     wait_until("all leases follow the setting", async || {
         site.servers.iter().all(follows)
@@ -94,7 +94,7 @@ async fn count_flows(site: &Apis, visitor: &mut Visitor) -> BTreeMap<&'static st
         fewest: BTreeMap::new(),
     };
     let mut ldap = LdapTestClient::stranger(follower).await;
-    let mut grpc = accounts(&follower.connect_as_operator().await);
+    let mut grpc = accounts(&follower.connect_as_admin().await);
     for _ in 0..4 {
         let login = async {
             let code = site

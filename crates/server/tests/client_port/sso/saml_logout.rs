@@ -18,7 +18,7 @@ async fn start() -> SsoTestbed {
         saml_keys_min: 1,
         ..ChangeSsoRequest::default()
     };
-    let mut sso = SsoClient::new(testbed.operator.clone());
+    let mut sso = SsoClient::new(testbed.admin.clone());
     sso.change_sso(key).await.expect("a key");
     let crm = [
         ("redirect_uri", CALLBACK),
@@ -27,7 +27,7 @@ async fn start() -> SsoTestbed {
         ("saml_logout_post", "true"),
         ("open_to", "everybody"),
     ];
-    create(&testbed.operator, "service", "crm", &crm).await;
+    create(&testbed.admin, "service", "crm", &crm).await;
     testbed
 }
 

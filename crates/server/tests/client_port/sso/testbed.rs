@@ -207,7 +207,7 @@ pub(super) struct SsoTestbed {
     pub(super) servers: Vec<TestServer>,
     /// One HTTP connection to each test server.
     pub(super) http: Vec<SsoTestHttpClient>,
-    pub(super) operator: Channel,
+    pub(super) admin: Channel,
     pub(super) gitea: SsoTestAppCredentials,
     pub(super) cli: SsoTestAppCredentials,
 }
@@ -223,12 +223,12 @@ impl SsoTestbed {
     }
 
     pub(super) async fn with(servers: Vec<TestServer>) -> Self {
-        let operator = servers[0].connect_as_operator().await;
+        let admin = servers[0].connect_as_admin().await;
         let issuer = ChangeSsoRequest {
             issuer: ISSUER.to_owned(),
             ..ChangeSsoRequest::default()
         };
-        SsoClient::new(operator.clone())
+        SsoClient::new(admin.clone())
             .change_sso(issuer)
             .await
             .expect("set up");
@@ -240,23 +240,23 @@ impl SsoTestbed {
             ("locale", "mi-NZ"),
             ("zone", "Europe/Lisbon"),
         ];
-        create(&operator, "person", "ana", &user).await;
+        create(&admin, "person", "ana", &user).await;
         let app = [("redirect_uri", CALLBACK), ("logout_uri", AFTER_LOGOUT)];
         create(
-            &operator,
+            &admin,
             "service",
             "gitea",
             &[&app[..], &[("app_name", "Gitea")]].concat(),
         )
         .await;
         create(
-            &operator,
+            &admin,
             "service",
             "cli",
             &[&app[..], &[("public_client", "true")]].concat(),
         )
         .await;
-        let secret = create_secret(&operator, "gitea").await;
+        let secret = create_secret(&admin, "gitea").await;
         let mut http = Vec::new();
         for server in &servers {
             wait_for_keys(server).await;
@@ -265,7 +265,7 @@ impl SsoTestbed {
         Self {
             servers,
             http,
-            operator,
+            admin,
             gitea: SsoTestAppCredentials {
                 client_id: "gitea",
                 secret: Some(secret),
@@ -315,16 +315,16 @@ impl SsoTestbed {
 
     /// Creates a user with the password of all test accounts.
     pub(super) async fn create_user(&self, login_name: &str) {
-        create(&self.operator, "person", login_name, &[]).await;
+        create(&self.admin, "person", login_name, &[]).await;
     }
 
     /// Creates a group with a member. A role comes without the requirement for MFA, so that the
     /// member can use it with the password.
     pub(super) async fn create_group(&self, name: &str, role: Option<&str>, member: &str) {
         if role.is_some() {
-            change_setting(&self.operator, "roles_need_second_factor", Some(0)).await;
+            change_setting(&self.admin, "roles_need_second_factor", Some(0)).await;
         }
-        let mut groups = GroupsClient::new(self.operator.clone());
+        let mut groups = GroupsClient::new(self.admin.clone());
         groups
             .create_group(group(name, role))
             .await
@@ -337,7 +337,7 @@ impl SsoTestbed {
 
     /// Changes an attribute of an account.
     pub(super) async fn set(&self, login_name: &str, attribute: &str, value: &str) {
-        crate::changes::set(&self.operator, login_name, attribute, value).await;
+        crate::changes::set(&self.admin, login_name, attribute, value).await;
     }
 }
 
@@ -360,22 +360,20 @@ pub(super) fn threads() -> Arc<dyn Executor> {
 }
 
 /// Creates a client secret, and returns its text.
-pub(super) async fn create_secret(operator: &Channel, login_name: &str) -> String {
+pub(super) async fn create_secret(admin: &Channel, login_name: &str) -> String {
     let secret = CreateTokenRequest {
         account: format!("accounts/login:{login_name}"),
         purpose: "client_secret".to_owned(),
         ..CreateTokenRequest::default()
     };
-    let secret = TokensClient::new(operator.clone())
-        .create_token(secret)
-        .await;
+    let secret = TokensClient::new(admin.clone()).create_token(secret).await;
     secret.expect("created").into_inner().text
 }
 
 /// Creates an account. An app or API without scopes is open to everybody, unless `open_to` is
 /// given.
 pub(super) async fn create(
-    operator: &Channel,
+    admin: &Channel,
     kind: &str,
     login_name: &str,
     attributes: &[(&str, &str)],
@@ -384,9 +382,7 @@ pub(super) async fn create(
     let needs_no_scope = has("redirect_uri") || has("api_address") && !has("api_scope");
     let mut open = None;
     if needs_no_scope && !has("open_to") {
-        let status = cluster(operator)
-            .get_server(GetServerRequest::default())
-            .await;
+        let status = cluster(admin).get_server(GetServerRequest::default()).await;
         if status.expect("a status").get_ref().level >= FeatureLevel::SAFE_DEFAULTS.0 {
             open = Some(("open_to", "everybody"));
         }
@@ -417,7 +413,7 @@ pub(super) async fn create(
         password: text("sesame"),
         ..CreateAccountRequest::default()
     };
-    accounts(operator)
+    accounts(admin)
         .create_account(request)
         .await
         .expect("created");

@@ -39,7 +39,7 @@ pub struct SsoApp {
     pub signing_algorithm: JwtSigningAlgorithm,
     /// Whether the app opens only shortly after a login.
     pub needs_fresh_login: bool,
-    /// Login name of the service account, by which operators know it.
+    /// Login name of the service account, by which admins know it.
     pub login_name: String,
     /// Whether any program can use the app's client id, as those of agents can. Users are then asked at each login.
     pub is_agent: bool,
@@ -75,7 +75,7 @@ pub enum LoginRefusal {
     Api(Refusal),
 }
 
-/// Entry in the operators' list of apps that use single sign-on.
+/// Entry in the admins' list of apps that use single sign-on.
 #[derive(Debug)]
 pub struct SsoAppListItem {
     /// The listed app, with its OpenID Connect client registration.

@@ -241,7 +241,7 @@ impl Sso<'_> {
     }
 }
 
-/// Finds a client by an alias, or else by its login name in any case. Only operators set aliases, so no name counts that is
+/// Finds a client by an alias, or else by its login name in any case. Only admins set aliases, so no name counts that is
 /// the alias of another client.
 fn find_client(view: &ReadView, client_id: &str) -> Result<Option<SsoApp>, Fault> {
     let named = |account, client_id: &str| {

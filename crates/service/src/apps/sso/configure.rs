@@ -141,7 +141,7 @@ impl Sso<'_> {
     ) -> Result<AtRevision<SsoConfigurationOverview>, ServiceError> {
         self.service
             .permissions()
-            .authorize_operator(caller, "reading the single sign-on configuration")
+            .authorize_admin(caller, "reading the single sign-on configuration")
             .await?;
         self.service.read_barrier(caller).await?;
         self.read_overview()
@@ -165,7 +165,7 @@ impl Sso<'_> {
         } else {
             self.service
                 .permissions()
-                .authorize_operator(caller, "changing the cluster")
+                .authorize_admin(caller, "changing the cluster")
                 .await?
         };
         for _ in 0..TRIES {
@@ -414,7 +414,7 @@ impl Sso<'_> {
         })
     }
 
-    /// Whether an operator has replaced the keys within this time, in ms.
+    /// Whether an admin has replaced the keys within this time, in ms.
     pub fn has_keys_younger_than(self, age_ms: u64) -> bool {
         let replaced = || {
             let view = self.service.node.read().ok()?;

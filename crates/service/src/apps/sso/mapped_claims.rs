@@ -39,7 +39,7 @@ pub(super) fn add(
                 .extend(value.map(|value| (name.to_owned(), value)));
         }
     }
-    // A claim that an operator has chosen keeps its name.
+    // A claim that an admin has chosen keeps its name.
     let mut sources = user.sources.clone();
     sources.extend(user.claims(&OauthScope::ALL.into_iter().collect()));
     // Programs that read roles at a path fail without the list.

@@ -1,4 +1,4 @@
-//! Shows an operator the claims that an account would get from an app, or why it would get none.
+//! Shows an admin the claims that an account would get from an app, or why it would get none.
 //!
 //! The preview takes the steps of a real request, by the same functions.
 
@@ -54,7 +54,7 @@ pub struct Preview {
 }
 
 impl Sso<'_> {
-    /// Returns the claims that an account would get. Only operators may ask, since claims can have data for staff.
+    /// Returns the claims that an account would get. Only admins may ask, since claims can have data for staff.
     pub async fn preview(
         self,
         caller: &Caller,

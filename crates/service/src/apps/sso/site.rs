@@ -40,11 +40,11 @@ impl SiteUpdate {
 }
 
 impl Sso<'_> {
-    /// Returns the current settings of the site to an operator.
+    /// Returns the current settings of the site to an admin.
     pub async fn current_site(self, caller: &Caller) -> Result<AtRevision<Site>, ServiceError> {
         self.service
             .permissions()
-            .authorize_operator(caller, "reading the email and backup settings")
+            .authorize_admin(caller, "reading the email and backup settings")
             .await?;
         self.service.read_barrier(caller).await?;
         let site = self.site()?.unwrap_or_default();

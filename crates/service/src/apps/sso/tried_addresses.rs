@@ -1,4 +1,4 @@
-//! Lists the addresses that migrated apps send in vain, for operators to accept.
+//! Lists the addresses that migrated apps send in vain, for admins to accept.
 
 use quorid_directory::{
     Operation, Principal, SAML_ENTITY,

@@ -16,7 +16,7 @@ use super::{
 use crate::{Caller, PasswordResetLinkAccount, ServiceError, SsoApp};
 
 impl Factors<'_> {
-    /// Whether a login with a factor of this user counts as `mfa` at this app. An operator who requires a factor for
+    /// Whether a login with a factor of this user counts as `mfa` at this app. An admin who requires a factor for
     /// the app has chosen to let users add it with their password, so unconfirmed ones count there. The requirement of
     /// a group must not weaken the step-ups of all apps.
     pub fn count_as_mfa(self, app: &SsoApp, user: &ObjectId) -> Result<bool, ServiceError> {

@@ -37,7 +37,7 @@ impl Factors<'_> {
     ) -> Result<NewBrowserSession, SecondFactorError> {
         if !link.may_rename_itself && edits.iter().any(|edit| edit.attribute == LOGIN_NAME) {
             let what = "changing your own username";
-            return Err(ServiceError::from(AccessDenied::OperatorNeeded { what }).into());
+            return Err(ServiceError::from(AccessDenied::AdminNeeded { what }).into());
         }
         let state = self.open_step(SecondFactorStep::FirstPasskey, challenge)?;
         let state = state.data.strip_prefix(link.id.as_bytes());

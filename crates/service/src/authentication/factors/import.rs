@@ -70,9 +70,9 @@ impl Factors<'_> {
         request: Option<RequestId>,
     ) -> Result<AtRevision<VisibleObject>, ImportError> {
         let service = self.service;
-        let operator = service
+        let admin = service
             .permissions()
-            .authorize_operator(caller, IMPORTING)
+            .authorize_admin(caller, IMPORTING)
             .await?;
         service.check_before_proposal(caller, request).await?;
         if !foreign.links.is_empty() {
@@ -105,9 +105,7 @@ impl Factors<'_> {
             credentials,
         }));
         service.check_growth(caller, request, &operation).await?;
-        Ok(service
-            .propose(caller, operator, request, operation)
-            .await?)
+        Ok(service.propose(caller, admin, request, operation).await?)
     }
 
     fn convert(self, foreign: ForeignCredentials) -> Result<ImportedCredentials, ImportError> {
@@ -157,7 +155,7 @@ impl Factors<'_> {
         Ok(credentials)
     }
 
-    /// Gives an app a client secret that an operator has chosen. Succeeds if the app has it already.
+    /// Gives an app a client secret that an admin has chosen. Succeeds if the app has it already.
     pub async fn import_client_secret(
         self,
         caller: &Caller,
@@ -168,9 +166,9 @@ impl Factors<'_> {
         allows_short: bool,
     ) -> Result<AtRevision<()>, ImportError> {
         let service = self.service;
-        let operator = service
+        let admin = service
             .permissions()
-            .authorize_operator(caller, IMPORTING)
+            .authorize_admin(caller, IMPORTING)
             .await?;
         service.read_barrier(caller).await?;
         let operation = {
@@ -208,7 +206,7 @@ impl Factors<'_> {
             }
         };
         Ok(service
-            .propose_any(caller, operator, None, operation)
+            .propose_any(caller, admin, None, operation)
             .await?
             .answer(()))
     }

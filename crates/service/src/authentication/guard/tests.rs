@@ -92,7 +92,7 @@ impl<'a> SimulatedLoginClient<'a> {
             guard,
             caller: Caller {
                 address: ClientAddress::parse(&address).expect("valid"),
-                operator: None,
+                admin: None,
                 certificate: None,
                 login: None,
                 if_not_leader: IfNotLeader::Refuse,

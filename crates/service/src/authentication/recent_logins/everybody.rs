@@ -7,7 +7,7 @@ use quorid_node::{PeerLoginRange, RecentLoginsRequest, RecentLoginsResponse};
 use quorid_state::ReadView;
 use quorid_storage::Fault;
 
-use super::{LoginEntry, Logins, entry, is_operator, peers, table::Repeats};
+use super::{LoginEntry, Logins, entry, is_admin, peers, table::Repeats};
 use crate::{AtRevision, Caller, ServiceError};
 
 /// A page of the logins of all accounts, at all servers.
@@ -59,7 +59,7 @@ impl Logins<'_> {
             _ => None,
         };
         let view = service.node.read()?;
-        let sees_addresses = is_operator(caller, &view, &principal)?;
+        let sees_addresses = is_admin(caller, &view, &principal)?;
         let mut entries = Vec::new();
         for (account, mut repeats) in found {
             if !sees_addresses {

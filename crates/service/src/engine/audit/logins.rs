@@ -44,8 +44,8 @@ impl Audit<'_> {
         };
         line.action = "login";
         line.address = attempt.caller.address.to_string();
-        if let Some(name) = &attempt.caller.operator {
-            line.actor = ChangeAuthor::Operator(name.clone()).to_string();
+        if let Some(name) = &attempt.caller.admin {
+            line.actor = ChangeAuthor::Admin(name.clone()).to_string();
         }
         Some(line)
     }
@@ -68,8 +68,8 @@ impl Audit<'_> {
         Ok(Some(AuditLine {
             action: "login",
             address: caller.address.to_string(),
-            actor: match &caller.operator {
-                Some(name) => ChangeAuthor::Operator(name.clone()).to_string(),
+            actor: match &caller.admin {
+                Some(name) => ChangeAuthor::Admin(name.clone()).to_string(),
                 None => String::new(),
             },
             token: by.token,

@@ -1,4 +1,4 @@
-//! Web console page that lists dormant accounts, and on which operators have them disabled.
+//! Web console page that lists dormant accounts, and on which admins have them disabled.
 
 use http::StatusCode;
 use quorid_api::SettingChange;

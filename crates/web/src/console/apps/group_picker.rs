@@ -1,4 +1,4 @@
-//! The field in which an operator picks a group.
+//! The field in which an admin picks a group.
 
 use quorid_directory::{ObjectKind, SearchFilter};
 use quorid_service::{Reader, ServiceError};

@@ -1,4 +1,4 @@
-//! The icon of an app: its URL, and the page on which operators change it.
+//! The icon of an app: its URL, and the page on which admins change it.
 
 use std::sync::Arc;
 
@@ -11,7 +11,7 @@ use super::path;
 use crate::{
     Web,
     console::{
-        file_forms::FileForm, for_operators_only, not_found_page, site::appearance, visit::Visit,
+        file_forms::FileForm, for_admins_only, not_found_page, site::appearance, visit::Visit,
     },
     html::{
         page::{AppLinkTile, FormInputType, HtmlFormField, Page, PageForm, PageSection},
@@ -34,7 +34,7 @@ fn app_id(visit: &Visit) -> Option<ObjectId> {
 
 pub(crate) fn show(visit: &Visit) -> Result<Page, ServiceError> {
     if !visit.has(Role::Operator) {
-        return Ok(for_operators_only(Page::new("Icon")));
+        return Ok(for_admins_only(Page::new("Icon")));
     }
     let name = app_id(visit).map(|id| visit.service().sso().api_name(&id));
     let Some((id, name)) = app_id(visit).zip(name.transpose()?.flatten()) else {

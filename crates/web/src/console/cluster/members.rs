@@ -1,5 +1,5 @@
-//! Web console pages with which operators change the members of the Raft cluster. Only the leader can make these
-//! changes. Each change needs the operator's password, so that nobody else can make it at an unattended browser.
+//! Web console pages with which admins change the members of the Raft cluster. Only the leader can make these
+//! changes. Each change needs the admin's password, so that nobody else can make it at an unattended browser.
 
 use std::sync::Arc;
 
@@ -18,7 +18,7 @@ use crate::{
     url::Url,
 };
 
-/// Change of a server in the Raft cluster that an operator can make in the web console.
+/// Change of a server in the Raft cluster that an admin can make in the web console.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum WebConsoleClusterAction {
     /// Make the chosen server the leader of the Raft cluster.

@@ -143,7 +143,7 @@ async fn table(visit: &Visit, changes: Vec<VisibleChange>) -> Result<HtmlTable, 
         let stamp = change.record.stamp();
         let who = match (&stamp.actor, change.actor.as_str()) {
             _ if stamp.is_by_server() => ChangeMetadata::SERVER_LABEL.to_owned(),
-            (ChangeAuthor::Operator(name), _) => format!("admin certificate \"{name}\""),
+            (ChangeAuthor::Admin(name), _) => format!("admin certificate \"{name}\""),
             (actor, "") => actor.to_string(),
             (_, name) => name.to_owned(),
         };

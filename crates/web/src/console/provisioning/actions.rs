@@ -1,4 +1,4 @@
-//! The forms of the pages *Deliveries*. Those that decide where data goes need the operator's confirmation.
+//! The forms of the pages *Deliveries*. Those that decide where data goes need the admin's confirmation.
 
 use http::StatusCode;
 use quorid_api::{AccountName, Read};

@@ -1,4 +1,4 @@
-//! Web console page on which operators set the site's name, logos, colour and texts.
+//! Web console page on which admins set the site's name, logos, colour and texts.
 
 use std::sync::Arc;
 
@@ -15,7 +15,7 @@ use crate::{
     console::{
         Reply,
         file_forms::{FileForm, UploadedFile},
-        for_operators_only, respond_to,
+        for_admins_only, respond_to,
         visit::Visit,
     },
     html::{
@@ -40,7 +40,7 @@ const FORM: FileForm = FileForm {
 pub(crate) fn show(visit: &Visit) -> Result<Page, ServiceError> {
     let page = Page::new("Appearance");
     if !visit.has(Role::Operator) {
-        return Ok(for_operators_only(page));
+        return Ok(for_admins_only(page));
     }
     let sso = visit.service().sso().availability()?;
     let cluster = visit.service().cluster().watch().borrow().clone();

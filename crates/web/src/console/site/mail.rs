@@ -1,4 +1,4 @@
-//! Web console pages on which operators see and change the mail settings, and send a test mail.
+//! Web console pages on which admins see and change the mail settings, and send a test mail.
 
 use http::StatusCode;
 use quorid_api::proto::{self, ChangeSiteRequest};

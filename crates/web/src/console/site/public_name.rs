@@ -1,4 +1,4 @@
-//! Web console page on which operators change the public name, and invite again those whom that has locked out.
+//! Web console page on which admins change the public name, and invite again those whom that has locked out.
 
 use std::time::Duration;
 
@@ -141,7 +141,7 @@ enum ProbeError {
     Request(#[from] http_client::Error),
 }
 
-/// An operator who cannot reach the new name could not undo the change in the console.
+/// An admin who cannot reach the new name could not undo the change in the console.
 async fn probe(visit: &Visit, present: &str, url: &str) -> Result<(), ProbeError> {
     let mut issuer = OidcIssuerUrl::normalize(url)?;
     let mut client = visit.web.apps.clone().with_timeout(PROBE_TIMEOUT);

@@ -192,7 +192,7 @@ impl<'a> InviterSession<'a> {
                 name,
                 hosts: &request.hosts,
             },
-            Invited::Operator(name) => NewCertificateSubject::Operator(name),
+            Invited::Operator(name) => NewCertificateSubject::Admin(name),
         };
         let signed = self
             .authority

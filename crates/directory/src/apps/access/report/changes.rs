@@ -115,7 +115,7 @@ impl<V: StateView> Report<'_, V> {
                 }
                 let author = match &stamp.actor {
                     ChangeAuthor::Account(id) => before.shared(id)?,
-                    ChangeAuthor::Operator(_) | ChangeAuthor::Unauthenticated => None,
+                    ChangeAuthor::Admin(_) | ChangeAuthor::Unauthenticated => None,
                 };
                 let cause = Cause::Record {
                     revision,

@@ -420,7 +420,7 @@ async fn check_preview(world: &World, user: Key, app: Key) {
         scope: scope(app),
         resource: resource(app),
     };
-    let preview = SsoClient::new(world.site.operator.clone())
+    let preview = SsoClient::new(world.site.admin.clone())
         .preview_claims(request)
         .await;
     let preview = preview.expect("a preview").into_inner();
@@ -452,7 +452,7 @@ async fn check_deliveries(world: &World, app: Key) {
         protocol: "scim".to_owned(),
         ..PreviewDeliveriesRequest::default()
     };
-    let plan = DeliveriesClient::new(world.site.operator.clone())
+    let plan = DeliveriesClient::new(world.site.admin.clone())
         .preview_deliveries(request)
         .await;
     let plan = plan.expect("a plan").into_inner().deliveries;

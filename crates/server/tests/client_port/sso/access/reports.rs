@@ -145,7 +145,7 @@ async fn list(world: &World, mut query: AccessQuery) -> (Vec<AccessEntry>, Acces
             query: Some(query.clone()),
             ..ListAccessRequest::default()
         };
-        let response = ReportsClient::new(world.site.operator.clone())
+        let response = ReportsClient::new(world.site.admin.clone())
             .list_access(request)
             .await
             .expect("a report")

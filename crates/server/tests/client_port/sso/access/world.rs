@@ -60,7 +60,7 @@ impl World {
             saml_keys_min: 1,
             ..ChangeSsoRequest::default()
         };
-        SsoClient::new(site.operator.clone())
+        SsoClient::new(site.admin.clone())
             .change_sso(saml)
             .await
             .expect("a key");
@@ -72,7 +72,7 @@ impl World {
             changes: long_sessions.into(),
             ..ChangeSettingsRequest::default()
         };
-        ClusterClient::new(site.operator.clone())
+        ClusterClient::new(site.admin.clone())
             .change_settings(settings)
             .await
             .expect("changed");
@@ -98,7 +98,7 @@ impl World {
     }
 
     async fn create_objects(&mut self) {
-        let operator = &self.site.operator;
+        let admin = &self.site.admin;
         let callback = ("redirect_uri", CALLBACK);
         for (service, attributes) in [
             ("portal", &[callback][..]),
@@ -112,18 +112,18 @@ impl World {
             ("archive", &[("api_address", &*address("archive"))]),
             ("reports", &[]),
         ] {
-            create(operator, "service", service, attributes).await;
+            create(admin, "service", service, attributes).await;
         }
         for client in ["gitea", "portal", "agent", "orders", "billing", "reports"] {
             self.secrets
-                .insert(client, create_secret(operator, client).await);
+                .insert(client, create_secret(admin, client).await);
         }
         for key in self.secrets.keys().copied().chain(USERS).chain(["crm"]) {
             self.ids
                 .insert(key, self.site.account(key).await.expect("an account").id);
         }
         for key in GROUPS {
-            let created = GroupsClient::new(operator.clone())
+            let created = GroupsClient::new(admin.clone())
                 .create_group(group(key, None))
                 .await;
             self.ids
@@ -153,7 +153,7 @@ impl World {
         // Secrets end with a deletion, so a restored client gets a new one.
         for (client, secret) in &mut self.secrets {
             if self.model.exists(client) && !old.exists(client) {
-                *secret = create_secret(&self.site.operator, self.model.name(client)).await;
+                *secret = create_secret(&self.site.admin, self.model.name(client)).await;
             }
         }
         // A restored app may be told of its former logins at any time. New sessions keep its next logins apart.
@@ -165,10 +165,10 @@ impl World {
         }
     }
 
-    /// Returns the revision of the operator's last change.
+    /// Returns the revision of the admin's last change.
     async fn execute(&self, step: &Step) -> Result<u64, Status> {
-        let operator = self.site.operator.clone();
-        let mut groups = GroupsClient::new(operator.clone());
+        let admin = self.site.admin.clone();
+        let mut groups = GroupsClient::new(admin.clone());
         match *step {
             Step::Set(key, attribute @ ("opens_app" | "calls_api"), ref services) => {
                 let names: Vec<_> = services
@@ -228,7 +228,7 @@ impl World {
                     ..DeleteAccountRequest::default()
                 };
                 self.preview(Change::DeleteAccount(request.clone())).await;
-                accounts(&operator)
+                accounts(&admin)
                     .delete_account(request)
                     .await
                     .map(to_revision)
@@ -238,7 +238,7 @@ impl World {
                     name: self.resource(key),
                     ..RestoreRequest::default()
                 };
-                DeletedClient::new(operator)
+                DeletedClient::new(admin)
                     .restore(request)
                     .await
                     .map(to_revision)
@@ -248,7 +248,7 @@ impl World {
                     revision: self.revision,
                     ..RevertChangeRequest::default()
                 };
-                ChangesClient::new(operator)
+                ChangesClient::new(admin)
                     .revert_change(request)
                     .await
                     .map(to_revision)
@@ -282,7 +282,7 @@ impl World {
         let changes = vec![ValidateRequest {
             request: Some(change),
         }];
-        let effects = ReportsClient::new(self.site.operator.clone())
+        let effects = ReportsClient::new(self.site.admin.clone())
             .preview_access(PreviewAccessRequest {
                 changes,
                 accounts_max: 0,
@@ -306,7 +306,7 @@ impl World {
                 ..UpdateGroupRequest::default()
             };
             self.preview(Change::UpdateGroup(request.clone())).await;
-            return GroupsClient::new(self.site.operator.clone())
+            return GroupsClient::new(self.site.admin.clone())
                 .update_group(request)
                 .await
                 .map(to_revision);
@@ -321,7 +321,7 @@ impl World {
             ..UpdateAccountRequest::default()
         };
         self.preview(Change::UpdateAccount(request.clone())).await;
-        accounts(&self.site.operator)
+        accounts(&self.site.admin)
             .update_account(request)
             .await
             .map(to_revision)
@@ -349,7 +349,7 @@ impl World {
                     name: self.resource(group),
                     ..ListMembersRequest::default()
                 };
-                let listed = GroupsClient::new(self.site.operator.clone())
+                let listed = GroupsClient::new(self.site.admin.clone())
                     .list_members(request)
                     .await;
                 let members = listed.expect("listed").into_inner().members;

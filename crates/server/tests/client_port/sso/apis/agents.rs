@@ -87,7 +87,7 @@ async fn registration_hands_out_only_a_public_app_that_allows_it_and_has_all_red
     let with =
         |uris: &[&str]| json!({ "redirect_uris": uris, "grant_types": ["unknown"] }).to_string();
     let confidential = [("redirect_uri", CALLBACK), ("allows_registration", "true")];
-    super::create(&apis.operator, "service", "shop", &confidential).await;
+    super::create(&apis.admin, "service", "shop", &confidential).await;
     assert_eq!(
         register(&apis, &with(&[CALLBACK])).await.1["error"],
         "invalid_redirect_uri"

@@ -1,4 +1,4 @@
-//! The claims that an operator chooses for an app or an API, and their preview.
+//! The claims that an admin chooses for an app or an API, and their preview.
 
 use quorid_directory::{LoginName, ObjectSelector};
 use quorid_service::{Preview, PreviewRequest};
@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use super::{Apis, BILLING, CALLBACK, text};
 use crate::{
     sso::back_channel::{listen, receive},
-    support::operator_caller,
+    support::admin_caller,
 };
 
 async fn preview(apis: &Apis, app: &str, account: &str, resource: &str) -> Preview {
@@ -19,7 +19,7 @@ async fn preview(apis: &Apis, app: &str, account: &str, resource: &str) -> Previ
         resource: resource.to_owned(),
     };
     let sso = apis.servers[0].server.service().sso();
-    sso.preview(&operator_caller(), request)
+    sso.preview(&admin_caller(), request)
         .await
         .expect("an operator")
         .value

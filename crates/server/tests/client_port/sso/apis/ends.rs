@@ -95,7 +95,7 @@ async fn the_token_of_a_machine_expires_with_its_secret() {
         lifetime_s: 300,
         ..CreateTokenRequest::default()
     };
-    let created = TokensClient::new(apis.operator.clone())
+    let created = TokensClient::new(apis.admin.clone())
         .create_token(request)
         .await;
     let machine = Client {

@@ -4,7 +4,7 @@ use super::{Apis, BILLING};
 use crate::sso::forward_auth::{CALLBACK, PAGE, Visitor};
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_app_gets_no_token_without_a_user_unless_an_operator_allows_it() {
+async fn an_app_gets_no_token_without_a_user_unless_an_admin_allows_it() {
     let apis = Apis::start().await;
     apis.replace("billing", "api_scope", &[])
         .await

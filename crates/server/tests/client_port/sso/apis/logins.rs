@@ -365,7 +365,7 @@ async fn a_password_for_a_machine_gives_none_of_its_scopes() {
         new_password: "sesame".to_owned(),
         ..UpdateAccountRequest::default()
     };
-    accounts(&apis.operator)
+    accounts(&apis.admin)
         .update_account(password)
         .await
         .expect("set");

@@ -210,7 +210,7 @@ async fn a_token_ends_with_all_that_allowed_it() {
         apis.replace(account, attribute, right).await.unwrap();
     }
 
-    let disabled = crate::changes::set(&apis.operator, "reports", "disabled", "true").await;
+    let disabled = crate::changes::set(&apis.admin, "reports", "disabled", "true").await;
     assert_eq!(
         apis.introspect(&apis.billing, &tokens).await["active"],
         false
@@ -222,7 +222,7 @@ async fn a_token_ends_with_all_that_allowed_it() {
     apis.set("reports", "disabled", "false").await;
     let second = Client {
         client_id: "reports",
-        secret: Some(create_secret(&apis.operator, "reports").await),
+        secret: Some(create_secret(&apis.admin, "reports").await),
     };
     let later = apis.request(&second, "client_credentials", &billing).await;
     let claims = apis.claims(&tokens).await;
@@ -233,7 +233,7 @@ async fn a_token_ends_with_all_that_allowed_it() {
         tokens: Some(Tokens::TokenId(text(&claims["credential_id"]).to_owned())),
         ..RevokeTokensRequest::default()
     };
-    TokensClient::new(apis.operator.clone())
+    TokensClient::new(apis.admin.clone())
         .revoke_tokens(revoke)
         .await
         .unwrap();

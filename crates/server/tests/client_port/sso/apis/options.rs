@@ -8,7 +8,7 @@ use crate::support::change_setting;
 const BOTH: [(&str, &str); 2] = [("resource", BILLING), ("resource", ORDERS)];
 
 async fn set_limit(apis: &Apis, name: &str, minutes: u64) {
-    change_setting(&apis.operator, name, Some(minutes * 60_000)).await;
+    change_setting(&apis.admin, name, Some(minutes * 60_000)).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -35,13 +35,13 @@ fn reset_request() -> ResetFactorsRequest {
 }
 
 async fn factors_of_ana(testbed: &SsoTestbed) -> ListFactorsResponse {
-    let mut client = FactorsClient::new(testbed.operator.clone());
+    let mut client = FactorsClient::new(testbed.admin.clone());
     let listed = client.list_factors(list_request()).await;
     listed.expect("listed").into_inner()
 }
 
 async fn reset(testbed: &SsoTestbed, request: ResetFactorsRequest) -> ResetFactorsResponse {
-    let mut client = FactorsClient::new(testbed.operator.clone());
+    let mut client = FactorsClient::new(testbed.admin.clone());
     let reset = client.reset_factors(request).await;
     reset.expect("reset").into_inner()
 }
@@ -49,7 +49,7 @@ async fn reset(testbed: &SsoTestbed, request: ResetFactorsRequest) -> ResetFacto
 /// Returns whether a dry run of a reset finds second factors of ana.
 async fn dry_run_finds_factors(testbed: &SsoTestbed) -> bool {
     let request = Some(Change::ResetFactors(reset_request()));
-    let mut client = RequestsClient::new(testbed.operator.clone());
+    let mut client = RequestsClient::new(testbed.admin.clone());
     let validated = client.validate(ValidateRequest { request }).await;
     let Some(Validated::FactorsReset(reset)) = validated.expect("valid").into_inner().result else {
         panic!("another change was validated");

@@ -23,7 +23,7 @@ use crate::{
 const KEY: &str =
     "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIAEBAQEBAQEBAQEBAQEBAQEBAQEBAQEBAQEBAQEBAQEB";
 
-/// Starts a server with ben, and with the operator ana, who has a second factor. Also returns her browser.
+/// Starts a server with ben, and with the admin ana, who has a second factor. Also returns her browser.
 async fn start() -> (SsoTestbed, SsoTestBrowser) {
     let (testbed, _, browser) = ana_with_totp(SsoTestbed::start().await).await;
     testbed
@@ -171,7 +171,7 @@ async fn a_bare_password_is_checked_and_changes_itself_and_the_profile() {
 #[tokio::test]
 async fn a_token_from_the_console_has_the_role() {
     let (testbed, mut browser) = start().await;
-    let ana = accounts(&testbed.operator).get_account(get("ana")).await;
+    let ana = accounts(&testbed.admin).get_account(get("ana")).await;
     let path = format!(
         "/console/accounts/{}/tokens",
         ana.expect("read").into_inner().id

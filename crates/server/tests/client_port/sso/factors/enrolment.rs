@@ -294,7 +294,7 @@ async fn authenticator_apps_keep_working_after_the_cluster_secret_was_replaced()
             renew_keys: true,
             ..ChangeSsoRequest::default()
         };
-        let mut sso = SsoClient::new(testbed.operator.clone());
+        let mut sso = SsoClient::new(testbed.admin.clone());
         sso.change_sso(rekey).await.expect("replaced");
     }
     let mut browser = testbed.browser();

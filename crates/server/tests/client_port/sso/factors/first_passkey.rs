@@ -33,7 +33,7 @@ async fn invite(testbed: &SsoTestbed, names: [&str; 2], password: &str) -> Strin
         password: password.to_owned(),
         ..CreateAccountRequest::default()
     };
-    let mut client = accounts(&testbed.operator);
+    let mut client = accounts(&testbed.admin);
     client.create_account(request).await.expect("created");
     link(testbed, names[0]).await
 }
@@ -180,7 +180,7 @@ async fn a_link_bypasses_no_passkey_until_a_reset() {
         account: "accounts/login:nia".to_owned(),
         ..ResetFactorsRequest::default()
     };
-    let mut factors = FactorsClient::new(testbed.operator.clone());
+    let mut factors = FactorsClient::new(testbed.admin.clone());
     factors.reset_factors(reset).await.expect("reset");
     let page = assert_page(own.open(FACTORS).await, 200, "Username or email");
     assert_page(
@@ -236,7 +236,7 @@ async fn the_last_passkey_stays_and_a_first_password_needs_a_fresh_login() {
 }
 
 #[tokio::test]
-async fn a_new_operator_chooses_names_and_creates_an_app_without_a_password() {
+async fn a_new_admin_chooses_names_and_creates_an_app_without_a_password() {
     let testbed = SsoTestbed::start().await;
     invite(&testbed, ["operator-0a1b2c3d", "New operator"], "random").await;
     testbed

@@ -38,15 +38,15 @@ async fn each_change_of_a_factor_a_password_or_an_address_is_mailed_once() {
         request_id: request_id(),
         ..UpdateAccountRequest::default()
     };
-    let mut operator = accounts(&testbed.operator);
-    operator.update_account(change.clone()).await.expect("set");
+    let mut admin = accounts(&testbed.admin);
+    admin.update_account(change.clone()).await.expect("set");
     assert_eq!(
         next(&mut mails).await,
         "ana@example.org Your password was changed"
     );
 
     // A retry, a new hash of the same password and other attributes are not mailed.
-    operator.update_account(change).await.expect("repeated");
+    admin.update_account(change).await.expect("repeated");
     let mut ldap = LdapTestClient::stranger(&testbed.servers[0]).await;
     let bound = ldap.bind("uid=ana,ou=people,dc=example,dc=org", "Initial pw ü1");
     assert_eq!(bound.await, LdapResultCode::Success);

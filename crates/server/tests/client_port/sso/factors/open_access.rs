@@ -44,7 +44,7 @@ async fn with_strangers(server: TestServer) -> SsoTestbed {
     let stranger = server.connect_without_certificate().await;
     let testbed = SsoTestbed::with(vec![server]).await;
     create(&stranger, "admin", "sesame").await;
-    create(&testbed.operator, "ben", "").await;
+    create(&testbed.admin, "ben", "").await;
     set_password(&stranger, "ben").await;
     for name in ["admin", "ben"] {
         assert_refused(&testbed, name).await;
@@ -73,19 +73,19 @@ async fn an_account_of_a_stranger_opens_apps_only_without_his_factors_and_passwo
     browser.log_in(LOGIN, "ben").await;
     add_passkey(&mut browser, &mut TestAuthenticator::new([1; 32])).await;
 
-    set_password(&testbed.operator, "ben").await;
+    set_password(&testbed.admin, "ben").await;
     let reset = ResetFactorsRequest {
         account: "accounts/login:ben".to_owned(),
         ..ResetFactorsRequest::default()
     };
-    FactorsClient::new(testbed.operator.clone())
+    FactorsClient::new(testbed.admin.clone())
         .reset_factors(reset)
         .await
         .expect("reset");
     assert_refused(&testbed, "ben").await;
 
     for name in ["admin", "ben"] {
-        set_password(&testbed.operator, name).await;
+        set_password(&testbed.admin, name).await;
         let mut browser = testbed.browser();
         browser.log_in(LOGIN, name).await;
         testbed.tokens(&testbed.gitea, &mut browser, &[]).await;

@@ -19,7 +19,7 @@ const EXTENSION: &str = "urn:ietf:params:scim:schemas:extension:quorid:2.0:User"
 #[tokio::test]
 async fn the_api_shows_second_factors_and_refuses_an_edit() {
     let (testbed, _, _) = ana_with_totp(SsoTestbed::start().await).await;
-    let (mut client, name) = (accounts(&testbed.operator), "accounts/login:ana".to_owned());
+    let (mut client, name) = (accounts(&testbed.admin), "accounts/login:ana".to_owned());
     let clear = UpdateAccountRequest {
         account: Some(Account {
             name: name.clone(),
@@ -48,7 +48,7 @@ async fn the_api_shows_second_factors_and_refuses_an_edit() {
 #[tokio::test]
 async fn ldap_shows_second_factors_as_an_operational_attribute() {
     let (testbed, _, _) = ana_with_totp(SsoTestbed::start().await).await;
-    let mut ldap = LdapTestClient::operator(&testbed.servers[0]).await;
+    let mut ldap = LdapTestClient::admin(&testbed.servers[0]).await;
     for action in [
         LdapModifyType::Add,
         LdapModifyType::Replace,
@@ -92,7 +92,7 @@ async fn ldap_shows_second_factors_as_an_operational_attribute() {
 #[tokio::test]
 async fn scim_ignores_second_factors_in_resources_and_refuses_their_path() {
     let (testbed, _, _) = ana_with_totp(SsoTestbed::start().await).await;
-    let mut scim = ScimTestClient::operator(&testbed.servers);
+    let mut scim = ScimTestClient::admin(&testbed.servers);
     let schema = scim.get(&format!("/Schemas/{EXTENSION}")).await.body;
     let mut described = schema["attributes"].as_array().expect("a list").iter();
     let described = described.find(|attribute| attribute["name"] == "second_factors");

@@ -19,7 +19,7 @@ use super::{
 use crate::{
     ldap::client::LdapTestClient,
     sso::testbed::{ISSUER, SsoTestAppCredentials, SsoTestbed},
-    support::{LDAP_BASE, TestServer, accounts, operator_caller, with_login},
+    support::{LDAP_BASE, TestServer, accounts, admin_caller, with_login},
 };
 
 fn request(login_name: &str) -> ListLoginsRequest {
@@ -42,7 +42,7 @@ async fn list(channel: &Channel, request: Request<ListLoginsRequest>) -> ListLog
 async fn lines_without(testbed: &SsoTestbed, login_name: &str, missing: &[String]) -> Vec<String> {
     let complete = async {
         loop {
-            let listed = list(&testbed.operator, Request::new(request(login_name))).await;
+            let listed = list(&testbed.admin, Request::new(request(login_name))).await;
             if listed.missing_servers == missing {
                 return listed.logins;
             }
@@ -71,7 +71,7 @@ async fn lines(testbed: &SsoTestbed, login_name: &str) -> Vec<String> {
 
 /// Returns the numbers of successful and failed logins in the last 24 hours.
 async fn totals(testbed: &SsoTestbed) -> (u64, u64) {
-    let mut client = LoginsClient::new(testbed.operator.clone());
+    let mut client = LoginsClient::new(testbed.admin.clone());
     let counted = client.count_logins(CountLoginsRequest {}).await;
     let hours = counted.expect("counted").into_inner().hours;
     assert_eq!(hours.len(), 24);
@@ -242,9 +242,7 @@ async fn the_help_desk_sees_no_addresses_and_ends_sessions_which_other_users_can
     let [hedy, xena] = ["hedy", "xena"].map(|username| {
         let password = ClearTextPassword::parse("sesame").expect("valid");
         let login = LoginCredentials::new(name(username), password);
-        operator_caller()
-            .without_certificate()
-            .with_login(Some(login))
+        admin_caller().without_certificate().with_login(Some(login))
     });
     let named = ObjectSelector::LoginName(name("ana"));
     let ana = service
@@ -252,7 +250,7 @@ async fn the_help_desk_sees_no_addresses_and_ends_sessions_which_other_users_can
         .get(&hedy, &named, false, ReadConsistency::Stale)
         .await;
     let ana = ana.expect("found").value.shown.object.id;
-    for caller in [&xena, &operator_caller().without_certificate()] {
+    for caller in [&xena, &admin_caller().without_certificate()] {
         assert!(service.sessions().list(caller, &ana).await.is_err());
         assert!(service.sso().connected_apps_of(caller, &ana).await.is_err());
         assert!(service.sessions().revoke_all(caller, &ana).await.is_err());

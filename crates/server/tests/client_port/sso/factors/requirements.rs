@@ -25,7 +25,7 @@ const ANA: &str = "uid=ana,ou=people,dc=example,dc=org";
 
 /// Puts ana into a group that has this flag.
 async fn require_of_ana(testbed: &SsoTestbed, attribute: &str) {
-    let mut groups = GroupsClient::new(testbed.operator.clone());
+    let mut groups = GroupsClient::new(testbed.admin.clone());
     let group = Group {
         group_name: "staff".to_owned(),
         attributes: vec![Attribute {
@@ -159,7 +159,7 @@ async fn programs_need_a_token_instead_of_the_password_of_a_user_who_needs_a_sec
         password: "sesame".to_owned(),
         ..CheckPasswordRequest::default()
     };
-    let checked = accounts(&testbed.operator).check_password(check).await;
+    let checked = accounts(&testbed.admin).check_password(check).await;
     let needed = (Code::PermissionDenied, "SECOND_FACTOR_NEEDED".to_owned());
     assert_eq!(refusal(checked), needed);
     let delete = DeleteAccountRequest {
@@ -177,7 +177,7 @@ async fn programs_need_a_token_instead_of_the_password_of_a_user_who_needs_a_sec
         account: "accounts/login:ana".to_owned(),
         ..CreateTokenRequest::default()
     };
-    let token = TokensClient::new(testbed.operator.clone())
+    let token = TokensClient::new(testbed.admin.clone())
         .create_token(create)
         .await;
     let token = token.expect("created").into_inner().text;

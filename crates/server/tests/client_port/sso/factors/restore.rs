@@ -31,9 +31,7 @@ pub(in crate::sso) async fn restore_server(bed: &mut SsoTestbed) {
         min_revision: 0,
         with_cluster_secret: true,
     };
-    let parts = ClusterClient::new(bed.operator.clone())
-        .backup(request)
-        .await;
+    let parts = ClusterClient::new(bed.admin.clone()).backup(request).await;
     let mut parts = parts.expect("a backup").into_inner();
     while let Some(part) = parts.message().await.expect("a part") {
         writer.write(&part).expect("written");
@@ -59,7 +57,7 @@ pub(in crate::sso) async fn restore_server(bed: &mut SsoTestbed) {
     });
     let server = server.await;
     bed.http = vec![SsoTestHttpClient(server.connect_http().await)];
-    bed.operator = server.connect_as_operator().await;
+    bed.admin = server.connect_as_admin().await;
     bed.servers.push(server);
 }
 

@@ -24,9 +24,9 @@ async fn make_admin(bed: &SsoTestbed) -> [String; 2] {
     let mut tokens = TokensClient::new(bed.servers[0].connect_without_certificate().await);
     let own = tokens.create_token(with_login("ana:sesame", request()));
     let own = own.await.expect("created");
-    let mut tokens = TokensClient::new(bed.operator.clone());
+    let mut tokens = TokensClient::new(bed.admin.clone());
     let given = tokens.create_token(request()).await.expect("created");
-    let mut groups = GroupsClient::new(bed.operator.clone());
+    let mut groups = GroupsClient::new(bed.admin.clone());
     let admins = group("admins", Some("operator"));
     groups.create_group(admins).await.expect("created");
     let joined = groups.change_members(join("admins", "ana")).await;
@@ -71,7 +71,7 @@ async fn an_upgrade_names_the_affected_admin_and_token_before_it_requires_mfa() 
     let mut bed = SsoTestbed::with(vec![server]).await;
     let tokens = make_admin(&bed).await;
     let server = bed.servers.remove(0).upgraded().await;
-    bed.operator = server.connect_as_operator().await;
+    bed.admin = server.connect_as_admin().await;
     bed.http = vec![SsoTestHttpClient(server.connect_http().await)];
     bed.servers.push(server);
 
@@ -98,7 +98,7 @@ async fn an_upgrade_names_the_affected_admin_and_token_before_it_requires_mfa() 
         "{token}"
     );
 
-    let raised = cluster(&bed.operator)
+    let raised = cluster(&bed.admin)
         .raise_level(RaiseLevelRequest::default())
         .await;
     raised.expect("raised");

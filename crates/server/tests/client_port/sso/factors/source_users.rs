@@ -40,7 +40,7 @@ async fn adopt_ana(testbed: &SsoTestbed) -> TestAuthenticator {
         skip_test: true,
         ..SetSourceRequest::default()
     };
-    let mut sources = SourcesClient::new(testbed.operator.clone());
+    let mut sources = SourcesClient::new(testbed.admin.clone());
     sources.set_source(request).await.expect("stored");
     testbed.set("ana", "password_source", "corp:1").await;
     passkey

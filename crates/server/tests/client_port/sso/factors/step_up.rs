@@ -31,9 +31,9 @@ fn link_request(login_name: &str) -> CreatePasswordLinkRequest {
     }
 }
 
-/// Returns the path of a password link that an operator has made.
+/// Returns the path of a password link that an admin has made.
 pub(super) async fn link(testbed: &SsoTestbed, login_name: &str) -> String {
-    let mut tokens = TokensClient::new(testbed.operator.clone());
+    let mut tokens = TokensClient::new(testbed.admin.clone());
     let link = tokens.create_password_link(link_request(login_name)).await;
     mail::link(&link.expect("created").into_inner().url).to_owned()
 }

@@ -25,7 +25,7 @@ pub(in crate::sso) async fn set(
         edits: vec![edit],
         ..UpdateGroupRequest::default()
     };
-    GroupsClient::new(site.operator.clone())
+    GroupsClient::new(site.admin.clone())
         .update_group(request)
         .await
         .map(drop)

@@ -22,7 +22,7 @@ async fn password_link(site: &Site, login_name: &str) -> String {
         account: format!("accounts/login:{login_name}"),
         ..CreatePasswordLinkRequest::default()
     };
-    let created = TokensClient::new(site.operator.clone())
+    let created = TokensClient::new(site.admin.clone())
         .create_password_link(request)
         .await;
     let url = created.expect("created").into_inner().url;
@@ -169,7 +169,7 @@ async fn linking_needs_a_recent_session_that_lasts_until_the_callback() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_password_link_links_a_newcomer_once_and_nobody_else() {
     let site = Site::start().await;
-    create_without_password(&site.operator, "newcomer").await;
+    create_without_password(&site.admin, "newcomer").await;
     let link = password_link(&site, "newcomer").await;
     let (mut first, mut second) = (site.browser(), site.browser());
     let (at_first, at_second) = (
@@ -319,7 +319,7 @@ async fn a_first_password_makes_the_link_removable() {
 async fn a_deleted_user_gets_no_new_account() {
     let site = Site::start().await;
     assert_is(site.log_in(&upstream_user("ben")).await, "ben");
-    accounts(&site.operator)
+    accounts(&site.admin)
         .delete_account(deletion("ben"))
         .await
         .expect("deleted");
@@ -344,7 +344,7 @@ async fn a_stranger_cannot_take_a_linked_account_in_an_open_directory() {
     )
     .await
     .code();
-    create_without_password(&site.operator, "unused").await;
+    create_without_password(&site.admin, "unused").await;
     let mut stranger = accounts(&site.servers[0].connect_without_certificate().await);
     stranger
         .delete_account(deletion("unused"))

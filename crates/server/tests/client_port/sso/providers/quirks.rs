@@ -5,7 +5,7 @@ use serde_json::json;
 use super::{End, LOGIN, Site, assert_is, assert_page, upstream_user, with};
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_userinfo_endpoint_that_refuses_stops_logins_until_an_operator_leaves_it_out() {
+async fn a_userinfo_endpoint_that_refuses_stops_logins_until_an_admin_leaves_it_out() {
     let site = Site::start().await;
     site.acme.state().refuses_userinfo = true;
     assert_page(site.log_in(&upstream_user("ben")).await, 424, "no_userinfo");

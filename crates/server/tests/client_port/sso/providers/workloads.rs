@@ -13,7 +13,7 @@ const SUBJECT: &str = "system:serviceaccount:shop:Reports";
 /// Adds the API `billing`, and two machines that call it. Only `reports` is the workload with [`SUBJECT`].
 async fn with_machines(site: &Site) -> SsoTestAppCredentials {
     create(
-        &site.operator,
+        &site.admin,
         "service",
         "billing",
         &[("api_address", "https://billing.example.org")],
@@ -24,7 +24,7 @@ async fn with_machines(site: &Site) -> SsoTestAppCredentials {
         ("other", "acme:other".to_owned()),
     ] {
         create(
-            &site.operator,
+            &site.admin,
             "service",
             name,
             &[("calls_api", "billing"), ("workload", &workload)],
@@ -33,7 +33,7 @@ async fn with_machines(site: &Site) -> SsoTestAppCredentials {
     }
     SsoTestAppCredentials {
         client_id: "billing",
-        secret: Some(create_secret(&site.operator, "billing").await),
+        secret: Some(create_secret(&site.admin, "billing").await),
     }
 }
 

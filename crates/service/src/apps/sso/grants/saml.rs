@@ -26,7 +26,7 @@ use crate::{
 /// Reason why a user gets no assertion.
 #[derive(Debug, thiserror::Error)]
 pub enum SamlError {
-    /// No operator has made a key yet.
+    /// No admin has made a key yet.
     #[error("there is no SAML key yet; an admin can add one with `quorid sso saml-key add`")]
     NoKey,
     /// A value of the account cannot be sent.

@@ -57,7 +57,7 @@ fn is_of(record: &HistoryRecord, kind: ObjectKind) -> bool {
 pub(super) struct Filter {
     /// Part of the object's name, in lower case.
     object: String,
-    /// Login name of the author, the name in an operator's certificate, or `the server`.
+    /// Login name of the author, the name in an admin's certificate, or `the server`.
     by: String,
     /// The account with the login name `by`.
     account: Option<ChangeAuthor>,
@@ -101,7 +101,7 @@ impl Filter {
         if self.by == ChangeMetadata::SERVER_LABEL {
             return stamp.is_by_server();
         }
-        matches!(&stamp.actor, ChangeAuthor::Operator(name) if name.as_str() == self.by)
+        matches!(&stamp.actor, ChangeAuthor::Admin(name) if name.as_str() == self.by)
             || Some(&stamp.actor) == self.account.as_ref()
     }
 }

@@ -56,7 +56,7 @@ impl<'a> Attributes<'a> {
     }
 }
 
-/// The attributes that an operator has written, and the well-known ones with other names.
+/// The attributes that an admin has written, and the well-known ones with other names.
 fn templates(app: &DirectoryObject) -> Vec<(&str, String)> {
     let written = app
         .texts(SAML_ATTRIBUTE)

@@ -91,7 +91,7 @@ impl Site {
             request: RequestId::new(Revision(self.revision), 0),
             time: NOW,
             client: ClientAddress::server(),
-            principal: Principal::Operator(CommonName::of_certificate("olga")),
+            principal: Principal::Admin(CommonName::of_certificate("olga")),
             operation,
         };
         self.revision += 1;

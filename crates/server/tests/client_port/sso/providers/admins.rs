@@ -115,7 +115,7 @@ async fn a_user_manager_cannot_touch_a_provider() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_operator_adds_tests_and_removes_a_provider_in_the_console() {
+async fn an_admin_adds_tests_and_removes_a_provider_in_the_console() {
     let site = Site {
         testbed: SsoTestbed::start().await,
         acme: Mock::start().await,

@@ -1,4 +1,4 @@
-//! Files that make a user of this machine an operator: certificates, and `client.toml`, which contains their paths.
+//! Files that make a user of this machine an admin: certificates, and `client.toml`, which contains their paths.
 
 use std::{env, path::PathBuf};
 
@@ -17,24 +17,21 @@ pub(crate) struct ClientDirOption {
     client_dir: Option<PathBuf>,
 }
 
-/// Directory with an operator's certificates and `client.toml`.
+/// Directory with an admin's certificates and `client.toml`.
 #[derive(Debug)]
-pub(crate) struct OperatorCredentialsFolder {
+pub(crate) struct AdminCredentialsFolder {
     pub(crate) dir: PathBuf,
     pub(crate) replaces: bool,
 }
 
 impl ClientDirOption {
-    /// Returns the directory for an operator's files. Fails if it already has the configuration of a client.
-    pub(crate) fn begin(&self) -> CommandResult<OperatorCredentialsFolder> {
+    /// Returns the directory for an admin's files. Fails if it already has the configuration of a client.
+    pub(crate) fn begin(&self) -> CommandResult<AdminCredentialsFolder> {
         self.begin_or_replace(false)
     }
 
     /// Like [`begin`](Self::begin), but accepts that configuration with `replaces`.
-    pub(crate) fn begin_or_replace(
-        &self,
-        replaces: bool,
-    ) -> CommandResult<OperatorCredentialsFolder> {
+    pub(crate) fn begin_or_replace(&self, replaces: bool) -> CommandResult<AdminCredentialsFolder> {
         let usual = || settings::usual_dir(&|name| env::var_os(name));
         let Some(dir) = self.client_dir.clone().or_else(usual) else {
             return Err(
@@ -52,12 +49,12 @@ impl ClientDirOption {
                     to later commands",
             ));
         }
-        Ok(OperatorCredentialsFolder { dir, replaces })
+        Ok(AdminCredentialsFolder { dir, replaces })
     }
 }
 
-impl OperatorCredentialsFolder {
-    /// Paths of the operator's certificate and private key.
+impl AdminCredentialsFolder {
+    /// Paths of the admin's certificate and private key.
     pub(crate) fn certificate(&self, name: &str) -> CertPaths {
         CertPaths::named(&self.dir, name)
     }
