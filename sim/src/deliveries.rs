@@ -43,7 +43,7 @@ pub(crate) struct Admin {
 }
 
 impl Admin {
-    /// Adds the receivers, and changes users until it is cancelled.
+    /// Adds the targets, and changes users until it is cancelled.
     pub(crate) async fn run(&self, settings: &SimulationSettings) {
         while let Err(error) = self.set_up().await {
             note!("deliveries are not set up: {error}");
@@ -156,8 +156,8 @@ impl Admin {
         plan: &[ScheduledSimFault],
         revision: u64,
     ) -> anyhow::Result<()> {
-        let receivers = self.client.receivers(None).await?;
-        if receivers.len() < 2 || receivers.iter().any(|target| target.state == "no_secret") {
+        let targets = self.client.receivers(None).await?;
+        if targets.len() < 2 || targets.iter().any(|target| target.state == "no_secret") {
             return Ok(());
         }
         // The repetition relies on the clocks. Where it fails, the daily comparison repairs the app.

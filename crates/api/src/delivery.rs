@@ -16,7 +16,7 @@ use crate::{
 };
 
 impl Client {
-    /// Lists all receivers, or those of one app with their failed objects. Only for admins.
+    /// Lists all targets, or those of one app with their failed objects. Only for admins.
     pub async fn receivers(&self, app: Option<&AccountName>) -> Result<Vec<Receiver>, Error> {
         let app = app.map(ToString::to_string).unwrap_or_default();
         Ok(self
@@ -25,7 +25,7 @@ impl Client {
             .receivers)
     }
 
-    /// Changes the receiver of an app for `scim` or `webhook`. Only for admins.
+    /// Changes the target of an app for `scim` or `webhook`. Only for admins.
     pub async fn control_receiver(
         &self,
         app: &AccountName,
@@ -41,7 +41,7 @@ impl Client {
         self.write(request).await
     }
 
-    /// Lets the leader send a request that changes nothing at a receiver. The inner error says why that has failed. Only for
+    /// Lets the leader send a request that changes nothing at a target. The inner error says why that has failed. Only for
     /// admins.
     pub async fn test_receiver(
         &self,
@@ -67,7 +67,7 @@ impl Client {
             .await
     }
 
-    /// Streams what a receiver would get next. Only for admins.
+    /// Streams what a target would get next. Only for admins.
     pub fn planned_deliveries(
         &self,
         app: &AccountName,
@@ -76,7 +76,7 @@ impl Client {
         self.preview(app, protocol, false)
     }
 
-    /// Streams the local users with an active user at an app's SCIM receiver that is not managed from here. Only for admins.
+    /// Streams the local users with an active user at an app's SCIM target that is not managed from here. Only for admins.
     pub fn existing_users(
         &self,
         app: &AccountName,
@@ -105,13 +105,13 @@ impl Client {
         })
     }
 
-    /// Returns which receivers have confirmed the present state of an account. Waits up to `wait` while one may still do so,
+    /// Returns which targets have confirmed the present state of an account. Waits up to `wait` while one may still do so,
     /// also through a change of the leader. For user managers and admins.
     pub async fn receipt(&self, account: &AccountName, wait: Duration) -> Result<Receipt, Error> {
         self.wait_for_receipt(account, wait, false).await
     }
 
-    /// Like [`receipt`](Self::receipt), but SCIM receivers are asked anew whether the user is out.
+    /// Like [`receipt`](Self::receipt), but SCIM targets are asked anew whether the user is out.
     pub async fn fresh_receipt(
         &self,
         account: &AccountName,

@@ -87,7 +87,7 @@ use crate::{
         value::AttributeValue,
     },
     providers::{check_new_credential, is_provider},
-    provisioning::has_receiver,
+    provisioning::has_provisioning_target,
     site::settings::DirectorySetting,
 };
 
@@ -647,9 +647,9 @@ impl ClientWithRoles {
     }
 }
 
-/// Whether a service is a provider, or has a receiver.
+/// Whether a service is a provider, or has a target.
 fn is_for_admins(object: &DirectoryObject) -> bool {
-    is_provider(object) || has_receiver(object)
+    is_provider(object) || has_provisioning_target(object)
 }
 
 /// Whether an object has a role, or can get one by joining groups. Only admins change such an object.

@@ -1,10 +1,10 @@
 //! Deliveries of changes to apps, by SCIM and by webhooks.
 //!
-//! An app with a `scim_address` or a `webhook_address` has a [`Receiver`] for each. There is no queue: the leader reads the
-//! history after the receiver's cursor. For SCIM, it compares the directory with the [`RemoteCopy`] of each object.
+//! An app with a `scim_address` or a `webhook_address` has a [`ProvisioningTarget`] for each. There is no queue: the leader reads the
+//! history after the target's cursor. For SCIM, it compares the directory with the [`RemoteCopy`] of each object.
 //!
-//! **Invariant:** a copy is stored as [`CopyState::Unknown`] before a request can change it at the receiver. So whatever a
-//! leader had begun, the next one finds it, and a copy in another state is what the receiver has confirmed.
+//! **Invariant:** a copy is stored as [`CopyState::Unknown`] before a request can change it at the target. So whatever a
+//! leader had begun, the next one finds it, and a copy in another state is what the target has confirmed.
 //!
 //! A leader that finds an unknown copy sends the object at once and again after a minute, because no sender can keep a
 //! deposed leader's request from arriving late.
@@ -71,7 +71,7 @@ impl Protocol {
             .find(|protocol| protocol.as_str() == name)
     }
 
-    /// The attribute of apps with the receiver's URL.
+    /// The attribute of apps with the target's URL.
     pub const fn address(self) -> AttributeNumber {
         match self {
             Self::Scim => SCIM_ADDRESS,
@@ -81,7 +81,7 @@ impl Protocol {
 }
 
 /// Whether a service has a SCIM target or a webhook endpoint.
-pub(crate) fn has_receiver(service: &DirectoryObject) -> bool {
+pub(crate) fn has_provisioning_target(service: &DirectoryObject) -> bool {
     let has_address = |protocol: &Protocol| !service.values(protocol.address()).is_empty();
     Protocol::ALL.iter().any(has_address)
 }
@@ -92,9 +92,9 @@ impl fmt::Display for Protocol {
     }
 }
 
-/// Identifies a receiver.
+/// Identifies a target.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub struct ReceiverId {
+pub struct TargetId {
     /// The service account that has the address.
     pub app: ObjectId,
     /// The protocol of that address.
@@ -103,10 +103,10 @@ pub struct ReceiverId {
 
 /// The state of the deliveries to one address.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Receiver {
+pub struct ProvisioningTarget {
     /// App and protocol.
-    pub id: ReceiverId,
-    /// Revision that added the receiver. Its copies are stored under it, so another SCIM address begins without any.
+    pub id: TargetId,
+    /// Revision that added the target. Its copies are stored under it, so another SCIM address begins without any.
     pub since: Revision,
     /// Revision of the last change by an admin. The leader begins its work anew after one.
     pub version: Revision,
@@ -132,7 +132,7 @@ pub struct Receiver {
     pub asked: Revision,
 }
 
-/// Reason why a receiver gets nothing until an admin resumes it.
+/// Reason why a target gets nothing until an admin resumes it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Pause {
     /// An admin has paused it.
@@ -143,10 +143,10 @@ pub enum Pause {
     Gone,
 }
 
-/// How far the deliveries to a receiver have come.
+/// How far the deliveries to a target have come.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Progress {
-    /// Last change that the receiver has confirmed. For SCIM, objects of earlier changes may still have failed copies.
+    /// Last change that the target has confirmed. For SCIM, objects of earlier changes may still have failed copies.
     pub cursor: Revision,
     /// All changes that were not sent as webhooks are after this revision.
     pub lost_after: Revision,
@@ -154,7 +154,7 @@ pub struct Progress {
     pub lost_until: Revision,
     /// Whether all objects have to be compared with their copies.
     pub is_comparing: bool,
-    /// Time at which the receiver's own lists were last read; `None` if that is due.
+    /// Time at which the target's own lists were last read; `None` if that is due.
     pub read: Option<Time>,
     /// Number of deactivations that wait for an admin.
     pub held: u64,
@@ -162,7 +162,7 @@ pub struct Progress {
     pub allowed: u64,
     /// Time of the first request that has failed since the last success.
     pub failing_since: Option<Time>,
-    /// The last error that concerned the receiver as a whole.
+    /// The last error that concerned the target as a whole.
     pub error: String,
     /// Time of that error.
     pub error_time: Time,
@@ -210,16 +210,16 @@ impl From<ObjectId> for Item {
     }
 }
 
-/// Known state of an [`Item`] at a SCIM receiver.
+/// Known state of an [`Item`] at a SCIM target.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct RemoteCopy {
     /// Whether the item is a group.
     pub is_group: bool,
-    /// The receiver's id of the user or group; empty if it has none.
+    /// The target's id of the user or group; empty if it has none.
     pub id: String,
-    /// The receiver's id of a membership's group.
+    /// The target's id of a membership's group.
     pub group: String,
-    /// The content that the receiver has confirmed.
+    /// The content that the target has confirmed.
     pub state: CopyState,
     /// Time at which the item is sent again, even without a change.
     pub due: Option<Time>,
@@ -227,16 +227,16 @@ pub struct RemoteCopy {
     pub failures: u32,
     /// The last of these failures.
     pub error: String,
-    /// Revision after which the receiver has shown that the local user has no active user; 0 if it has not.
+    /// Revision after which the target has shown that the local user has no active user; 0 if it has not.
     pub checked: Revision,
-    /// The receiver's id of an active user with the local user's name or address that is not managed from here, or empty.
+    /// The target's id of an active user with the local user's name or address that is not managed from here, or empty.
     pub namesake: String,
     /// Whether the target has rejected a creation with 409, and has not shown the account since.
     pub has_conflict: bool,
-    /// A name that was free at the receiver when a creation with an unknown outcome was sent, or empty. It identifies the
+    /// A name that was free at the target when a creation with an unknown outcome was sent, or empty. It identifies the
     /// result where `externalId` is not kept.
     pub claim: String,
-    /// A bit for each attribute whose value at the receiver is not from here: none was sent, or the receiver ignores it.
+    /// A bit for each attribute whose value at the target is not from here: none was sent, or the target ignores it.
     pub unowned: u32,
     /// The target's ids of all other accounts that were ever found for the user.
     pub others: Vec<String>,
@@ -247,7 +247,7 @@ pub struct RemoteCopy {
 }
 
 impl RemoteCopy {
-    /// The copy of a user of whom the receiver has got nothing.
+    /// The copy of a user of whom the target has got nothing.
     pub fn absent() -> Self {
         Self {
             state: CopyState::Inactive,
@@ -255,7 +255,7 @@ impl RemoteCopy {
         }
     }
 
-    /// Whether the copy only records what was read: the receiver has no user from here, and no request is open.
+    /// Whether the copy only records what was read: the target has no user from here, and no request is open.
     fn is_only_noted(&self) -> bool {
         self.id.is_empty() && self.state == CopyState::Inactive && self.due.is_none()
     }
@@ -267,25 +267,25 @@ pub enum CopyState {
     /// A request may be on its way, or has failed.
     #[default]
     Unknown,
-    /// The receiver has the item, with the content of this digest.
+    /// The target has the item, with the content of this digest.
     Active(u64),
-    /// The user is deactivated, or the receiver does not have the item.
+    /// The user is deactivated, or the target does not have the item.
     Inactive,
 }
 
 impl CopyState {
-    /// The receiver's lists show the item with a content that was not sent.
+    /// The target's lists show the item with a content that was not sent.
     pub const DIFFERENT: Self = Self::Active(0);
 }
 
-/// An admin's change of a receiver.
+/// An admin's change of a target.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Control {
     /// Stops the deliveries.
     Pause,
     /// Continues them, and tries failed objects again at once.
     Resume,
-    /// Reads a SCIM receiver's lists now, and repairs the differences.
+    /// Reads a SCIM target's lists now, and repairs the differences.
     Compare,
     /// Allows the deactivations and creations that the brake holds, if they are no more than this number.
     Approve(u64),
@@ -293,31 +293,31 @@ pub enum Control {
     Rewind(Revision),
     /// Sets the secret, which is encrypted with the cluster secret.
     SetSecret(Vec<u8>),
-    /// Sets the [header](Receiver::header) of webhooks.
+    /// Sets the [header](ProvisioningTarget::header) of webhooks.
     SetHeader(Vec<u8>),
 }
 
-/// The leader's work for a receiver since its last report.
+/// The leader's work for a target since its last report.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Report {
-    /// The receiver.
-    pub receiver: ReceiverId,
-    /// The report has no effect unless this is the receiver's `revision`.
+    /// The target.
+    pub receiver: TargetId,
+    /// The report has no effect unless this is the target's `revision`.
     pub after: Revision,
     /// Replaces the stored progress.
     pub progress: Progress,
-    /// Whether the receiver has answered `410 Gone`.
+    /// Whether the target has answered `410 Gone`.
     pub is_gone: bool,
     /// Copies to store or to remove.
     pub copies: Vec<CopyChange>,
 }
 
-/// Lets the leader ask SCIM receivers anew whether a user is out.
+/// Lets the leader ask SCIM targets anew whether a user is out.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Question {
     /// The user, who may be deleted.
     pub account: ObjectId,
-    /// The apps of the receivers.
+    /// The apps of the targets.
     pub apps: Vec<ObjectId>,
 }
 
@@ -330,12 +330,12 @@ pub struct CopyChange {
     pub copy: Option<RemoteCopy>,
 }
 
-/// An admin's request to change a receiver. It changes nothing if the app has no address for the protocol.
+/// An admin's request to change a target. It changes nothing if the app has no address for the protocol.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ControlRequest {
     /// The app's service account.
     pub app: ObjectSelector,
-    /// The protocol of the receiver.
+    /// The protocol of the target.
     pub protocol: Protocol,
     /// The change.
     pub control: Control,

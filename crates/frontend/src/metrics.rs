@@ -141,9 +141,9 @@ impl Metrics {
         }
     }
 
-    /// Sets the state of the receivers of deliveries.
-    pub fn show_receivers(&self, receivers: &[quorid_service::provisioning::Status]) {
-        self.deliveries.set(receivers);
+    /// Sets the state of the provisioning targets.
+    pub fn show_targets(&self, targets: &[quorid_service::provisioning::Status]) {
+        self.deliveries.set(targets);
     }
 
     /// Sets the state of the sources of users.

@@ -1,4 +1,4 @@
-//! Test messages, by which admins check a receiver of deliveries. The web console and the API share them.
+//! Test messages, by which admins check a provisioning target. The web console and the API share them.
 
 use quorid_directory::{ObjectSelector, provisioning::Protocol};
 use quorid_outbound::deliveries::{Findings, TestError};
@@ -7,7 +7,7 @@ use quorid_service::{Caller, provisioning::Error};
 use super::Frontend;
 
 impl Frontend {
-    /// Tests a receiver for an admin, without a retry. The inner error says why the receiver has not accepted it.
+    /// Tests a target for an admin, without a retry. The inner error says why the target has not accepted it.
     pub async fn test_receiver(
         &self,
         caller: &Caller,

@@ -1,4 +1,4 @@
-//! gRPC service `quorid.v1.Deliveries`: receivers of changes, and receipts.
+//! gRPC service `quorid.v1.Deliveries`: provisioning targets, and receipts.
 
 use std::time::Duration;
 
@@ -46,7 +46,7 @@ impl GrpcCall<'_> {
             .list(self.caller, app.as_ref())
             .await?;
         Ok(listed.map(|all| ListReceiversResponse {
-            receivers: all.into_iter().map(receiver).collect(),
+            receivers: all.into_iter().map(target).collect(),
         }))
     }
 
@@ -73,14 +73,14 @@ impl GrpcCall<'_> {
                 return Ok(deliveries
                     .set_secret(self.caller, named, &secret, id)
                     .await?
-                    .map(receiver));
+                    .map(target));
             }
             Some(Asked::Header(header)) => {
                 let header = Zeroizing::new(header);
                 return Ok(deliveries
                     .set_header(self.caller, named, &header, id)
                     .await?
-                    .map(receiver));
+                    .map(target));
             }
             None => {
                 return Err(RequestError::Message(
@@ -92,7 +92,7 @@ impl GrpcCall<'_> {
         Ok(deliveries
             .control(self.caller, named, control, id)
             .await?
-            .map(receiver))
+            .map(target))
     }
 
     async fn test_receiver(self, request: TestReceiverRequest) -> GrpcResult<TestReceiverResponse> {
@@ -180,7 +180,7 @@ fn protocol(name: &str) -> Result<Protocol, RequestError> {
         .ok_or_else(|| RequestError::Message("`protocol` is neither scim nor webhook".to_owned()))
 }
 
-fn receiver(status: Status) -> proto::Receiver {
+fn target(status: Status) -> proto::Receiver {
     let failure = |item: FailedItem| proto::FailedDelivery {
         id: item.id.to_string(),
         name: item.name,

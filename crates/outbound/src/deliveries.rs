@@ -1,6 +1,6 @@
 //! Sends changes to apps, by SCIM and by webhooks.
 //!
-//! The leader runs a task for each receiver, which sends one request at a time. So a receiver that hangs delays no other.
+//! The leader runs a task for each target, which sends one request at a time. So a target that hangs delays no other.
 //! A task can be stopped at any moment: the next one begins from the replicated state.
 //!
 //! During a burst of changes, such as an import, the tasks leave the processor to the clients. Changes that take access
@@ -19,7 +19,7 @@ use std::{
 
 use quorid_directory::{
     ChangeRecord, Revision,
-    provisioning::{Features, Protocol, ReceiverId},
+    provisioning::{Features, Protocol, TargetId},
 };
 use quorid_runtime::http_client::Client;
 use quorid_service::{
@@ -38,7 +38,7 @@ use self::worker::{Stop, Worker};
 /// Default time after which a SCIM object is sent again, if an earlier request for it may still arrive.
 pub const REPEAT_AFTER: Duration = Duration::from_secs(60);
 
-/// Longest time between two looks at the receivers.
+/// Longest time between two looks at the targets.
 const LOOK: Duration = Duration::from_millis(250);
 /// Shortest time between two looks, and the same in a burst. Each makes the server commit its batch of commands.
 const LOOK_PAUSE: Duration = Duration::from_millis(2);
@@ -47,10 +47,10 @@ const BURST_LOOK_PAUSE: Duration = Duration::from_millis(25);
 const BURST_CHANGES: usize = 50;
 /// Time after which a burst counts as the usual load, so that deliveries cannot fall behind for ever.
 const BURST_MAX: Duration = Duration::from_secs(60);
-/// Number of urgent changes that wait for a SCIM receiver. Further ones are delivered in their turn.
+/// Number of urgent changes that wait for a SCIM target. Further ones are delivered in their turn.
 const URGENT_MAX: usize = 256;
 
-/// Task that starts and stops the tasks of the receivers. Each server runs one.
+/// Task that starts and stops the tasks of the targets. Each server runs one.
 pub struct Dispatcher {
     /// Service layer. The task ends when it is dropped.
     pub service: Weak<DirectoryService>,
@@ -83,7 +83,7 @@ impl News {
 struct Term {
     number: u64,
     seen: Revision,
-    tasks: BTreeMap<ReceiverId, Task>,
+    tasks: BTreeMap<TargetId, Task>,
     news: watch::Sender<News>,
     load: Load,
 }
@@ -156,7 +156,7 @@ impl Dispatcher {
         }
         let Outlook {
             term: number,
-            receivers,
+            targets,
             seen,
             changes,
             urgent,
@@ -172,8 +172,8 @@ impl Dispatcher {
         });
         term.seen = seen;
         term.tasks
-            .retain(|id, task| receivers.contains(&(*id, task.version)));
-        for (id, version) in receivers {
+            .retain(|id, task| targets.contains(&(*id, task.version)));
+        for (id, version) in targets {
             let start = || self.start(service, id, version, term.news.subscribe());
             term.tasks.entry(id).or_insert_with(start);
         }
@@ -199,7 +199,7 @@ impl Dispatcher {
     fn start(
         &self,
         service: &Arc<DirectoryService>,
-        id: ReceiverId,
+        id: TargetId,
         version: Revision,
         news: watch::Receiver<News>,
     ) -> Task {
@@ -234,10 +234,10 @@ impl Dispatcher {
     }
 }
 
-/// The result of a test of a receiver that works.
+/// The result of a test of a target that works.
 #[derive(Debug, Default)]
 pub struct Findings {
-    /// The features that a SCIM receiver lacks.
+    /// The features that a SCIM target lacks.
     pub lacks: Features,
     /// Login names of local users who have an active user there that is not managed from here.
     pub namesakes: Vec<String>,
@@ -252,7 +252,7 @@ pub struct Findings {
 #[error("{0}")]
 pub struct TestError(String);
 
-/// Sends requests that change nothing at a receiver.
+/// Sends requests that change nothing at a target.
 pub async fn test(
     service: &DirectoryService,
     client: &Client,

@@ -17,9 +17,9 @@ pub mod migration;
 mod object;
 pub mod plan;
 mod providers;
-mod receivers;
 mod secrets;
 mod site;
+mod targets;
 
 /// JSON Schema of the file. A test generates it from [`Document`](file::Document).
 pub const SCHEMA: &str = include_str!("document/schema.json");

@@ -1,6 +1,6 @@
 //! SCIM presets for known apps. Each entry follows the app's manual or source.
 
-/// Options of a SCIM receiver for one app.
+/// Options of a SCIM target for one app.
 #[derive(Debug)]
 pub struct ScimPreset {
     /// Name on the command line and in files.

@@ -250,7 +250,7 @@ async fn metrics(State(web): State<Arc<Web>>, request: Request) -> Response {
         Err(error) => return fault(&error),
     }
     match service.deliveries().statuses() {
-        Ok(receivers) => web.metrics.show_receivers(&receivers),
+        Ok(targets) => web.metrics.show_targets(&targets),
         Err(error) => return fault(&error),
     }
     match service.sources().stored() {

@@ -1,6 +1,6 @@
 //! Deliveries to apps: what admins read and change, and what the leader's senders need.
 //!
-//! `quorid-outbound` sends the requests. Only this module decrypts the receivers' secrets for it.
+//! `quorid-outbound` sends the requests. Only this module decrypts the targets' secrets for it.
 
 mod offboardings;
 mod preview;
@@ -11,7 +11,7 @@ mod status;
 use data_encoding::BASE64;
 use quorid_directory::{
     ObjectSelector, Operation, Principal, RequestId, Revision, StateView as _,
-    provisioning::{Control, ControlRequest, Protocol, ReceiverId},
+    provisioning::{Control, ControlRequest, Protocol, TargetId},
 };
 use quorid_storage::Fault;
 use zeroize::Zeroizing;
@@ -21,12 +21,12 @@ pub use self::{
     offboardings::{OffboardingCursor, Offboardings},
     preview::{Intention, Preview},
     receipt::{Answer, Confirmation, Receipt, TickedOff},
-    sending::{Backlog, Outlook, ReceiverView, Target},
+    sending::{Backlog, Outlook, Target, TargetView},
     status::{FailedItem, State, Status},
 };
 use crate::{AtRevision, Caller, DirectoryService, ServiceError, SsoAvailability};
 
-/// Purpose under which the secrets of receivers are encrypted.
+/// Purpose under which the secrets of targets are encrypted.
 const SECRET: &str = "receiver secret";
 const SECRET_BYTES_MAX: usize = 4_096;
 /// Headers that each webhook has, or that HTTP itself needs.
@@ -50,7 +50,7 @@ pub struct Deliveries<'a> {
     service: &'a DirectoryService,
 }
 
-/// Reason why a request about a receiver has failed.
+/// Reason why a request about a target has failed.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// The request cannot work as it is. The text says what to change.
@@ -82,7 +82,7 @@ pub fn webhook_key(secret: &str) -> Option<Zeroizing<Vec<u8>>> {
     Some(Zeroizing::new(key)).filter(|key| (24..=64).contains(&key.len()))
 }
 
-/// Checks the form of a receiver's secret. The error does not contain it.
+/// Checks the form of a target's secret. The error does not contain it.
 pub fn check_secret(protocol: Protocol, secret: &str) -> Result<(), Error> {
     let is_token = (1..=SECRET_BYTES_MAX).contains(&secret.len())
         && secret.bytes().all(|byte| byte.is_ascii_graphic());
@@ -130,7 +130,7 @@ impl DirectoryService {
 }
 
 impl Deliveries<'_> {
-    /// Changes a receiver. [`set_secret`](Self::set_secret) makes [`Control::SetSecret`].
+    /// Changes a target. [`set_secret`](Self::set_secret) makes [`Control::SetSecret`].
     pub async fn control(
         self,
         caller: &Caller,
@@ -157,7 +157,7 @@ impl Deliveries<'_> {
             _ => {}
         }
         let app = ObjectSelector::AccountId(id.app);
-        let operation = Operation::ControlReceiver(ControlRequest {
+        let operation = Operation::ControlTarget(ControlRequest {
             app,
             protocol,
             control,
@@ -166,11 +166,11 @@ impl Deliveries<'_> {
             .service
             .propose_any(caller, principal, request, operation)
             .await?;
-        let view = self.view(id)?.ok_or_else(|| no_receiver(protocol))?;
+        let view = self.view(id)?.ok_or_else(|| no_target(protocol))?;
         Ok(accepted.answer(view.status(0)?))
     }
 
-    /// Sets the bearer token of a SCIM receiver, or the signing secret of webhooks.
+    /// Sets the bearer token of a SCIM target, or the signing secret of webhooks.
     pub async fn set_secret(
         self,
         caller: &Caller,
@@ -185,7 +185,7 @@ impl Deliveries<'_> {
             .await
     }
 
-    /// Sets the header by which a receiver of webhooks checks the sender's login. An empty one removes it.
+    /// Sets the header by which a webhook endpoint checks the sender's login. An empty one removes it.
     pub async fn set_header(
         self,
         caller: &Caller,
@@ -232,18 +232,18 @@ impl Deliveries<'_> {
         protocol: Protocol,
     ) -> Result<Target, Error> {
         let (_, id) = self.find(caller, app, protocol).await?;
-        let view = self.view(id)?.ok_or_else(|| no_receiver(protocol))?;
+        let view = self.view(id)?.ok_or_else(|| no_target(protocol))?;
         self.target(&view)?
             .map_err(|why| Error::Invalid(why.to_owned()))
     }
 
-    /// Checks that the client is an admin, and finds a receiver in the newest state.
+    /// Checks that the client is an admin, and finds a target in the newest state.
     async fn find(
         self,
         caller: &Caller,
         app: &ObjectSelector,
         protocol: Protocol,
-    ) -> Result<(Principal, ReceiverId), Error> {
+    ) -> Result<(Principal, TargetId), Error> {
         let principal = self
             .service
             .permissions()
@@ -254,11 +254,11 @@ impl Deliveries<'_> {
         let app = view
             .find(app)?
             .map_err(|why| ServiceError::rejected(why, self.service.revision()))?;
-        let receiver = view.receiver(&ReceiverId {
+        let target = view.provisioning_target(&TargetId {
             app: app.id,
             protocol,
         })?;
-        Ok((principal, receiver.ok_or_else(|| no_receiver(protocol))?.id))
+        Ok((principal, target.ok_or_else(|| no_target(protocol))?.id))
     }
 
     /// A cursor names a change, so that `previous` of the next webhook does too.
@@ -276,7 +276,7 @@ impl Deliveries<'_> {
     }
 }
 
-fn no_receiver(protocol: Protocol) -> Error {
+fn no_target(protocol: Protocol) -> Error {
     Error::Invalid(format!(
         "the app has no {protocol}_address; add the SCIM target or webhook first"
     ))

@@ -1,4 +1,4 @@
-//! Tables of the receivers of deliveries, and of their copies.
+//! Tables of the provisioning targets, and of their copies.
 
 pub(crate) mod checklist;
 pub(crate) mod touched;
@@ -10,7 +10,7 @@ use quorid_directory::{
     ObjectId, Revision, Time,
     provisioning::{
         Control, ControlRequest, CopyChange, CopyState, Features, Item, Pause, Progress, Protocol,
-        Question, Receiver, ReceiverId, RemoteCopy, Report, SentNames,
+        ProvisioningTarget, Question, RemoteCopy, Report, SentNames, TargetId,
     },
 };
 use quorid_storage::{
@@ -29,10 +29,10 @@ use super::{
     table,
 };
 
-/// Receivers. Key: id of the app (16 bytes) and name of the protocol. Value: `Receiver`.
+/// Targets. Key: id of the app (16 bytes) and name of the protocol. Value: `Receiver`.
 pub(super) const TABLE: StateTable = table(37, "receivers", |batch, key, value| {
-    let id = decode_receiver(value)?.id;
-    if key != receiver_key(&id) || !object::is_there(batch, &id.app)? {
+    let id = decode_target(value)?.id;
+    if key != target_key(&id) || !object::is_there(batch, &id.app)? {
         return invalid_row(
             "a SCIM target or webhook belongs to no app, or is stored under another \
             id",
@@ -41,7 +41,7 @@ pub(super) const TABLE: StateTable = table(37, "receivers", |batch, key, value| 
     Ok(())
 });
 
-/// Copies at SCIM receivers. Key: the receiver's `since` (8 bytes, big-endian) and the item. An item is the id of the object,
+/// Copies at SCIM targets. Key: the target's `since` (8 bytes, big-endian) and the item. An item is the id of the object,
 /// and the id of the group or zeros (16 bytes each). Value: `RemoteCopy`.
 pub(super) const COPIES: StateTable = table(38, "remote_copies", |_, key, value| {
     item_in(key, 8)?;
@@ -55,14 +55,14 @@ pub(super) const DUE: StateTable = StateTable {
 };
 
 impl ReadView {
-    /// All receivers, in the order of their ids.
-    pub fn receivers(&self) -> Result<Vec<Receiver>, Fault> {
+    /// All targets, in the order of their ids.
+    pub fn provisioning_targets(&self) -> Result<Vec<ProvisioningTarget>, Fault> {
         first_rows(self.rows(), &TABLE, None, usize::MAX, |_, value| {
-            decode_receiver(value)
+            decode_target(value)
         })
     }
 
-    /// Up to `limit` items of a receiver that are sent again, the earliest first, each with its time.
+    /// Up to `limit` items of a target that are sent again, the earliest first, each with its time.
     pub fn due_copies(&self, since: Revision, limit: usize) -> Result<Vec<(Time, Item)>, Fault> {
         let (prefix, mut found) = (since.0.to_be_bytes(), Vec::new());
         self.rows().scan(&DUE, Some(&prefix), |key, _| {
@@ -75,7 +75,7 @@ impl ReadView {
         Ok(found)
     }
 
-    /// The next ids after `after` of objects that have copies at a receiver. With `with_others`, all existing objects count
+    /// The next ids after `after` of objects that have copies at a target. With `with_others`, all existing objects count
     /// too. An empty list is the end.
     pub fn compared_objects(
         &self,
@@ -107,22 +107,25 @@ impl ReadView {
     }
 }
 
-pub(super) fn receiver(
+pub(super) fn target(
     rows: &impl StateTableReader,
-    id: &ReceiverId,
-) -> Result<Option<Receiver>, Fault> {
-    rows.get(&TABLE, &receiver_key(id), decode_receiver)
+    id: &TargetId,
+) -> Result<Option<ProvisioningTarget>, Fault> {
+    rows.get(&TABLE, &target_key(id), decode_target)
 }
 
-pub(super) fn put(batch: &mut TableWriteBatch<'_>, receiver: &Receiver) -> Result<(), Fault> {
+pub(super) fn put(
+    batch: &mut TableWriteBatch<'_>,
+    target: &ProvisioningTarget,
+) -> Result<(), Fault> {
     batch.insert(
         &TABLE,
-        &receiver_key(&receiver.id),
-        &encode_as::<proto::Receiver>(receiver),
+        &target_key(&target.id),
+        &encode_as::<proto::Receiver>(target),
     )
 }
 
-pub(super) fn receiver_key(id: &ReceiverId) -> Vec<u8> {
+pub(super) fn target_key(id: &TargetId) -> Vec<u8> {
     [id.app.as_bytes(), id.protocol.as_str().as_bytes()].concat()
 }
 
@@ -226,7 +229,7 @@ fn check_whole(view: &StateReadView) -> Result<(), Fault> {
     Ok(())
 }
 
-fn decode_receiver(bytes: &[u8]) -> Result<Receiver, Fault> {
+fn decode_target(bytes: &[u8]) -> Result<ProvisioningTarget, Fault> {
     load(proto::Receiver::decode(bytes).or_fault("reading a stored receiver")?)
 }
 
@@ -239,9 +242,9 @@ stored_enum! {
     Pause as proto::Pause, "reason for a pause": Operator Restored Gone;
 }
 
-stored_struct! { ReceiverId as ReceiverId, required as "receiver.id" { app, protocol } }
+stored_struct! { TargetId as ReceiverId, required as "receiver.id" { app, protocol } }
 stored_struct! {
-    Receiver as Receiver {
+    ProvisioningTarget as Receiver {
         id, since, version, revision, pause, secrets, secret_set as secret_set_ms, progress, accounts, failed,
         namesakes, header, asked,
     }

@@ -101,12 +101,12 @@ urls! {
         /// Invitations of accounts by mail.
         Invitations = "invitations",
         Deliveries = "deliveries",
-        NewReceiver = "deliveries/new",
-        /// The receivers of an app.
-        Receivers(id: ObjectId) = "deliveries/{id}",
-        ReceiverSecret(id: ObjectId) = "deliveries/{id}/secret",
-        ReceiverPlan(id: ObjectId) = "deliveries/{id}/plan",
-        ReceiverHeader(id: ObjectId) = "deliveries/{id}/header",
+        NewTarget = "deliveries/new",
+        /// The targets of an app.
+        Targets(id: ObjectId) = "deliveries/{id}",
+        TargetSecret(id: ObjectId) = "deliveries/{id}/secret",
+        TargetPlan(id: ObjectId) = "deliveries/{id}/plan",
+        TargetHeader(id: ObjectId) = "deliveries/{id}/header",
         /// The page *Temporary access*.
         Access = "access",
         Providers = "providers",

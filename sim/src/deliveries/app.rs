@@ -1,4 +1,4 @@
-//! A simulated app with a SCIM server and a receiver of webhooks. It delays some requests, and refuses some.
+//! A simulated app with a SCIM server and a webhook endpoint. It delays some requests, and refuses some.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -142,7 +142,7 @@ impl App {
 }
 
 impl State {
-    /// Checks the chain of webhooks as the reference tells receivers to.
+    /// Checks the chain of webhooks as the reference tells targets to.
     fn follow(&mut self, message: &Value, observer: &SimulationRunRecorder) {
         let (revision, previous) = (message["revision"].as_u64(), message["previous"].as_u64());
         if revision <= self.last {

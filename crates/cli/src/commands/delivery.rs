@@ -12,7 +12,7 @@ use quorid_api::{
     proto::control_receiver_request::Control,
 };
 use quorid_directory::provisioning::Protocol;
-use quorid_plans::{names::Names, receiver::describe_findings};
+use quorid_plans::{names::Names, provisioning::describe_findings};
 
 pub(crate) use self::receipt::Receipt;
 use crate::shared::{
@@ -235,15 +235,15 @@ impl AppArgs {
 }
 
 impl Selection {
-    /// Reads the selected receivers. There is one at least.
+    /// Reads the selected targets. There is one at least.
     async fn receivers(&self, context: &Context) -> CommandResult<Vec<Receiver>> {
-        let mut receivers = context.client.receivers(Some(&self.app.name())).await?;
-        receivers.retain(|target| {
+        let mut targets = context.client.receivers(Some(&self.app.name())).await?;
+        targets.retain(|target| {
             self.protocol
                 .as_ref()
                 .is_none_or(|wanted| *wanted == target.protocol)
         });
-        if receivers.is_empty() {
+        if targets.is_empty() {
             let kind = self
                 .protocol
                 .as_ref()
@@ -252,13 +252,13 @@ impl Selection {
             return Err(CommandFailure::not_found(Cause::NoReceiver, message)
                 .hint("quorid provisioning list"));
         }
-        Ok(receivers)
+        Ok(targets)
     }
 }
 
 async fn control(selection: Selection, control: Control, context: &Context) -> CommandResult {
-    for receiver in selection.receivers(context).await? {
-        let (app, protocol) = (selection.app.name(), &receiver.protocol);
+    for target in selection.receivers(context).await? {
+        let (app, protocol) = (selection.app.name(), &target.protocol);
         show::summary(
             context
                 .client
@@ -272,10 +272,10 @@ async fn control(selection: Selection, control: Control, context: &Context) -> C
 
 async fn approve(args: ApproveArgs, context: &Context) -> CommandResult {
     let selection = args.app.into_selection(Protocol::Scim);
-    let receiver = selection.receivers(context).await?.remove(0);
-    let held = receiver.held + receiver.held_creations;
+    let target = selection.receivers(context).await?.remove(0);
+    let held = target.held + target.held_creations;
     if held == 0 || held > args.count {
-        let what = if receiver.held_creations > 0 {
+        let what = if target.held_creations > 0 {
             "creations and deactivations"
         } else {
             "deactivations"
@@ -330,12 +330,12 @@ async fn test(selection: Selection, context: &Context) -> CommandResult {
 }
 
 async fn remove(selection: Selection, context: &Context) -> CommandResult {
-    let (receivers, names) = (
+    let (targets, names) = (
         selection.receivers(context).await?,
         Names::read(&context.client, Read::Stale).await?,
     );
     let mut change = UpdateAccount::of(selection.app.name());
-    for protocol in receivers
+    for protocol in targets
         .iter()
         .filter_map(|target| Protocol::parse(&target.protocol))
     {

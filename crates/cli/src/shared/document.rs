@@ -55,9 +55,9 @@ pub(crate) fn load(document: &mut Document) -> CommandResult {
     for provider in &mut document.provider {
         provider.value.secret = read_secret(provider.value.secret_file.as_ref(), &provider.place)?;
     }
-    for receiver in &mut document.receiver {
-        receiver.value.secret = read_secret(receiver.value.secret_file.as_ref(), &receiver.place)?;
-        receiver.value.header = read_secret(receiver.value.header_file.as_ref(), &receiver.place)?;
+    for target in &mut document.receiver {
+        target.value.secret = read_secret(target.value.secret_file.as_ref(), &target.place)?;
+        target.value.header = read_secret(target.value.header_file.as_ref(), &target.place)?;
     }
     for source in &mut document.source {
         // Unlike a token, a bind password may start or end with a space.

@@ -251,7 +251,7 @@ async fn options_files_and_forms_make_the_same_apps_apis_and_providers() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn options_files_and_forms_make_the_same_scim_receiver() {
+async fn options_files_and_forms_make_the_same_scim_target() {
     let (by_options, by_file, by_form) = tokio::join!(start(), start(), start());
     let answer = r#"{"access_token": "t", "token_type": "Bearer", "totalResults": 0}"#;
     let app = Receiver::listen(|_| answer.to_owned()).await;

@@ -37,7 +37,7 @@ fn tick_button(app: &str) -> String {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn apps_without_a_receiver_stay_on_the_receipt_until_they_are_ticked_off() {
+async fn apps_without_a_target_stay_on_the_receipt_until_they_are_ticked_off() {
     let directory = CliTestCluster::start().await;
     directory.set_up_sso();
     let at = Server(&directory.cluster, 0);

@@ -4,7 +4,7 @@ use crate::{
     apps::app::is_oauth_client,
     model::object::{DirectoryObject, ObjectKind},
     providers::is_provider,
-    provisioning::has_receiver,
+    provisioning::has_provisioning_target,
 };
 
 /// What an account is used for. All types but `User` are stored as [`ObjectKind::Service`].
@@ -27,7 +27,9 @@ impl AccountType {
             ObjectKind::Group => return None,
             ObjectKind::User => Self::User,
             ObjectKind::Service if is_provider(object) => Self::Provider,
-            ObjectKind::Service if is_oauth_client(object) || has_receiver(object) => Self::App,
+            ObjectKind::Service if is_oauth_client(object) || has_provisioning_target(object) => {
+                Self::App
+            }
             ObjectKind::Service => Self::ServiceAccount,
         })
     }

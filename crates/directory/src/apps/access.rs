@@ -71,9 +71,10 @@ pub enum Target<'a> {
     },
     /// A machine's token in Keycloak's format, which names no API. The groups of the service are for people.
     Machine,
-    /// An active user at the SCIM receiver of this service. Disabling the service deactivates nobody there.
-    Receiver(&'a DirectoryObject),
-    /// Like `Receiver`, for a first delivery that may take over an account of the same username.
+    /// An active user at the SCIM target of this service. Disabling the service deactivates nobody there.
+    Provisioning(&'a DirectoryObject),
+    /// Like `Provisioning`, for a first delivery that may take over an account of the same
+    /// username.
     Adoption(&'a DirectoryObject),
 }
 
@@ -96,7 +97,7 @@ pub struct Admission {
 /// Reason why an account does not get in.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum Refusal {
-    /// The account may not log in anywhere. At a receiver, nothing else keeps it out.
+    /// The account may not log in anywhere. At a target, nothing else keeps it out.
     #[error("the account is disabled, has expired or is not valid yet")]
     Barred(AccountBar),
     /// The app, or the client of the API, is disabled.
@@ -149,7 +150,7 @@ pub fn decide<O: ObjectView>(
         ),
         Target::Api { api, login, .. } => (api, login.is_some() && factor.is_set_by(api)),
         Target::Machine => (&applicant.account, false),
-        Target::Receiver(app) | Target::Adoption(app) => (app, false),
+        Target::Provisioning(app) | Target::Adoption(app) => (app, false),
     };
     let flow_check = match target {
         Target::App {
@@ -157,7 +158,7 @@ pub fn decide<O: ObjectView>(
         }
         | Target::Api { client, flow, .. } => flow.check_in(view, client)?,
         Target::Machine => Flow::ClientCredentials.check_in(view, service)?,
-        Target::Receiver(_) | Target::Adoption(_) => Ok(()),
+        Target::Provisioning(_) | Target::Adoption(_) => Ok(()),
     };
     let may_adopt = matches!(target, Target::Adoption(_));
     let case = Case {
@@ -227,7 +228,7 @@ impl Case<'_> {
                 admission.end_by(self.service.expires());
                 Ok(admission)
             }
-            Target::Receiver(_) | Target::Adoption(_) => {
+            Target::Provisioning(_) | Target::Adoption(_) => {
                 let admission = self.admit()?;
                 self.check_account()?;
                 Ok(admission)

@@ -98,11 +98,11 @@ pub enum Operation {
     /// Does the task of the first deadline, if it is due. Only servers propose this operation; clients cannot.
     PassDeadline,
     /// Pauses, resumes or otherwise changes the deliveries to an app.
-    ControlReceiver(ControlRequest),
+    ControlTarget(ControlRequest),
     /// Stores the progress of the deliveries to an app. Only servers propose this operation; clients cannot.
     ReportDeliveries(Box<Report>),
     /// Lets the leader ask apps whether a user is out. Only servers propose this operation; clients cannot.
-    AskReceivers(Question),
+    AskTargets(Question),
     /// States that a user who has left is out of an app, or takes that back.
     TickOff(Tick),
     /// Stores accounts that a group will get and lose when their staged change is committed.

@@ -52,7 +52,7 @@ pub enum DueTask {
     PassValidity(ObjectId),
     /// Adds the deadlines of the accounts after this id, which were stored below the feature level of deadlines.
     ScheduleAccounts(ObjectId),
-    /// Removes the copies of the SCIM receiver that was added at this revision, and no longer exists.
+    /// Removes the copies of the SCIM target that was added at this revision, and no longer exists.
     ForgetCopies(Revision),
     /// Removes this session at the end of its lifetime, and tells its apps.
     EndSession(TokenId),

@@ -331,9 +331,9 @@ fn id_is_in_use<V: StateView>(view: &V, command: &Command) -> Result<bool, V::Er
         | Operation::Join(_)
         | Operation::Delegation(_)
         | Operation::PassDeadline
-        | Operation::ControlReceiver(_)
+        | Operation::ControlTarget(_)
         | Operation::ReportDeliveries(_)
-        | Operation::AskReceivers(_)
+        | Operation::AskTargets(_)
         | Operation::TickOff(_)
         | Operation::RevokeTokens { .. }
         | Operation::NoteTokenUse { .. }

@@ -13,7 +13,7 @@ use crate::{
     UniqueValueKey,
     engine::{decide::decide, view::forward},
     groups::delegation,
-    provisioning::{Checklist, Item, Line, Receiver, ReceiverId, RemoteCopy},
+    provisioning::{Checklist, Item, Line, ProvisioningTarget, RemoteCopy, TargetId},
 };
 
 const LOWEST: ObjectId = ObjectId::from_bytes([0; 16]);
@@ -323,7 +323,7 @@ impl<V: StateView> StateView for Draft<'_, V> {
         staged_member(change: StagedChangeId, kind: ObjectKind, member: &ObjectId) -> Option<GroupMemberChange>;
         staged_members(change: StagedChangeId, limit: usize) -> Vec<GroupMemberChange>;
         membership_requests(id: &ObjectId) -> Vec<delegation::Request>;
-        receiver(id: &ReceiverId) -> Option<Receiver>;
+        provisioning_target(id: &TargetId) -> Option<ProvisioningTarget>;
         copies_of(since: Revision, object: &ObjectId) -> BTreeMap<Item, RemoteCopy>;
         first_copies(since: Revision, limit: usize) -> Vec<Item>;
         checklist(account: &ObjectId) -> Option<Checklist>;

@@ -30,7 +30,7 @@ use crate::{
         object::{DirectoryObject, ObjectKind, UniqueValueKey},
         schema::SchemaAttribute,
     },
-    provisioning::{Checklist, Item, Receiver, ReceiverId, RemoteCopy},
+    provisioning::{Checklist, Item, ProvisioningTarget, RemoteCopy, TargetId},
     site::settings::SettingChange,
 };
 
@@ -276,13 +276,13 @@ pub enum StateChangeEvent {
     GroupNoticeStored(Notice),
     /// Removes such a mail, if it is queued.
     GroupNoticeRemoved(Notice),
-    /// Stores a new or changed receiver of deliveries.
-    ReceiverStored(Box<Receiver>),
-    /// Removes a receiver, if it is stored.
-    ReceiverRemoved(ReceiverId),
-    /// Stores or removes what is known of an item at a SCIM receiver.
+    /// Stores a new or changed provisioning target.
+    TargetStored(Box<ProvisioningTarget>),
+    /// Removes a target, if it is stored.
+    TargetRemoved(TargetId),
+    /// Stores or removes what is known of an item at a SCIM target.
     CopySet {
-        /// Revision that added the receiver.
+        /// Revision that added the target.
         since: Revision,
         /// The user, group or membership.
         item: Item,

@@ -85,7 +85,7 @@ fn ends_nothing<V: StateView>(
         | StateChangeEvent::LogoutNoticeStored(_)
         | StateChangeEvent::LogoutNoticeRemoved { .. }
         | StateChangeEvent::SweepCursorStored(_)
-        | StateChangeEvent::ReceiverStored(_)
+        | StateChangeEvent::TargetStored(_)
         | StateChangeEvent::CopySet { .. }
         | StateChangeEvent::ChangeForgotten { .. }
         | StateChangeEvent::OutcomeRecorded { .. }

@@ -105,7 +105,7 @@ impl FeatureLevel {
     pub const BOUNDED_WORK: Self = Self(14);
     /// An invitation fails after several mails with an unknown outcome.
     pub(crate) const LIMITED_UNKNOWN_MAILS: Self = Self(14);
-    /// Receipts need evidence, leavers have checklists, and receivers have more options.
+    /// Receipts need evidence, leavers have checklists, and targets have more options.
     pub(crate) const EVIDENCE: Self = Self(14);
     /// Owners of groups, requests for membership, and reviews.
     pub(crate) const DELEGATION: Self = Self(14);
@@ -176,9 +176,9 @@ impl Operation {
             | Self::AddTimedMembers(_)
             | Self::Join(_)
             | Self::PassDeadline
-            | Self::ControlReceiver(_)
+            | Self::ControlTarget(_)
             | Self::ReportDeliveries(_)
-            | Self::AskReceivers(_)
+            | Self::AskTargets(_)
             | Self::TickOff(_)
             | Self::Revoke(_)
             | Self::RaiseLevel { .. }

@@ -44,7 +44,7 @@ use crate::{
         object::{DirectoryObject, ObjectKind, SearchKey, UniqueValueKey},
         schema::Schema,
     },
-    provisioning::{Checklist, Item, Line, Receiver, ReceiverId, RemoteCopy},
+    provisioning::{Checklist, Item, Line, ProvisioningTarget, RemoteCopy, TargetId},
     site::settings::DirectorySetting,
 };
 
@@ -65,7 +65,7 @@ pub struct MemoryState {
     ends: BTreeMap<(ObjectId, ObjectId), Time>,
     origins: BTreeMap<(ObjectId, ObjectId), Vec<crate::Origin>>,
     deadlines: BTreeSet<Deadline>,
-    receivers: BTreeMap<ReceiverId, Receiver>,
+    targets: BTreeMap<TargetId, ProvisioningTarget>,
     copies: BTreeMap<(Revision, Item), RemoteCopy>,
     staged_changes: BTreeMap<StagedChangeId, StagedChange>,
     staged_members: BTreeMap<(StagedChangeId, ObjectKind, ObjectId), GroupMemberChange>,
@@ -187,10 +187,10 @@ impl MemoryState {
             }
             StateChangeEvent::DeadlineStored(deadline) => drop(self.deadlines.insert(*deadline)),
             StateChangeEvent::DeadlineRemoved(deadline) => drop(self.deadlines.remove(deadline)),
-            StateChangeEvent::ReceiverStored(target) => {
-                drop(self.receivers.insert(target.id, (**target).clone()))
+            StateChangeEvent::TargetStored(target) => {
+                drop(self.targets.insert(target.id, (**target).clone()))
             }
-            StateChangeEvent::ReceiverRemoved(id) => drop(self.receivers.remove(id)),
+            StateChangeEvent::TargetRemoved(id) => drop(self.targets.remove(id)),
             StateChangeEvent::CopySet { since, item, copy } => match copy {
                 Some(copy) => drop(self.copies.insert((*since, *item), copy.clone())),
                 None => drop(self.copies.remove(&(*since, *item))),
@@ -732,8 +732,8 @@ impl StateView for MemoryState {
         Ok(self.checklists.get(account).cloned())
     }
 
-    fn receiver(&self, id: &ReceiverId) -> Result<Option<Receiver>, Infallible> {
-        Ok(self.receivers.get(id).cloned())
+    fn provisioning_target(&self, id: &TargetId) -> Result<Option<ProvisioningTarget>, Infallible> {
+        Ok(self.targets.get(id).cloned())
     }
 
     fn copies_of(

@@ -31,7 +31,7 @@ use crate::{
         object::{DirectoryObject, ObjectKind, SearchKey, UniqueValueKey},
         schema::{AttributeNumber, GRANTS, GROUP_NAME, GROUP_PATH, SHARED_ROLE, Schema},
     },
-    provisioning::{Checklist, Item, Line, Receiver, ReceiverId, RemoteCopy},
+    provisioning::{Checklist, Item, Line, ProvisioningTarget, RemoteCopy, TargetId},
     site::settings::DirectorySetting,
 };
 
@@ -195,16 +195,17 @@ pub trait StateView: DirectoryHistoryReader {
     ) -> Result<Vec<DirectoryObject>, Self::Error>;
 
     /// The state of the deliveries to an app; `None` if it has no address for the protocol.
-    fn receiver(&self, id: &ReceiverId) -> Result<Option<Receiver>, Self::Error>;
+    fn provisioning_target(&self, id: &TargetId)
+    -> Result<Option<ProvisioningTarget>, Self::Error>;
 
-    /// The copies of an object and of its memberships at the SCIM receiver that was added at the revision `since`.
+    /// The copies of an object and of its memberships at the SCIM target that was added at the revision `since`.
     fn copies_of(
         &self,
         since: Revision,
         object: &ObjectId,
     ) -> Result<BTreeMap<Item, RemoteCopy>, Self::Error>;
 
-    /// The first items that have a copy at that receiver, in ascending order, at most `limit`.
+    /// The first items that have a copy at that target, in ascending order, at most `limit`.
     fn first_copies(&self, since: Revision, limit: usize) -> Result<Vec<Item>, Self::Error>;
 
     /// The apps in which a user may have an account; `None` if none is recorded.

@@ -1,4 +1,4 @@
-//! Finds the objects that a change concerns at a SCIM receiver, and those that the brake must not hold.
+//! Finds the objects that a change concerns at a SCIM target, and those that the brake must not hold.
 
 use std::collections::BTreeSet;
 
@@ -20,7 +20,7 @@ use crate::{
 /// Number of deactivations or creations that never wait for an admin.
 const FEW: usize = 10;
 
-/// The work that one change causes for a receiver.
+/// The work that one change causes for a target.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct Consequences {
     /// Objects that may differ now.

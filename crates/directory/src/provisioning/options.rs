@@ -1,4 +1,4 @@
-//! The options of a SCIM receiver, and the features that one may lack.
+//! The options of a SCIM target, and the features that one may lack.
 
 use strum::{EnumString, IntoStaticStr, VariantArray};
 
@@ -13,10 +13,10 @@ use crate::{
     },
 };
 
-/// The attributes of an app that steer its SCIM receiver.
+/// The attributes of an app that steer its SCIM target.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Options {
-    /// Whether the receiver's users and groups with equal names are taken over.
+    /// Whether the target's users and groups with equal names are taken over.
     pub adopts: bool,
     /// Whether what is purged here is deleted there.
     pub deletes: bool,
@@ -30,18 +30,18 @@ pub struct Options {
     pub oauth: Option<OauthClient>,
 }
 
-/// This directory as a client of a receiver's authorization server (RFC 6749, section 4.4).
+/// This directory as a client of a target's authorization server (RFC 6749, section 4.4).
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct OauthClient {
     /// URL of the token endpoint.
     pub token_address: String,
-    /// The client id. The client secret is the receiver's secret.
+    /// The client id. The client secret is the target's secret.
     pub client_id: String,
     /// The scopes, separated by spaces.
     pub scope: String,
 }
 
-/// The attribute that a receiver gets as `userName`.
+/// The attribute that a target gets as `userName`.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, EnumString, IntoStaticStr)]
 #[strum(serialize_all = "snake_case")]
 pub enum UserName {
@@ -52,7 +52,7 @@ pub enum UserName {
     Mail,
 }
 
-/// A part of SCIM that some receivers lack. The numbers are stored.
+/// A part of SCIM that some targets lack. The numbers are stored.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, EnumString, IntoStaticStr, VariantArray)]
 #[strum(serialize_all = "snake_case")]
 pub enum Feature {

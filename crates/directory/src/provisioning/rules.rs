@@ -1,10 +1,10 @@
-//! The commands that change receivers. They leave no record in the history, which would have to be delivered in turn.
+//! The commands that change targets. They leave no record in the history, which would have to be delivered in turn.
 
 use std::collections::BTreeMap;
 
 use super::{
-    Control, ControlRequest, CopyState, Feature, Item, Pause, Progress, Protocol, Question,
-    Receiver, ReceiverId, RemoteCopy, Report, Scope, Wanted,
+    Control, ControlRequest, CopyState, Feature, Item, Pause, Progress, Protocol,
+    ProvisioningTarget, Question, RemoteCopy, Report, Scope, TargetId, Wanted,
 };
 use crate::{
     engine::{
@@ -19,7 +19,7 @@ use crate::{
     permissions::Action,
 };
 
-/// The events that add, restart or remove the receivers of an app whose addresses have changed.
+/// The events that add, restart or remove the targets of an app whose addresses have changed.
 pub(crate) fn follow_addresses<V: StateView>(
     view: &V,
     revision: Revision,
@@ -30,24 +30,24 @@ pub(crate) fn follow_addresses<V: StateView>(
         let Some(address) = record.attributes.get(&protocol.address()) else {
             continue;
         };
-        let id = ReceiverId {
+        let id = TargetId {
             app: record.id,
             protocol,
         };
-        let stored = view.receiver(&id)?;
+        let stored = view.provisioning_target(&id)?;
         if let (Protocol::Scim, Some(stored)) = (protocol, &stored) {
             let forget = DueTask::ForgetCopies(stored.since).at(record.stamp.time);
             events.push(StateChangeEvent::DeadlineStored(forget));
         }
-        let new = Receiver::new(id, revision);
-        let receiver = match (protocol, stored) {
+        let new = ProvisioningTarget::new(id, revision);
+        let target = match (protocol, stored) {
             _ if address.after.is_empty() => {
-                events.push(StateChangeEvent::ReceiverRemoved(id));
+                events.push(StateChangeEvent::TargetRemoved(id));
                 continue;
             }
             (_, None) => new,
             // The chain of webhooks continues at the new address.
-            (Protocol::Webhook, Some(stored)) => Receiver {
+            (Protocol::Webhook, Some(stored)) => ProvisioningTarget {
                 version: revision,
                 revision,
                 ..stored
@@ -55,26 +55,26 @@ pub(crate) fn follow_addresses<V: StateView>(
             // Ids of one SCIM server may be those of other users at the next.
             (
                 Protocol::Scim,
-                Some(Receiver {
+                Some(ProvisioningTarget {
                     pause,
                     secrets,
                     secret_set,
                     ..
                 }),
-            ) => Receiver {
+            ) => ProvisioningTarget {
                 pause,
                 secrets,
                 secret_set,
                 ..new
             },
         };
-        events.push(StateChangeEvent::ReceiverStored(Box::new(receiver)));
+        events.push(StateChangeEvent::TargetStored(Box::new(target)));
     }
     Ok(events)
 }
 
-impl Receiver {
-    fn new(id: ReceiverId, revision: Revision) -> Self {
+impl ProvisioningTarget {
+    fn new(id: TargetId, revision: Revision) -> Self {
         Self {
             id,
             since: revision,
@@ -96,7 +96,7 @@ impl Receiver {
         }
     }
 
-    /// Pauses a receiver of a restored cluster. The former cluster may have changed it after the backup, which has
+    /// Pauses a target of a restored cluster. The former cluster may have changed it after the backup, which has
     /// this revision and level.
     pub fn pause_after_restore(&mut self, revision: Revision, level: FeatureLevel) {
         self.pause.get_or_insert(Pause::Restored);
@@ -124,13 +124,13 @@ impl<V: StateView> OperationExecution<'_, V> {
     pub(crate) fn control_receiver(self, request: &ControlRequest) -> RuleResult<V> {
         self.check_rights(Action::Operate)?;
         let (app, protocol) = (find(self.view, &request.app)?.id, request.protocol);
-        let Some(mut receiver) = self.view.receiver(&ReceiverId { app, protocol })? else {
+        let Some(mut target) = self.view.provisioning_target(&TargetId { app, protocol })? else {
             return Ok(self.directory_result(None, Vec::new()));
         };
-        let progress = &mut receiver.progress;
+        let progress = &mut target.progress;
         match (&request.control, protocol) {
-            (Control::Pause, _) => receiver.pause = Some(Pause::Operator),
-            (Control::Resume, _) => receiver.pause = None,
+            (Control::Pause, _) => target.pause = Some(Pause::Operator),
+            (Control::Resume, _) => target.pause = None,
             (Control::Compare, Protocol::Scim) => {
                 (progress.read, progress.is_comparing) = (None, true);
                 // The app may have been upgraded. Hidden members would count as lost, and reading notices if they appear.
@@ -156,25 +156,22 @@ impl<V: StateView> OperationExecution<'_, V> {
                 progress.cursor = to;
             }
             (Control::SetSecret(secret), _) => {
-                receiver.secrets.insert(0, secret.clone());
-                receiver
+                target.secrets.insert(0, secret.clone());
+                target
                     .secrets
                     .truncate(if protocol == Protocol::Webhook { 2 } else { 1 });
-                receiver.secret_set = self.stamp.time;
+                target.secret_set = self.stamp.time;
             }
-            (Control::SetHeader(header), Protocol::Webhook) => receiver.header.clone_from(header),
+            (Control::SetHeader(header), Protocol::Webhook) => target.header.clone_from(header),
             (Control::Compare | Control::Approve(_), Protocol::Webhook)
             | (Control::Rewind(_) | Control::SetHeader(_), Protocol::Scim) => {}
         }
-        (receiver.version, receiver.revision) = (self.revision, self.revision);
-        Ok(self.directory_result(
-            None,
-            vec![StateChangeEvent::ReceiverStored(Box::new(receiver))],
-        ))
+        (target.version, target.revision) = (self.revision, self.revision);
+        Ok(self.directory_result(None, vec![StateChangeEvent::TargetStored(Box::new(target))]))
     }
 
     pub(crate) fn report_deliveries(self, report: &Report) -> RuleResult<V> {
-        let stored = self.view.receiver(&report.receiver)?;
+        let stored = self.view.provisioning_target(&report.receiver)?;
         let Some(mut receiver) = stored.filter(|target| target.revision == report.after) else {
             return Ok(self.directory_result(None, Vec::new()));
         };
@@ -197,26 +194,26 @@ impl<V: StateView> OperationExecution<'_, V> {
         receiver.progress = report.progress.clone();
         receiver.pause = receiver.pause.or(report.is_gone.then_some(Pause::Gone));
         receiver.revision = self.revision;
-        events.push(StateChangeEvent::ReceiverStored(Box::new(receiver)));
+        events.push(StateChangeEvent::TargetStored(Box::new(receiver)));
         Ok(self.directory_result(None, events))
     }
 
-    /// Makes the copies of a user who must be out due now, and discards their evidence. The receivers keep their `revision`,
+    /// Makes the copies of a user who must be out due now, and discards their evidence. The targets keep their `revision`,
     /// so their senders go on.
-    pub(crate) fn ask_receivers(self, question: &Question) -> RuleResult<V> {
+    pub(crate) fn ask_targets(self, question: &Question) -> RuleResult<V> {
         let now = self.stamp.time;
         let mut events = Vec::new();
         for &app in &question.apps {
-            let id = ReceiverId {
+            let id = TargetId {
                 app,
                 protocol: Protocol::Scim,
             };
-            let (Some(mut receiver), Some(app)) =
-                (self.view.receiver(&id)?, self.view.object(&app)?)
+            let (Some(mut target), Some(app)) =
+                (self.view.provisioning_target(&id)?, self.view.object(&app)?)
             else {
                 continue;
             };
-            let plan = Scope::read(self.view, &app, &receiver, now)?.plan(&question.account)?;
+            let plan = Scope::read(self.view, &app, &target, now)?.plan(&question.account)?;
             let Some(step) = plan
                 .own()
                 .filter(|step| matches!(step.wanted, Wanted::Inactive { .. }))
@@ -234,13 +231,13 @@ impl<V: StateView> OperationExecution<'_, V> {
             }
             copy.due = Some(now);
             copy.checked = Revision(0);
-            receiver.asked = self.revision;
+            target.asked = self.revision;
             events.push(StateChangeEvent::CopySet {
-                since: receiver.since,
+                since: target.since,
                 item: step.item,
                 copy: Some(copy),
             });
-            events.push(StateChangeEvent::ReceiverStored(Box::new(receiver)));
+            events.push(StateChangeEvent::TargetStored(Box::new(target)));
         }
         Ok(self.directory_result(None, events))
     }

@@ -1,11 +1,11 @@
-//! Decides what a SCIM receiver should have, and compares that with its copies.
+//! Decides what a SCIM target should have, and compares that with its copies.
 //!
-//! The receiver gets everybody who may open the app, and the groups that open it. Groups are flat there: their members are
+//! The target gets everybody who may open the app, and the groups that open it. Groups are flat there: their members are
 //! the active users in them at any depth.
 
 use sha2::{Digest as _, Sha256};
 
-use super::{CopyState, Feature, Item, Options, Receiver, RemoteCopy, UserName};
+use super::{CopyState, Feature, Item, Options, ProvisioningTarget, RemoteCopy, UserName};
 use crate::{
     apps::access::{self, Applicant, Refusal, Target},
     engine::{level::FeatureLevel, view::StateView},
@@ -21,7 +21,7 @@ use crate::{
 pub struct Scope<'v, V> {
     pub(super) view: &'v V,
     pub(super) app: &'v DirectoryObject,
-    receiver: &'v Receiver,
+    target: &'v ProvisioningTarget,
     user_name: UserName,
     has_groups: bool,
     adopts_by_name: bool,
@@ -30,7 +30,7 @@ pub struct Scope<'v, V> {
     pub(super) opening_groups: Vec<ObjectId>,
 }
 
-/// The attributes of a user that a receiver gets. Missing ones are empty.
+/// The attributes of a user that a target gets. Missing ones are empty.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 #[allow(missing_docs, reason = "they have the meanings of RFC 7643")]
 pub struct ScimUser {
@@ -44,27 +44,27 @@ pub struct ScimUser {
     pub zone: String,
 }
 
-/// The state that an item should have at the receiver.
+/// The state that an item should have at the target.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Wanted {
     /// An active user.
     User(Box<ScimUser>),
     /// No active user.
     Inactive {
-        /// The names by which the receiver may know the user: her user name and her addresses.
+        /// The names by which the target may know the user: her user name and her addresses.
         names: Vec<String>,
         /// Whether she would get in if she could log in. Only then may a user with her name be adopted.
         is_admitted: bool,
     },
     /// A group with this name.
     Group(String),
-    /// A membership, by the receiver's ids of the group and the user. The user may not have one yet.
+    /// A membership, by the target's ids of the group and the user. The user may not have one yet.
     Member(String, String),
     /// No membership.
     NoMember,
-    /// The object can no longer be restored. The receiver deletes or deactivates it, and its copy is forgotten.
+    /// The object can no longer be restored. The target deletes or deactivates it, and its copy is forgotten.
     Gone,
-    /// The receiver gets no groups. The copy is forgotten without a request.
+    /// The target gets no groups. The copy is forgotten without a request.
     Unmanaged,
 }
 
@@ -79,16 +79,16 @@ pub struct Step {
     pub wanted: Wanted,
 }
 
-/// All items of one object, its own first. There are none for an object that does not concern the receiver.
+/// All items of one object, its own first. There are none for an object that does not concern the target.
 #[derive(Debug, Default)]
 pub struct Plan {
     /// The items, whether they differ or not.
     pub steps: Vec<Step>,
     /// Whether the object is a user who can log in, but not to this app. One mistake can do that to many.
     pub is_outside: bool,
-    /// Whether the object is a user who has left, and whom the receiver never got. Only her receipt needs the step.
+    /// Whether the object is a user who has left, and whom the target never got. Only her receipt needs the step.
     pub is_for_receipt: bool,
-    /// Revision after which the receiver must have shown that a user is out; `None` if nothing has to be shown.
+    /// Revision after which the target must have shown that a user is out; `None` if nothing has to be shown.
     pub evidence_after: Option<Revision>,
 }
 
@@ -105,7 +105,7 @@ impl Plan {
         self.evidence_after.is_some_and(|after| checked <= after)
     }
 
-    /// Whether the receiver would get a further active user.
+    /// Whether the target would get a further active user.
     pub fn activates(&self) -> bool {
         self.own().is_some_and(|step| {
             let is_out = |copy: &RemoteCopy| copy.state == CopyState::Inactive;
@@ -115,7 +115,7 @@ impl Plan {
 }
 
 impl Wanted {
-    /// The state of the copy once the receiver has confirmed this.
+    /// The state of the copy once the target has confirmed this.
     pub fn state(&self) -> CopyState {
         let texts = match self {
             Self::Inactive { .. } | Self::NoMember | Self::Gone | Self::Unmanaged => {
@@ -143,7 +143,7 @@ impl Wanted {
 }
 
 impl Step {
-    /// Whether the receiver has confirmed the wanted state.
+    /// Whether the target has confirmed the wanted state.
     pub fn is_confirmed(&self) -> bool {
         self.copy
             .as_ref()
@@ -158,12 +158,12 @@ impl Step {
             || due.map_or(self.wanted == Wanted::Gone, |due| due <= now)
     }
 
-    /// Whether the step takes an access away that the receiver may still give.
+    /// Whether the step takes an access away that the target may still give.
     pub fn revokes(&self) -> bool {
         self.wanted.state() == CopyState::Inactive && self.copy.is_some() && !self.is_confirmed()
     }
 
-    /// Whether the step deactivates a user whom the receiver has confirmed as active.
+    /// Whether the step deactivates a user whom the target has confirmed as active.
     pub fn deactivates(&self) -> bool {
         let is_active_user =
             |copy: &RemoteCopy| !copy.is_group && matches!(copy.state, CopyState::Active(_));
@@ -174,19 +174,19 @@ impl Step {
 }
 
 impl<'v, V: StateView> Scope<'v, V> {
-    /// Reads the scope of an app's SCIM receiver.
+    /// Reads the scope of an app's SCIM target.
     pub fn read(
         view: &'v V,
         app: &'v DirectoryObject,
-        receiver: &'v Receiver,
+        target: &'v ProvisioningTarget,
         now: Time,
     ) -> Result<Self, V::Error> {
         let options = Options::for_app(app);
-        let lacks = options.lacks.union(receiver.progress.lacks);
+        let lacks = options.lacks.union(target.progress.lacks);
         Ok(Self {
             view,
             app,
-            receiver,
+            target,
             user_name: options.user_name,
             adopts_by_name: options.adopts && options.user_name == UserName::LoginName,
             has_groups: !lacks.contains(Feature::Groups),
@@ -195,7 +195,7 @@ impl<'v, V: StateView> Scope<'v, V> {
         })
     }
 
-    /// The groups that the receiver gets, in order.
+    /// The groups that the target gets, in order.
     pub fn groups(&self) -> &[ObjectId] {
         if self.has_groups {
             &self.opening_groups
@@ -206,7 +206,7 @@ impl<'v, V: StateView> Scope<'v, V> {
 
     /// Compares an object with its copies.
     pub fn plan(&self, id: &ObjectId) -> Result<Plan, V::Error> {
-        let mut copies = self.view.copies_of(self.receiver.since, id)?;
+        let mut copies = self.view.copies_of(self.target.since, id)?;
         let own = copies.remove(&Item::from(*id));
         let mut plan = Plan::default();
         let mut groups = Vec::new();
@@ -221,7 +221,7 @@ impl<'v, V: StateView> Scope<'v, V> {
                 let target = if self.adopts_by_name && !was_sent {
                     Target::Adoption(self.app)
                 } else {
-                    Target::Receiver(self.app)
+                    Target::Provisioning(self.app)
                 };
                 match access::decide(self.view, &applicant, target, self.now)? {
                     Ok(admission) => {
@@ -277,7 +277,7 @@ impl<'v, V: StateView> Scope<'v, V> {
             };
             let remote = self
                 .view
-                .copies_of(self.receiver.since, &group)?
+                .copies_of(self.target.since, &group)?
                 .into_values()
                 .next();
             // The creation of the group causes a comparison, which adds its members.
@@ -310,7 +310,7 @@ impl<'v, V: StateView> Scope<'v, V> {
         }
         let departure = self.view.checklist(user)?.and_then(|list| list.departure);
         let left = departure.map_or(Revision(0), |departure| departure.revision);
-        Ok(Some(left.max(self.receiver.progress.restored)))
+        Ok(Some(left.max(self.target.progress.restored)))
     }
 
     fn user_name(&self, user: &DirectoryObject) -> String {

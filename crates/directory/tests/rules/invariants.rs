@@ -327,8 +327,8 @@ fn assert_told_truly(outcome: &CommandOutcome, events: &[StateChangeEvent]) {
         | StateChangeEvent::OriginsSet { .. }
         | StateChangeEvent::DeadlineStored(_)
         | StateChangeEvent::DeadlineRemoved(_)
-        | StateChangeEvent::ReceiverStored(_)
-        | StateChangeEvent::ReceiverRemoved(_)
+        | StateChangeEvent::TargetStored(_)
+        | StateChangeEvent::TargetRemoved(_)
         | StateChangeEvent::CopySet { .. }
         | StateChangeEvent::MembershipRequestStored(_)
         | StateChangeEvent::MembershipRequestRemoved(_)

@@ -30,7 +30,12 @@ fn opens(log: &CommandExecutingTestDirectory) -> bool {
         .is_some_and(|account| {
             let Ok(applicant) = Applicant::read(&log.directory, account.clone(), Time(0));
             matches!(
-                access::decide(&log.directory, &applicant, Target::Receiver(&app), Time(0)),
+                access::decide(
+                    &log.directory,
+                    &applicant,
+                    Target::Provisioning(&app),
+                    Time(0)
+                ),
                 Ok(Ok(_))
             )
         })

@@ -1,4 +1,4 @@
-//! Metrics of the receivers of deliveries.
+//! Metrics of the provisioning targets.
 
 use prometheus::IntGaugeVec;
 use quorid_service::provisioning::Status;
@@ -50,11 +50,11 @@ impl Deliveries {
         Self(GAUGES.map(|(name, help, _)| registry.add(name, help, &["app", "protocol"])))
     }
 
-    /// Replaces all values, so that a removed receiver has none.
-    pub(super) fn set(&self, receivers: &[Status]) {
+    /// Replaces all values, so that a removed target has none.
+    pub(super) fn set(&self, targets: &[Status]) {
         for (gauge, (_, _, value)) in self.0.iter().zip(GAUGES) {
             gauge.reset();
-            for status in receivers {
+            for status in targets {
                 let labels = [status.app.as_str(), status.id.protocol.as_str()];
                 gauge.with_label_values(&labels).update(value(status));
             }

@@ -9,10 +9,10 @@ use serde_json::Value;
 
 use crate::reason;
 
-/// Longest pause that a receiver can ask for.
+/// Longest pause that a target can ask for.
 const RETRY_AFTER_MAX: Duration = Duration::from_secs(60 * 60);
 
-/// Reason why a receiver has not confirmed a request.
+/// Reason why a target has not confirmed a request.
 #[derive(Debug, Clone)]
 pub(super) struct Failure {
     pub(super) text: String,
@@ -27,10 +27,10 @@ pub(super) struct Failure {
 /// The subject of a failure, as far as the answer tells.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Blame {
-    /// The receiver works, but refuses this object.
+    /// The target works, but refuses this object.
     Object,
     /// No request can succeed now.
-    Receiver,
+    Target,
     /// Either. Only other requests can tell.
     Unclear,
     /// The sender has not waited for the answer.
@@ -55,13 +55,13 @@ impl Failure {
         }
     }
 
-    /// Returns a successful answer, and converts all others. `secret` is removed from the receiver's text.
+    /// Returns a successful answer, and converts all others. `secret` is removed from the target's text.
     pub(super) fn check(sent: Result<Answer, Error>, secret: &str) -> Result<Answer, Self> {
         let answer = sent.map_err(|error| {
             let blame = match error {
                 Error::Http(_) | Error::TimedOut(_) => Blame::Unclear,
                 Error::Address | Error::Connect(_) | Error::Refused(_) | Error::TooLarge => {
-                    Blame::Receiver
+                    Blame::Target
                 }
             };
             Self::new(blame, reason(&error.to_string(), secret))
@@ -85,7 +85,7 @@ impl Failure {
         let retry_after = header(header::RETRY_AFTER).filter(|value| !value.is_empty());
         let blame = match status.as_u16() {
             400 | 409 | 412 | 413 | 422 | 501 => Blame::Object,
-            _ if retry_after.is_some() => Blame::Receiver,
+            _ if retry_after.is_some() => Blame::Target,
             _ => Blame::Unclear,
         };
         let scim_type = error.as_ref().and_then(|error| error["scimType"].as_str());
@@ -98,7 +98,7 @@ impl Failure {
         })
     }
 
-    /// Whether the receiver has answered that it has not executed the request.
+    /// Whether the target has answered that it has not executed the request.
     pub(super) fn is_refusal(&self) -> bool {
         self.blame == Blame::Object || self.status.is_some_and(|status| status.is_client_error())
     }
@@ -107,7 +107,7 @@ impl Failure {
         self.status == Some(status)
     }
 
-    /// The pause that the receiver has asked for, as seconds or as a date (RFC 9110, section 10.2.3).
+    /// The pause that the target has asked for, as seconds or as a date (RFC 9110, section 10.2.3).
     pub(super) fn asked_pause(&self, now: Time) -> Duration {
         let text = self.retry_after.as_deref().unwrap_or_default().trim();
         let until = || {

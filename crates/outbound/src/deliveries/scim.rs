@@ -1,4 +1,4 @@
-//! Keeps the users and groups of a SCIM receiver equal to the directory. This file chooses the objects to send next.
+//! Keeps the users and groups of a SCIM target equal to the directory. This file chooses the objects to send next.
 //!
 //! Urgent changes come first. The history, the retries and a comparison take turns, so that none can starve the others.
 //!
@@ -26,7 +26,7 @@ use quorid_runtime::{
     http_client::Client,
     turns::{SEARCHES, turn},
 };
-use quorid_service::provisioning::{Backlog, ReceiverView, Target};
+use quorid_service::provisioning::{Backlog, Target, TargetView};
 use tokio::sync::mpsc;
 
 pub(super) use self::examination::examine;
@@ -138,7 +138,7 @@ impl Schedule<'_> {
     /// The objects that changes concern. `after` is the revision before changes from the history, and `None` for urgent ones.
     fn tasks<'r>(
         &mut self,
-        view: &ReceiverView,
+        view: &TargetView,
         records: impl Iterator<Item = &'r ChangeRecord> + Clone,
         after: Option<Revision>,
     ) -> Result<Queue, Stop> {

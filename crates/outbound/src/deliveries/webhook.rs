@@ -1,4 +1,4 @@
-//! Sends every change to a receiver, in order, by Standard Webhooks. A failure blocks all later messages.
+//! Sends every change to an endpoint, in order, by Standard Webhooks. A failure blocks all later messages.
 
 mod answer;
 mod message;
@@ -131,7 +131,7 @@ async fn send(
     let mut secret = target.secrets[0].0.as_str();
     if let Some((name, value)) = target.header.split_once(": ") {
         head = head.header(name, value.as_bytes());
-        // The receiver has this secret in the request, so its error may quote it.
+        // The endpoint has this secret in the request, so its error may quote it.
         secret = value.rsplit(' ').next().unwrap_or(value);
     }
     let sent = session.send(head, message.body.clone().into()).await;

@@ -1,14 +1,14 @@
-//! Common steps of the tasks of all receivers: they store their progress, pause after failures, and wait for work.
+//! Common steps of the tasks of all targets: they store their progress, pause after failures, and wait for work.
 
 use std::{sync::Arc, time::Duration};
 
 use quorid_directory::{
     Revision, Time,
-    provisioning::{CopyChange, Progress, ReceiverId, Report},
+    provisioning::{CopyChange, Progress, Report, TargetId},
 };
 use quorid_service::{
     DirectoryService, Fault, ServiceError,
-    provisioning::{ReceiverView, Target},
+    provisioning::{Target, TargetView},
 };
 use tokio::{
     sync::watch,
@@ -24,7 +24,7 @@ use crate::backoff;
 
 /// Shortest time between two reports that only move the cursor.
 const REPORT_INTERVAL: Duration = Duration::from_secs(1);
-/// Pause of a receiver after its first failure, and the longest one.
+/// Pause of a target after its first failure, and the longest one.
 const FIRST_PAUSE: Duration = Duration::from_millis(250);
 const LONGEST_PAUSE: Duration = Duration::from_secs(30);
 /// Pause before each piece of work during a burst.
@@ -45,29 +45,29 @@ impl From<Fault> for Stop {
     }
 }
 
-/// The state of one receiver's task.
+/// The state of one target's task.
 pub(super) struct Worker {
     pub(super) service: Arc<DirectoryService>,
     pub(super) app: String,
     pub(super) progress: Progress,
     pub(super) is_gone: bool,
-    id: ReceiverId,
-    /// The receiver's revision and progress after the last report, and the earliest time for the next one.
+    id: TargetId,
+    /// The target's revision and progress after the last report, and the earliest time for the next one.
     stored: (Revision, Progress, Instant),
     news: watch::Receiver<News>,
     failures: u32,
     paused_until: Instant,
-    /// End of the part of the pause that the receiver has asked for.
+    /// End of the part of the pause that the target has asked for.
     asked_until: Instant,
     /// The urgent changes and questions that had come when the present piece of work began.
     seen: (Revision, Revision),
 }
 
 impl Worker {
-    /// Reads the receiver. While its secret cannot be decrypted, that is its error.
+    /// Reads the target. While its secret cannot be decrypted, that is its error.
     pub(super) async fn start(
         service: Arc<DirectoryService>,
-        id: ReceiverId,
+        id: TargetId,
         news: watch::Receiver<News>,
     ) -> Result<(Self, Target), Stop> {
         // A new leader may not have applied the last reports of its predecessor yet.
@@ -76,13 +76,9 @@ impl Worker {
             let view = service.deliveries().view(id)?.ok_or(Stop::Changed)?;
             Self {
                 app: view.app.login_name().to_owned(),
-                progress: view.receiver.progress.clone(),
+                progress: view.target.progress.clone(),
                 is_gone: false,
-                stored: (
-                    view.receiver.revision,
-                    view.receiver.progress,
-                    Instant::now(),
-                ),
+                stored: (view.target.revision, view.target.progress, Instant::now()),
                 failures: 0,
                 paused_until: Instant::now(),
                 asked_until: Instant::now(),
@@ -96,16 +92,16 @@ impl Worker {
             let target = worker.service.deliveries().target(&worker.view()?)?;
             match target {
                 Ok(target) => return Ok((worker, target)),
-                Err(why) => worker.fail(&Failure::new(Blame::Receiver, why)),
+                Err(why) => worker.fail(&Failure::new(Blame::Target, why)),
             }
             worker.wait_after_failure().await?;
         }
     }
 
-    /// Reads the present state. Fails if an admin has changed the receiver since the last report.
-    pub(super) fn view(&self) -> Result<ReceiverView, Stop> {
+    /// Reads the present state. Fails if an admin has changed the target since the last report.
+    pub(super) fn view(&self) -> Result<TargetView, Stop> {
         let view = self.service.deliveries().view(self.id)?;
-        view.filter(|view| view.receiver.revision == self.stored.0 && view.receiver.pause.is_none())
+        view.filter(|view| view.target.revision == self.stored.0 && view.target.pause.is_none())
             .ok_or(Stop::Changed)
     }
 
@@ -148,7 +144,7 @@ impl Worker {
         Ok(())
     }
 
-    /// Records that the receiver has answered as it should.
+    /// Records that the target has answered as it should.
     pub(super) fn succeed(&mut self) {
         self.failures = 0;
         if self.progress.failing_since.take().is_some() {
@@ -160,7 +156,7 @@ impl Worker {
         }
     }
 
-    /// Records a failure of the whole receiver, which then gets no request for a while.
+    /// Records a failure of the whole target, which then gets no request for a while.
     pub(super) fn fail(&mut self, failure: &Failure) {
         let now = self.now();
         if self.progress.failing_since.is_none() || self.progress.error != failure.text {
@@ -194,7 +190,7 @@ impl Worker {
         Instant::now() < self.paused_until
     }
 
-    /// Stores the last failure, and waits for the end of its pause. An urgent change ends the part that the receiver has
+    /// Stores the last failure, and waits for the end of its pause. An urgent change ends the part that the target has
     /// not asked for.
     pub(super) async fn wait_after_failure(&mut self) -> Result<(), Stop> {
         if self.is_paused() {

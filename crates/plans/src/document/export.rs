@@ -153,7 +153,7 @@ pub async fn export(client: &Client) -> Result<String> {
         }
         document
             .receiver
-            .extend(receivers(&directory, stored).map(Into::into));
+            .extend(targets(&directory, stored).map(Into::into));
     }
     let text = toml::to_string(&document);
     let text =
@@ -235,7 +235,7 @@ fn attributes(
     listed.collect()
 }
 
-fn receivers(directory: &Directory, app: &Stored) -> impl Iterator<Item = ReceiverEntry> {
+fn targets(directory: &Directory, app: &Stored) -> impl Iterator<Item = ReceiverEntry> {
     let address = |protocol: Protocol| {
         Some(directory.text(app, protocol.address()).to_owned())
             .filter(|address| !address.is_empty())

@@ -242,7 +242,7 @@ struct Positions<T> {
 
 impl<T> Default for Positions<T> {
     fn default() -> Self {
-        let [attribute, group, service, provider, app, receiver, source] = Default::default();
+        let [attribute, group, service, provider, app, target, source] = Default::default();
         Self {
             settings: BTreeMap::new(),
             sso: None,
@@ -253,7 +253,7 @@ impl<T> Default for Positions<T> {
             service,
             provider,
             app,
-            receiver,
+            receiver: target,
             source,
         }
     }
@@ -301,13 +301,13 @@ impl Document {
         let of_apps = self.app.iter_mut().flat_map(|app| app.value.files());
         let providers = self.provider.iter_mut();
         let of_providers = providers.flat_map(|provider| &mut provider.value.secret_file);
-        let receivers = self.receiver.iter_mut();
-        let of_receivers = receivers.flat_map(|receiver| {
+        let targets = self.receiver.iter_mut();
+        let of_targets = targets.flat_map(|target| {
             let ReceiverEntry {
                 secret_file,
                 header_file,
                 ..
-            } = &mut receiver.value;
+            } = &mut target.value;
             secret_file.iter_mut().chain(header_file)
         });
         let logos = self.sso.iter_mut().flat_map(|sso| {
@@ -330,7 +330,7 @@ impl Document {
         });
         of_apps
             .chain(of_providers)
-            .chain(of_receivers)
+            .chain(of_targets)
             .chain(logos)
             .chain(of_mail)
             .chain(of_backups)
@@ -528,7 +528,7 @@ impl Document {
             .app
             .iter()
             .map(|entry| (&entry.place, "account", &entry.value.name));
-        let receivers = self.receiver.iter().map(|entry| {
+        let targets = self.receiver.iter().map(|entry| {
             (
                 &entry.place,
                 if entry.value.scim.is_some() {
@@ -548,7 +548,7 @@ impl Document {
             .chain(services)
             .chain(providers)
             .chain(apps)
-            .chain(receivers)
+            .chain(targets)
             .chain(sources);
         match all.find(|(_, kind, name)| !seen.insert((*kind, name.trim().to_ascii_lowercase()))) {
             Some((place, ..)) => {

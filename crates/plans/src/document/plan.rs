@@ -22,9 +22,8 @@ use super::{
     file::Document,
     members,
     object::Object,
-    receivers,
     secrets::Secrets,
-    site,
+    site, targets,
 };
 use crate::{
     Change, Error, Files, Result,
@@ -74,7 +73,7 @@ pub struct Plan<'a> {
     first: Vec<site::Step>,
     objects: Vec<Step>,
     apps: Batch,
-    receivers: Vec<receivers::Step>,
+    targets: Vec<targets::Step>,
     /// They follow the objects, because a new source starts to sync at once.
     sources: site::Sources,
     /// They come last, because they may ask more of the admin who applies them.
@@ -144,7 +143,7 @@ impl<'a> Plan<'a> {
         let mut sources = site::Sources::compare(document, client, files).await?;
         leftovers.differences.append(&mut sources.surplus);
         let mut plan = Self {
-            receivers: Vec::new(),
+            targets: Vec::new(),
             sources,
             settings: site::settings(document, client).await?,
             document,
@@ -162,7 +161,7 @@ impl<'a> Plan<'a> {
             compared_members: 0,
             warnings: Vec::new(),
         };
-        plan.compare_receivers(client).await?;
+        plan.compare_targets(client).await?;
         for wanted in wanted {
             plan.compare(wanted, client).await?;
         }
@@ -226,15 +225,15 @@ impl<'a> Plan<'a> {
         Ok(())
     }
 
-    async fn compare_receivers(&mut self, client: &Client) -> Result {
+    async fn compare_targets(&mut self, client: &Client) -> Result {
         let (document, directory) = (self.document, &self.directory);
         if document.receiver.is_empty() && !self.options.prunes && document.whole.is_none() {
             return Ok(());
         }
         let stored = client.receivers(None).await?;
         for entry in &document.receiver {
-            self.receivers.extend(
-                receivers::Step::new(&entry.value, &entry.place, directory, &stored)
+            self.targets.extend(
+                targets::Step::new(&entry.value, &entry.place, directory, &stored)
                     .map_err(|error| error.after(&entry.place))?,
             );
         }
@@ -246,19 +245,19 @@ impl<'a> Plan<'a> {
             .chain(providers)
             .map(|name| key(name))
             .collect();
-        let surplus = stored.iter().filter(|receiver| {
-            listed.contains(&key(&receiver.app)) && leftovers::is_unlisted(receiver, document)
+        let surplus = stored.iter().filter(|target| {
+            listed.contains(&key(&target.app)) && leftovers::is_unlisted(target, document)
         });
-        for receiver in surplus {
-            let Some(protocol) = Protocol::parse(&receiver.protocol) else {
+        for target in surplus {
+            let Some(protocol) = Protocol::parse(&target.protocol) else {
                 continue;
             };
-            let removal = receivers::Step::removal(receiver, protocol, &directory.schema)?;
+            let removal = targets::Step::removal(target, protocol, &directory.schema)?;
             let owner = directory
-                .get(Kind::Service, &receiver.app)
+                .get(Kind::Service, &target.app)
                 .map(|app| directory.owner(app));
             if self.options.prunes && owner == document.managed_by.as_deref() {
-                self.receivers.push(removal);
+                self.targets.push(removal);
             } else if document.whole.is_some() {
                 self.leftovers.differences.push(removal.difference);
             }
@@ -315,12 +314,12 @@ impl<'a> Plan<'a> {
             .iter()
             .filter(|step| !self.is_restored(&step.wanted.object));
         let objects = objects.map(|step| &step.difference);
-        let receivers = self.receivers.iter().map(|step| &step.difference);
+        let targets = self.targets.iter().map(|step| &step.difference);
         let identities = self.identities.iter().map(|identity| &identity.difference);
         identities
             .chain(first)
             .chain(objects)
-            .chain(receivers)
+            .chain(targets)
             .chain(self.sources.steps.iter().map(|step| &step.difference))
             .chain(self.settings.iter().map(|step| &step.difference))
             .chain(self.pruned.iter().map(|pruned| &pruned.1))
@@ -388,7 +387,7 @@ impl<'a> Plan<'a> {
         let movers = self.joining();
         self.remove_members(client, |member| movers.contains(&member.to_string()))
             .await?;
-        for step in &self.receivers {
+        for step in &self.targets {
             step.execute(client).await?;
             progress.done(&step.difference, None)?;
         }

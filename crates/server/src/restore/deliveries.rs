@@ -5,17 +5,17 @@ use quorid_state::DirectoryStore;
 use quorid_storage::Fault;
 
 pub(super) fn pause_all(state: &DirectoryStore) -> Result<(), Fault> {
-    let receivers = state.read()?.receivers()?;
-    if receivers.is_empty() {
+    let targets = state.read()?.provisioning_targets()?;
+    if targets.is_empty() {
         return Ok(());
     }
     let applied = state.read()?.position()?.applied.unwrap_or_default();
     let revision = state.read()?.revision()?;
     let level = state.read()?.level()?;
     state.write(|batch| {
-        for mut receiver in receivers {
-            receiver.pause_after_restore(revision, level);
-            batch.record(&StateChangeEvent::ReceiverStored(Box::new(receiver)))?;
+        for mut target in targets {
+            target.pause_after_restore(revision, level);
+            batch.record(&StateChangeEvent::TargetStored(Box::new(target)))?;
         }
         batch.applied(applied);
         Ok(())

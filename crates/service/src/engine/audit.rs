@@ -410,7 +410,7 @@ fn operation_line(operation: &Operation, schema: &Schema, by: AuditLine) -> Audi
         Operation::Delegation(step) => delegation::line(step),
         Operation::NoteSweep(_) => ("note_sweep", AuditLine::default()),
         Operation::PassDeadline => ("pass_deadline", AuditLine::default()),
-        Operation::ControlReceiver(request) => {
+        Operation::ControlTarget(request) => {
             let mut line = selector_line(&request.app);
             line.attributes = vec![schema.name(request.protocol.address()).name.into_owned()];
             let action = match request.control {
@@ -425,7 +425,7 @@ fn operation_line(operation: &Operation, schema: &Schema, by: AuditLine) -> Audi
             (action, line)
         }
         Operation::ReportDeliveries(_) => ("deliver", AuditLine::default()),
-        Operation::AskReceivers(question) => ("ask_receivers", account_id_line(question.account)),
+        Operation::AskTargets(question) => ("ask_receivers", account_id_line(question.account)),
         Operation::TickOff(tick) => {
             let mut line = account_id_line(tick.account);
             let app = named_first([&ObjectSelector::AccountId(tick.app)].into_iter());

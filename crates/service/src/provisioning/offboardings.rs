@@ -44,7 +44,7 @@ pub(crate) struct KnownDepartures(Mutex<Departures>);
 struct Departures {
     /// `None` until the checklists have been read.
     revision: Option<Revision>,
-    /// The versions of the services and receivers against which the departures were examined.
+    /// The versions of the services and targets against which the departures were examined.
     setup: Vec<(ObjectId, Revision)>,
     times: BTreeMap<ObjectId, Time>,
     /// The departures that are not known to be complete.
@@ -145,9 +145,9 @@ impl Deliveries<'_> {
             .iter()
             .map(|app| (app.id, app.version))
             .collect();
-        for receiver in self.views(&view)? {
-            setup.push((receiver.app.id, receiver.app.version));
-            setup.push((receiver.app.id, receiver.receiver.version));
+        for target in self.views(&view)? {
+            setup.push((target.app.id, target.app.version));
+            setup.push((target.app.id, target.target.version));
         }
         Ok(setup)
     }

@@ -1,4 +1,4 @@
-//! Dry runs: what a receiver would get next. They compare the directory with the stored copies, and send nothing.
+//! Dry runs: what a target would get next. They compare the directory with the stored copies, and send nothing.
 
 use quorid_directory::{
     ObjectId, ObjectSelector, Revision, SCIM_DELETES,
@@ -7,7 +7,7 @@ use quorid_directory::{
 use quorid_runtime::turns::{SEARCHES, turn};
 use quorid_storage::Fault;
 
-use super::{Backlog, Deliveries, Error, ReceiverView, no_receiver};
+use super::{Backlog, Deliveries, Error, TargetView, no_target};
 use crate::{AtRevision, Caller};
 
 /// Number of objects or changes in one step.
@@ -26,7 +26,7 @@ pub struct Preview {
     pub next: String,
 }
 
-/// A pending delivery to a receiver.
+/// A pending delivery to a target.
 #[derive(Debug)]
 pub struct Intention {
     /// `create`, `update`, `deactivate`, `delete`, `create_group`, `update_group`, `add_member`, `remove_member`, and for
@@ -34,12 +34,12 @@ pub struct Intention {
     pub action: &'static str,
     /// Name of the user or group.
     pub name: String,
-    /// Name of a membership's group, the revision of a webhook, or the receiver's id of a namesake.
+    /// Name of a membership's group, the revision of a webhook, or the target's id of a namesake.
     pub detail: String,
 }
 
 impl Deliveries<'_> {
-    /// Returns a page of what a receiver would get. `after` is the end of the previous page, or empty. With
+    /// Returns a page of what a target would get. `after` is the end of the previous page, or empty. With
     /// `lists_namesakes`, the page has the local users with an active user there that is not managed from here.
     pub async fn preview(
         self,
@@ -49,7 +49,7 @@ impl Deliveries<'_> {
         lists_namesakes: bool,
     ) -> Result<AtRevision<Preview>, Error> {
         let (_, id) = self.find(caller, app, protocol).await?;
-        let view = self.view(id)?.ok_or_else(|| no_receiver(protocol))?;
+        let view = self.view(id)?.ok_or_else(|| no_target(protocol))?;
         let invalid = || Error::Invalid("the page token does not belong to this list".to_owned());
         let after = Some(after).filter(|after| !after.is_empty());
         let preview = match protocol {
@@ -70,7 +70,7 @@ impl Deliveries<'_> {
     }
 }
 
-impl ReceiverView {
+impl TargetView {
     async fn preview_scim(
         &self,
         caller: &Caller,
@@ -152,7 +152,7 @@ impl ReceiverView {
             detail: revision.to_string(),
         };
         let intentions =
-            match self.backlog(after.map_or(self.receiver.progress.cursor, Revision), PAGE)? {
+            match self.backlog(after.map_or(self.target.progress.cursor, Revision), PAGE)? {
                 Backlog::Lost(floor) => vec![intention("gap", "", floor)],
                 Backlog::Changes(changes) => {
                     let all = changes.iter();

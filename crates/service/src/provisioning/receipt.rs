@@ -20,7 +20,7 @@ use quorid_state::ReadView;
 use quorid_storage::Fault;
 use tokio::time::{Instant, sleep};
 
-use super::{Deliveries, Error, ReceiverView, State};
+use super::{Deliveries, Error, State, TargetView};
 use crate::{AtRevision, Caller, ServiceError};
 
 /// Longest time for which one request waits.
@@ -42,9 +42,9 @@ pub struct Receipt {
     pub revision: Revision,
     /// Whether the account is a user who is disabled, expired or deleted. Only then can lines be ticked off.
     pub has_left: bool,
-    /// A line for each receiver, in the order of the apps' names.
+    /// A line for each target, in the order of the apps' names.
     pub confirmations: Vec<Confirmation>,
-    /// If she has left: a line for each app without a SCIM receiver in which she may have an account, in the same order.
+    /// If she has left: a line for each app without a SCIM target in which she may have an account, in the same order.
     pub by_hand: Vec<Confirmation>,
 }
 
@@ -55,7 +55,7 @@ pub struct Confirmation {
     pub app_id: ObjectId,
     /// Login name of the app.
     pub app: String,
-    /// Protocol of the receiver; `None` in [`Receipt::by_hand`].
+    /// Protocol of the target; `None` in [`Receipt::by_hand`].
     pub protocol: Option<Protocol>,
     /// The app's answer.
     pub answer: Answer,
@@ -247,7 +247,7 @@ impl Deliveries<'_> {
     async fn ask(self, account: ObjectId, apps: Vec<ObjectId>) -> Result<(), ServiceError> {
         let service = self.service;
         if !apps.is_empty() {
-            let command = service.own_command(Operation::AskReceivers(Question { account, apps }));
+            let command = service.own_command(Operation::AskTargets(Question { account, apps }));
             service
                 .propose_command(IfNotLeader::Forward, command)
                 .await?;
@@ -273,24 +273,24 @@ impl Deliveries<'_> {
             checklist.add_present(&view, &account.id, self.service.clock.now())?;
         }
         let mut confirmations = Vec::new();
-        for receiver in self.views(&view)? {
-            let protocol = receiver.receiver.id.protocol;
+        for target in self.views(&view)? {
+            let protocol = target.target.id.protocol;
             let answer = match protocol {
                 Protocol::Scim => {
-                    let had_access = has_left && had_access(&view, &checklist, &receiver.app)?;
-                    receiver.scim_answer(&account, &checklist, had_access)?
+                    let had_access = has_left && had_access(&view, &checklist, &target.app)?;
+                    target.scim_answer(&account, &checklist, had_access)?
                 }
-                Protocol::Webhook => receiver.webhook_answer(revision)?,
+                Protocol::Webhook => target.webhook_answer(revision)?,
             };
             if let Some(answer) = answer {
                 let line = if has_left {
-                    checklist.line(&receiver.app.id)
+                    checklist.line(&target.app.id)
                 } else {
                     None
                 };
                 confirmations.push(confirmation(
                     &view,
-                    &receiver.app,
+                    &target.app,
                     Some(protocol),
                     answer,
                     line,
@@ -440,11 +440,11 @@ fn confirmation(
     })
 }
 
-impl ReceiverView {
-    /// `None` if the receiver was added after the change at `revision`.
+impl TargetView {
+    /// `None` if the target was added after the change at `revision`.
     fn webhook_answer(&self, revision: Revision) -> Result<Option<Answer>, Fault> {
-        let progress = &self.receiver.progress;
-        Ok(Some(if revision <= self.receiver.since {
+        let progress = &self.target.progress;
+        Ok(Some(if revision <= self.target.since {
             return Ok(None);
         } else if progress.lost_after < revision && revision <= progress.lost_until {
             Answer::Open(
@@ -457,24 +457,24 @@ impl ReceiverView {
         }))
     }
 
-    /// `None` if the receiver has nothing to do with the account.
+    /// `None` if the target has nothing to do with the account.
     fn scim_answer(
         &self,
         account: &DirectoryObject,
         checklist: &Checklist,
         had_access: bool,
     ) -> Result<Option<Answer>, Fault> {
-        let (plan, progress) = (self.scope()?.plan(&account.id)?, &self.receiver.progress);
+        let (plan, progress) = (self.scope()?.plan(&account.id)?, &self.target.progress);
         // A step that exists only for the checklist is useless if there is nothing to confirm.
         let is_needless = plan.is_for_receipt && plan.evidence_after.is_none();
         let own = if is_needless { None } else { plan.own() };
         let Some(own) = own else {
-            // Until its lists are read, the receiver may have anybody.
+            // Until its lists are read, the target may have anybody.
             let is_unread = progress.read.is_none() && account.kind == ObjectKind::User;
             return is_unread.then(|| self.delay(None)).transpose();
         };
         // The former cluster may have sent more than the backup knows.
-        if self.receiver.pause == Some(Pause::Restored) {
+        if self.target.pause == Some(Pause::Restored) {
             return self.delay(None).map(Some);
         }
         let error_of =
@@ -525,7 +525,7 @@ impl ReceiverView {
         }))
     }
 
-    /// Explains why the receiver has not confirmed. `error` is that of the account itself.
+    /// Explains why the target has not confirmed. `error` is that of the account itself.
     fn delay(&self, error: Option<String>) -> Result<Answer, Fault> {
         let status = self.status(0)?;
         Ok(match (status.state, error) {

@@ -6,7 +6,7 @@ use quorid_directory::{
     ChangeRecord, DirectoryObject, HistoryRecord, LOGIN_NAME, MAIL, ObjectId, ObjectKind,
     ObjectView as _, Operation, Revision, StateView as _, Time,
     provisioning::{
-        Consequences, Item, Options, Plan, Receiver, ReceiverId, RemoteCopy, Report, Scope,
+        Consequences, Item, Options, Plan, ProvisioningTarget, RemoteCopy, Report, Scope, TargetId,
         ended_members, is_urgent,
     },
 };
@@ -30,22 +30,22 @@ const MEMBERS_STEP: usize = 1_000;
 /// Time for which a replaced secret still signs webhooks, in ms.
 const OVERLAP_MS: u64 = 24 * 60 * 60 * 1_000;
 
-/// A receiver and its app, in one state of the directory. Drop it before a request is sent.
-pub struct ReceiverView {
+/// A target and its app, in one state of the directory. Drop it before a request is sent.
+pub struct TargetView {
     pub(super) view: ReadView,
     /// The app's service account.
     pub app: DirectoryObject,
-    /// The stored receiver.
-    pub receiver: Receiver,
+    /// The stored target.
+    pub target: ProvisioningTarget,
     /// Time at which the state was read.
     pub now: Time,
 }
 
-/// The address of a receiver, with its decrypted secrets.
+/// The address of a target, with its decrypted secrets.
 pub struct Target {
     /// App and protocol.
-    pub id: ReceiverId,
-    /// The options of a SCIM receiver.
+    pub id: TargetId,
+    /// The options of a SCIM target.
     pub options: Options,
     /// A header of each webhook, as `name: value`; empty for none.
     pub header: Zeroizing<String>,
@@ -65,12 +65,12 @@ pub enum Backlog {
     Changes(Vec<(Revision, HistoryRecord)>),
 }
 
-/// The receivers that the leader sends to, and the changes since its last look.
+/// The targets that the leader sends to, and the changes since its last look.
 pub struct Outlook {
     /// The leader's term.
     pub term: u64,
-    /// Each receiver that is not stopped, with the revision of the last change of its settings.
-    pub receivers: Vec<(ReceiverId, Revision)>,
+    /// Each target that is not stopped, with the revision of the last change of its settings.
+    pub targets: Vec<(TargetId, Revision)>,
     /// Revision up to which the history was read.
     pub seen: Revision,
     /// Number of the changes.
@@ -82,7 +82,7 @@ pub struct Outlook {
 }
 
 impl Deliveries<'_> {
-    /// Reads the receivers, and the changes after `seen`. Fails unless this server leads.
+    /// Reads the targets, and the changes after `seen`. Fails unless this server leads.
     pub fn outlook(self, seen: Option<Revision>) -> Result<Outlook, ServiceError> {
         let node = &self.service.node;
         node.check_leader()?;
@@ -90,7 +90,7 @@ impl Deliveries<'_> {
         let revision = view.revision()?;
         let mut outlook = Outlook {
             term,
-            receivers: Vec::new(),
+            targets: Vec::new(),
             seen: revision,
             changes: 0,
             urgent: Vec::new(),
@@ -101,13 +101,13 @@ impl Deliveries<'_> {
             .into_iter()
             .filter(|target| target.stopped().is_none())
         {
-            outlook.receivers.push((
-                target.receiver.id,
-                target.receiver.version.max(target.app.version),
+            outlook.targets.push((
+                target.target.id,
+                target.target.version.max(target.app.version),
             ));
-            outlook.asked = outlook.asked.max(target.receiver.asked);
+            outlook.asked = outlook.asked.max(target.target.asked);
         }
-        if !outlook.receivers.is_empty() {
+        if !outlook.targets.is_empty() {
             // A new leader hurries with the last changes of its predecessor too.
             let seen = seen.unwrap_or(Revision(revision.0.saturating_sub(LOOKED_AT_MAX as u64)));
             view.changes(seen, |revision, record| {
@@ -138,38 +138,42 @@ impl Deliveries<'_> {
             .unwrap_or(Ok(()))?)
     }
 
-    /// Reads a receiver in this server's state; `None` if it does not exist.
-    pub fn view(self, id: ReceiverId) -> Result<Option<ReceiverView>, Fault> {
+    /// Reads a target in this server's state; `None` if it does not exist.
+    pub fn view(self, id: TargetId) -> Result<Option<TargetView>, Fault> {
         let view = self.service.node.read()?;
-        view.receiver(&id)?
+        view.provisioning_target(&id)?
             .map_or(Ok(None), |target| self.with_app(&view, target))
     }
 
-    pub(super) fn views(self, view: &ReadView) -> Result<Vec<ReceiverView>, Fault> {
-        let all = view.receivers()?.into_iter();
+    pub(super) fn views(self, view: &ReadView) -> Result<Vec<TargetView>, Fault> {
+        let all = view.provisioning_targets()?.into_iter();
         all.filter_map(|target| self.with_app(view, target).transpose())
             .collect()
     }
 
-    fn with_app(self, view: &ReadView, receiver: Receiver) -> Result<Option<ReceiverView>, Fault> {
-        let (app, now) = (view.object(&receiver.id.app)?, self.service.clock.now());
-        Ok(app.map(|app| ReceiverView {
+    fn with_app(
+        self,
+        view: &ReadView,
+        target: ProvisioningTarget,
+    ) -> Result<Option<TargetView>, Fault> {
+        let (app, now) = (view.object(&target.id.app)?, self.service.clock.now());
+        Ok(app.map(|app| TargetView {
             view: view.clone(),
             app,
-            receiver,
+            target,
             now,
         }))
     }
 
-    /// Decrypts the secrets of a receiver. The inner error tells the admin why that is impossible.
-    pub fn target(self, view: &ReceiverView) -> Result<Result<Target, &'static str>, ServiceError> {
-        let Receiver {
+    /// Decrypts the secrets of a target. The inner error tells the admin why that is impossible.
+    pub fn target(self, view: &TargetView) -> Result<Result<Target, &'static str>, ServiceError> {
+        let ProvisioningTarget {
             id,
             secrets,
             secret_set,
             header,
             ..
-        } = &view.receiver;
+        } = &view.target;
         if secrets.is_empty() {
             return Ok(Err("the SCIM target or webhook has no secret; set one"));
         }
@@ -225,7 +229,7 @@ impl Deliveries<'_> {
             .await?)
     }
 
-    /// Stores a report. Returns the receiver's new `revision`, or `None` if somebody else has changed it first.
+    /// Stores a report. Returns the target's new `revision`, or `None` if somebody else has changed it first.
     pub async fn report(self, report: Report) -> Result<Option<Revision>, ServiceError> {
         let (service, id) = (self.service, report.receiver);
         let command = service.own_command(Operation::ReportDeliveries(Box::new(report)));
@@ -236,15 +240,15 @@ impl Deliveries<'_> {
         Ok(service
             .node
             .read()?
-            .receiver(&id)?
+            .provisioning_target(&id)?
             .map(|target| target.revision)
             .filter(|stored| *stored == revision))
     }
 }
 
-impl ReceiverView {
+impl TargetView {
     pub(super) fn scope(&self) -> Result<Scope<'_, ReadView>, Fault> {
-        Scope::read(&self.view, &self.app, &self.receiver, self.now)
+        Scope::read(&self.view, &self.app, &self.target, self.now)
     }
 
     /// Revision of this state.
@@ -276,7 +280,7 @@ impl ReceiverView {
         VisibleChange::unrestricted(&self.view, revision, record)
     }
 
-    /// The work that each of these changes causes for a SCIM receiver. `after` is the revision before them, if they are next in
+    /// The work that each of these changes causes for a SCIM target. `after` is the revision before them, if they are next in
     /// the history.
     pub fn consequences<'r>(
         &self,
@@ -352,7 +356,7 @@ impl ReceiverView {
         ids.iter().map(|id| scope.plan(id)).collect()
     }
 
-    /// The groups that the receiver gets.
+    /// The groups that the target gets.
     pub fn groups(&self) -> Result<Vec<ObjectId>, Fault> {
         Ok(self.scope()?.groups().to_vec())
     }
@@ -361,7 +365,7 @@ impl ReceiverView {
     pub fn copy(&self, id: &ObjectId) -> Result<Option<RemoteCopy>, Fault> {
         Ok(self
             .view
-            .copies_of(self.receiver.since, id)?
+            .copies_of(self.target.since, id)?
             .remove(&Item::from(*id)))
     }
 
@@ -377,7 +381,7 @@ impl ReceiverView {
 
     /// Up to `limit` items that are sent again, the earliest first, each with its time.
     pub fn due(&self, limit: usize) -> Result<Vec<(Time, Item)>, Fault> {
-        self.view.due_copies(self.receiver.since, limit)
+        self.view.due_copies(self.target.since, limit)
     }
 
     /// The next objects after `after` that have copies; with `with_others`, the next of all. An empty list is the end.
@@ -388,6 +392,6 @@ impl ReceiverView {
         limit: usize,
     ) -> Result<Vec<ObjectId>, Fault> {
         self.view
-            .compared_objects(self.receiver.since, with_others, after, limit)
+            .compared_objects(self.target.since, with_others, after, limit)
     }
 }

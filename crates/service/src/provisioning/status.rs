@@ -1,30 +1,30 @@
-//! The state of receivers, as admins and monitors read it. It is replicated, so every server can answer.
+//! The state of targets, as admins and monitors read it. It is replicated, so every server can answer.
 
 use quorid_directory::{
     ObjectId, ObjectSelector, ObjectView as _, StateView as _, Time,
-    provisioning::{Features, Options, Pause, Progress, ReceiverId},
+    provisioning::{Features, Options, Pause, Progress, TargetId},
 };
 use quorid_storage::Fault;
 use strum::IntoStaticStr;
 
-use super::{Deliveries, ReceiverView};
+use super::{Deliveries, TargetView};
 use crate::{AtRevision, Caller, ServiceError};
 
 /// Maximum number of failed items in the status of one app.
 const FAILED_MAX: usize = 100;
 /// Maximum number of items that are read to find them.
 const LOOKED_AT_MAX: usize = 2_000;
-/// Lag in ms from which a receiver counts as behind. Its cursor is stored once a second.
+/// Lag in ms from which a target counts as behind. Its cursor is stored once a second.
 const BEHIND_MS: u64 = 3_000;
 
-/// A receiver without its secrets.
+/// A target without its secrets.
 #[derive(Debug)]
 pub struct Status {
     /// App and protocol.
-    pub id: ReceiverId,
+    pub id: TargetId,
     /// Login name of the app.
     pub app: String,
-    /// The receiver's URL.
+    /// The target's URL.
     pub address: String,
     /// Fingerprint of its secret. Only [`Deliveries::list`] sets it.
     pub secret_fingerprint: String,
@@ -48,7 +48,7 @@ pub struct Status {
     pub failed_items: Vec<FailedItem>,
 }
 
-/// Summary of a receiver's state.
+/// Summary of a target's state.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, IntoStaticStr)]
 #[strum(serialize_all = "snake_case")]
 pub enum State {
@@ -70,7 +70,7 @@ pub enum State {
     Current,
 }
 
-/// An item that a SCIM receiver has not confirmed.
+/// An item that a SCIM target has not confirmed.
 #[derive(Debug)]
 pub struct FailedItem {
     /// Id of the user or group.
@@ -134,7 +134,7 @@ impl Status {
 }
 
 impl Deliveries<'_> {
-    /// Lists all receivers, or those of one app with their failed items. Without a leader, the answer may be stale.
+    /// Lists all targets, or those of one app with their failed items. Without a leader, the answer may be stale.
     pub async fn list(
         self,
         caller: &Caller,
@@ -181,7 +181,7 @@ impl Deliveries<'_> {
         AtRevision::read_from(&view, all)
     }
 
-    /// Lists all receivers in this server's state, for its metrics.
+    /// Lists all targets in this server's state, for its metrics.
     pub fn statuses(self) -> Result<Vec<Status>, ServiceError> {
         let views = self.views(&self.service.node.read()?)?;
         Ok(views
@@ -191,19 +191,19 @@ impl Deliveries<'_> {
     }
 }
 
-impl ReceiverView {
+impl TargetView {
     pub(super) fn stopped(&self) -> Option<State> {
         let is_disabled = !self.app.may_log_in(self.now);
-        let paused = self.receiver.pause.map(State::Paused);
+        let paused = self.target.pause.map(State::Paused);
         paused.or(is_disabled.then_some(State::Disabled)).or(self
-            .receiver
+            .target
             .secrets
             .is_empty()
             .then_some(State::NoSecret))
     }
 
     pub(super) fn status(&self, failed_max: usize) -> Result<Status, Fault> {
-        let (receiver, progress) = (&self.receiver, &self.receiver.progress);
+        let (target, progress) = (&self.target, &self.target.progress);
         let mut oldest = progress.failing_since.unwrap_or(self.now);
         self.view.changes(progress.cursor, |_, record| {
             oldest = oldest.min(record.stamp().time);
@@ -224,18 +224,18 @@ impl ReceiverView {
             .into_iter()
             .find_map(|(holds, state)| holds.then_some(state));
         Ok(Status {
-            id: receiver.id,
+            id: target.id,
             app: self.app.login_name().to_owned(),
-            address: self.app.text(receiver.id.protocol.address()).to_owned(),
+            address: self.app.text(target.id.protocol.address()).to_owned(),
             secret_fingerprint: String::new(),
             header_fingerprint: String::new(),
             lacks: Options::for_app(&self.app).lacks.union(progress.lacks),
-            namesakes: receiver.namesakes,
+            namesakes: target.namesakes,
             state: self.stopped().or(first).unwrap_or(State::Current),
             lag_ms,
             progress: progress.clone(),
-            accounts: receiver.accounts,
-            failed: receiver.failed,
+            accounts: target.accounts,
+            failed: target.failed,
             failed_items: self.failed_items(failed_max)?,
         })
     }
@@ -243,13 +243,13 @@ impl ReceiverView {
     /// Up to `limit` items with an error, those that are tried next first.
     pub fn failed_items(&self, limit: usize) -> Result<Vec<FailedItem>, Fault> {
         let mut found = Vec::new();
-        if limit == 0 || self.receiver.failed == 0 {
+        if limit == 0 || self.target.failed == 0 {
             return Ok(found);
         }
         for (retry, item) in self.due(LOOKED_AT_MAX)? {
             let copy = self
                 .view
-                .copies_of(self.receiver.since, &item.object)?
+                .copies_of(self.target.since, &item.object)?
                 .remove(&item);
             if let Some(error) = copy
                 .map(|copy| copy.error)

@@ -170,7 +170,7 @@ fn unconfirmed_names(view: &ReadView, now: Time) -> Result<Vec<String>, Fault> {
                 NameCheck::Kept => "keeps",
                 NameCheck::Denied => "loses",
             };
-            if access::decide(view, &applicant, Target::Receiver(app), now)?.is_ok() {
+            if access::decide(view, &applicant, Target::Provisioning(app), now)?.is_ok() {
                 effects.insert(format!(
                     "{} has an unconfirmed username, and {effect} access to {}",
                     applicant.account.name(),

@@ -91,7 +91,11 @@ impl ReadView {
         if self.deadlines(usize::MAX)? != deadlines {
             return Ok(Some("the deadlines differ"));
         }
-        if !self.receivers()?.iter().eq(model.receivers()) {
+        if !self
+            .provisioning_targets()?
+            .iter()
+            .eq(model.provisioning_targets())
+        {
             return Ok(Some("the receivers differ"));
         }
         for ((since, item), copy) in model.copies() {

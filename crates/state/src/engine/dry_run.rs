@@ -7,7 +7,7 @@ use quorid_directory::{
     HistoryRecordSummary, HolderName, LoginNameReservation, ObjectId, ObjectKind, RequestId,
     Revision, RuleSet, SsoConfiguration, StagedChange, StagedChangeId, StateView, StoredHash, Time,
     TokenId, UniqueValueKey, decide,
-    provisioning::{Item, Receiver, ReceiverId, RemoteCopy},
+    provisioning::{Item, ProvisioningTarget, RemoteCopy, TargetId},
 };
 use quorid_storage::{Fault, StateTableReader as _};
 

@@ -176,7 +176,7 @@ macro_rules! uncached_lookups {
             account_ids() -> Vec<ObjectId> = $crate::model::object::account_ids;
             objects_after(id: &ObjectId, limit: usize) -> Vec<quorid_directory::DirectoryObject>
                 = $crate::model::object::after;
-            receiver(id: &ReceiverId) -> Option<Receiver> = $crate::provisioning::receiver;
+            provisioning_target(id: &TargetId) -> Option<ProvisioningTarget> = $crate::provisioning::target;
             membership_requests(id: &ObjectId) -> Vec<quorid_directory::delegation::Request>
                 = $crate::groups::delegation::requests;
             checklist(account: &ObjectId) -> Option<quorid_directory::provisioning::Checklist>

@@ -12,7 +12,7 @@ use quorid_directory::{
     LazyRules, LoginNameReservation, ObjectId, ObjectKind, RequestId, Revision, RuleSet, Schema,
     SsoConfiguration, StagedChange, StagedChangeId, StateChangeEvent, StateView, StoredHash, Time,
     TokenId, UniqueValueKey, decide,
-    provisioning::{Item, Receiver, ReceiverId, RemoteCopy},
+    provisioning::{Item, ProvisioningTarget, RemoteCopy, TargetId},
     reject_above_level,
 };
 use quorid_storage::{
@@ -335,10 +335,10 @@ impl<'b, 't> StateWriteBatch<'b, 't> {
             StateChangeEvent::DeadlineRemoved(deadline) => self
                 .batch
                 .remove(&deadline::TABLE, &deadline::key(deadline)),
-            StateChangeEvent::ReceiverStored(target) => provisioning::put(self.batch, target),
-            StateChangeEvent::ReceiverRemoved(id) => self
+            StateChangeEvent::TargetStored(target) => provisioning::put(self.batch, target),
+            StateChangeEvent::TargetRemoved(id) => self
                 .batch
-                .remove(&provisioning::TABLE, &provisioning::receiver_key(id)),
+                .remove(&provisioning::TABLE, &provisioning::target_key(id)),
             StateChangeEvent::CopySet { since, item, copy } => {
                 provisioning::set_copy(self.batch, *since, item, copy.as_ref())
             }

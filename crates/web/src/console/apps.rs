@@ -364,7 +364,7 @@ pub(super) async fn page(
     let details = details::section(visit, &reading, &app, &allowed.attributes, given.as_ref())?;
     page.add_tab("options", "Options", [details]);
     page.tabs
-        .push(PageLink::new("Provisioning", Url::Receivers(app.id)));
+        .push(PageLink::new("Provisioning", Url::Targets(app.id)));
     page.tabs
         .push(PageLink::new("Activity", Url::AccountHistory(app.id)));
     let tab = if given.is_some() {

@@ -1,11 +1,11 @@
-//! The pages *Deliveries*, on which admins add receivers, watch them and change them.
+//! The pages *Deliveries*, on which admins add targets, watch them and change them.
 
 pub(super) mod actions;
 pub(super) mod offboardings;
 pub(super) mod receipt;
 
 use quorid_directory::{ObjectId, ObjectKind, ObjectSelector, provisioning::Protocol};
-use quorid_plans::receiver::{ReceiverSpec, ScimOptions};
+use quorid_plans::provisioning::{ScimOptions, TargetSpec};
 use quorid_presets::SCIM_PRESETS;
 use quorid_service::{
     ServiceError,
@@ -33,7 +33,7 @@ pub(super) const USER_NAMES: [(&str, &str); 3] = [
     ("mail", "the email address"),
 ];
 
-/// The forms on the page of an app's receivers.
+/// The forms on the page of an app's targets.
 #[derive(Clone, Copy, Display, EnumString)]
 #[strum(serialize_all = "lowercase")]
 enum Action {
@@ -57,15 +57,15 @@ fn protocol(visit: &Visit) -> Option<Protocol> {
 }
 
 pub(super) async fn list(visit: &Visit) -> Result<Page, ServiceError> {
-    let receivers = visit
+    let targets = visit
         .service()
         .deliveries()
         .list(&visit.caller, None)
         .await?
         .value;
-    let rows = receivers.iter().map(|target| {
+    let rows = targets.iter().map(|target| {
         vec![
-            HtmlTableCell::link(&target.app, Url::Receivers(target.id.app).into()),
+            HtmlTableCell::link(&target.app, Url::Targets(target.id.app).into()),
             HtmlTableCell::text(label(target.id.protocol)),
             HtmlTableCell::badge(badge(target)),
             HtmlTableCell::text(format!("{} s", target.lag_ms / 1_000)),
@@ -79,8 +79,8 @@ pub(super) async fn list(visit: &Visit) -> Result<Page, ServiceError> {
     );
     let page = Page::new("Provisioning")
         .lead("SCIM creates, updates and deactivates users in an app. A webhook receives every change in the directory.")
-        .button("Add a SCIM target", protocol_url(Url::NewReceiver, Protocol::Scim))
-        .link("Add a webhook", protocol_url(Url::NewReceiver, Protocol::Webhook))
+        .button("Add a SCIM target", protocol_url(Url::NewTarget, Protocol::Scim))
+        .link("Add a webhook", protocol_url(Url::NewTarget, Protocol::Webhook))
         .section(PageSection::default().table(table));
     Ok(Page {
         is_live: true,
@@ -109,9 +109,9 @@ fn badge(status: &Status) -> Badge {
     tone.badge(status.state.as_str().replace('_', " "))
 }
 
-/// Creates the page for a new receiver, and reads its form.
-fn new_page(visit: &Visit, protocol: Protocol) -> (ReceiverSpec, Page) {
-    let mut spec = ReceiverSpec {
+/// Creates the page for a new target, and reads its form.
+fn new_page(visit: &Visit, protocol: Protocol) -> (TargetSpec, Page) {
+    let mut spec = TargetSpec {
         app: visit.query.get("app").to_owned(),
         protocol,
         address: visit.query.get("address").to_owned(),
@@ -157,7 +157,7 @@ fn new_page(visit: &Visit, protocol: Protocol) -> (ReceiverSpec, Page) {
     }
     let mut fields = form.fields;
     fields.extend(confirmation::field(visit));
-    let form = PageForm::new(Url::NewReceiver, "Add")
+    let form = PageForm::new(Url::NewTarget, "Add")
         .hidden("protocol", protocol)
         .fields(fields);
     let page = Page::new(title).section(PageSection::default().lead(lead).form(form));
@@ -225,7 +225,7 @@ fn token_field() -> HtmlFormField {
 
 pub(super) async fn app_page(visit: &Visit, app: ObjectId) -> Result<Page, ServiceError> {
     let named = ObjectSelector::AccountId(app);
-    let receivers = visit
+    let targets = visit
         .service()
         .deliveries()
         .list(&visit.caller, Some(&named))
@@ -245,18 +245,15 @@ pub(super) async fn app_page(visit: &Visit, app: ObjectId) -> Result<Page, Servi
         .with_success(done)
         .link("Service account", subject::path(ObjectKind::Service, app));
     for protocol in Protocol::ALL {
-        match receivers
-            .iter()
-            .find(|target| target.id.protocol == protocol)
-        {
-            Some(status) => page = with_receiver(page, visit, status),
+        match targets.iter().find(|target| target.id.protocol == protocol) {
+            Some(status) => page = with_target(page, visit, status),
             None => {
                 let query = form_urlencoded::Serializer::new(String::new())
                     .extend_pairs([("protocol", protocol.as_str()), ("app", &name)])
                     .finish();
                 page = page.link(
                     &format!("Add {}", label(protocol)),
-                    Url::NewReceiver.with_query(query),
+                    Url::NewTarget.with_query(query),
                 );
             }
         }
@@ -264,7 +261,7 @@ pub(super) async fn app_page(visit: &Visit, app: ObjectId) -> Result<Page, Servi
     Ok(page)
 }
 
-fn with_receiver(page: Page, visit: &Visit, status: &Status) -> Page {
+fn with_target(page: Page, visit: &Visit, status: &Status) -> Page {
     let (app, protocol, progress) = (status.id.app, status.id.protocol, &status.progress);
     let mut section = PageSection::new(label(protocol))
         .lead(problem::sentence(&status.explanation()))
@@ -297,7 +294,7 @@ fn with_receiver(page: Page, visit: &Visit, status: &Status) -> Page {
         let help = "Provisioning continues from this revision: later changes are sent again, and earlier ones are \
             skipped.";
         section = section.form(
-            PageForm::new(Url::Receivers(app), "Rewind")
+            PageForm::new(Url::Targets(app), "Rewind")
                 .hidden("protocol", protocol)
                 .hidden(ACTION, Action::Rewind)
                 .field(
@@ -328,7 +325,7 @@ fn with_receiver(page: Page, visit: &Visit, status: &Status) -> Page {
     page.section(PageSection::new("Failed objects").table(table))
 }
 
-/// Creates a row for each action that fits the receiver's state.
+/// Creates a row for each action that fits the target's state.
 fn action_table(status: &Status) -> HtmlTable {
     let (app, protocol) = (status.id.app, status.id.protocol);
     let (deactivations, creations) = (status.progress.held, status.progress.held_creations);
@@ -345,7 +342,7 @@ fn action_table(status: &Status) -> HtmlTable {
     );
     let button = |name, action: Action| {
         HtmlTableCell::button(Some(
-            ButtonForm::new(Url::Receivers(app), name)
+            ButtonForm::new(Url::Targets(app), name)
                 .about(label(protocol))
                 .hidden("protocol", protocol)
                 .hidden(ACTION, action)
@@ -381,23 +378,20 @@ fn action_table(status: &Status) -> HtmlTable {
         ),
         (
             true,
-            link("Dry run", Url::ReceiverPlan(app)),
+            link("Dry run", Url::TargetPlan(app)),
             "Lists what would be sent next.",
         ),
         (
             status.namesakes > 0,
             HtmlTableCell::link(
                 "Existing users",
-                format!(
-                    "{}&existing",
-                    protocol_url(Url::ReceiverPlan(app), protocol)
-                ),
+                format!("{}&existing", protocol_url(Url::TargetPlan(app), protocol)),
             ),
             "Lists the users whose account in the app is not managed by Quorid.",
         ),
         (
             !is_scim,
-            link("Replace the header", Url::ReceiverHeader(app)),
+            link("Replace the header", Url::TargetHeader(app)),
             if status.header_fingerprint.is_empty() {
                 "The webhooks have no authentication header."
             } else {
@@ -411,7 +405,7 @@ fn action_table(status: &Status) -> HtmlTable {
         ),
         (
             true,
-            link("Replace the secret", Url::ReceiverSecret(app)),
+            link("Replace the secret", Url::TargetSecret(app)),
             if is_scim {
                 "Sets a new token."
             } else {

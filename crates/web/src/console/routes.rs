@@ -194,14 +194,14 @@ routes! {
     }
 
     Deliveries for Admins { GET: provisioning::list(visit).await? }
-    NewReceiver for Admins { GET | POST: provisioning::actions::add(visit).await? }
-    Receivers for Admins {
+    NewTarget for Admins { GET | POST: provisioning::actions::add(visit).await? }
+    Targets for Admins {
         GET: provisioning::app_page(visit, id).await?,
         POST: provisioning::actions::control(visit, id).await?,
     }
-    ReceiverSecret for Admins { GET | POST: provisioning::actions::replace_secret(visit, id).await? }
-    ReceiverHeader for Admins { GET | POST: provisioning::actions::replace_header(visit, id).await? }
-    ReceiverPlan for Admins { GET: provisioning::actions::plan(visit, id).await? }
+    TargetSecret for Admins { GET | POST: provisioning::actions::replace_secret(visit, id).await? }
+    TargetHeader for Admins { GET | POST: provisioning::actions::replace_header(visit, id).await? }
+    TargetPlan for Admins { GET: provisioning::actions::plan(visit, id).await? }
 
     Providers for Admins { GET: providers::or_refusal(providers::list(visit).await)? }
     NewProvider for Admins { GET | POST: providers::or_refusal(providers::new(visit).await)? }

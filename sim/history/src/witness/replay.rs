@@ -273,8 +273,8 @@ impl DirectoryModelFromCommittedLog {
             | StateChangeEvent::OriginsSet { .. }
             | StateChangeEvent::DeadlineStored(_)
             | StateChangeEvent::DeadlineRemoved(_)
-            | StateChangeEvent::ReceiverStored(_)
-            | StateChangeEvent::ReceiverRemoved(_)
+            | StateChangeEvent::TargetStored(_)
+            | StateChangeEvent::TargetRemoved(_)
             | StateChangeEvent::CopySet { .. }
             | StateChangeEvent::MembershipRequestStored(_)
             | StateChangeEvent::MembershipRequestRemoved(_)

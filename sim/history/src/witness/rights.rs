@@ -127,9 +127,9 @@ impl DirectoryModelFromCommittedLog {
             | Asks::Join(_)
             | Asks::Delegation(_)
             | Asks::PassDeadline
-            | Asks::ControlReceiver(_)
+            | Asks::ControlTarget(_)
             | Asks::ReportDeliveries(_)
-            | Asks::AskReceivers(_)
+            | Asks::AskTargets(_)
             | Asks::TickOff(_)
             | Asks::RaiseLevel { .. } => false,
         };

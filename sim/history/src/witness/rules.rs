@@ -77,8 +77,8 @@ impl<'e> EventForInvariantCheck<'e> {
             | StateChangeEvent::OriginsSet { .. }
             | StateChangeEvent::DeadlineStored(_)
             | StateChangeEvent::DeadlineRemoved(_)
-            | StateChangeEvent::ReceiverStored(_)
-            | StateChangeEvent::ReceiverRemoved(_)
+            | StateChangeEvent::TargetStored(_)
+            | StateChangeEvent::TargetRemoved(_)
             | StateChangeEvent::CopySet { .. }
             | StateChangeEvent::MembershipRequestStored(_)
             | StateChangeEvent::MembershipRequestRemoved(_)

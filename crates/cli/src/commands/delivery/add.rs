@@ -1,11 +1,11 @@
-//! Adds a receiver, and replaces its secret or its header.
+//! Adds a target, and replaces its secret or its header.
 
 use std::path::{Path, PathBuf};
 
 use clap::{ArgGroup, Args};
 use quorid_api::{Receiver, proto::control_receiver_request::Control};
 use quorid_directory::provisioning::Protocol;
-use quorid_plans::receiver::{ReceiverSpec, ScimOptions};
+use quorid_plans::provisioning::{ScimOptions, TargetSpec};
 use quorid_runtime::seams::{RandomByteSource as _, ThreadRandom};
 use quorid_service::provisioning::{check_secret, normal_header, webhook_secret};
 use serde_json::json;
@@ -65,7 +65,7 @@ pub(crate) struct HeaderArgs {
     remove: bool,
 }
 
-/// A receiver's secret, from a file or generated.
+/// A target's secret, from a file or generated.
 struct Secret {
     text: String,
     is_generated: bool,
@@ -92,12 +92,12 @@ impl Secret {
         })
     }
 
-    /// Prints the receiver that has got the secret, or the secret if it was generated.
-    fn show(self, receiver: Receiver, context: &Context) -> CommandResult {
+    /// Prints the target that has got the secret, or the secret if it was generated.
+    fn show(self, target: Receiver, context: &Context) -> CommandResult {
         if !self.is_generated {
-            return show::summary(receiver, context);
+            return show::summary(target, context);
         }
-        let Receiver { app, protocol, .. } = &receiver;
+        let Receiver { app, protocol, .. } = &target;
         context.out.note(&format!(
             "configure {} to verify webhooks with this secret, which is shown only once:",
             escape(app)
@@ -114,7 +114,7 @@ pub(super) async fn add(args: AddArgs, context: &Context) -> CommandResult {
         (Some(address), _) => (Protocol::Scim, address),
         (None, address) => (Protocol::Webhook, address.unwrap_or_default()),
     };
-    let spec = ReceiverSpec {
+    let spec = TargetSpec {
         app: args.app.app,
         protocol,
         address,
@@ -124,16 +124,16 @@ pub(super) async fn add(args: AddArgs, context: &Context) -> CommandResult {
     spec.checked_address(&format!("--{protocol}"))?;
     let secret = Secret::read(protocol, args.secret_file.as_deref())?;
     let header = read_header(args.header_file.as_deref())?;
-    let receiver = spec.add(&secret.text, &header, &context.client).await?;
-    secret.show(receiver, context)?;
+    let target = spec.add(&secret.text, &header, &context.client).await?;
+    secret.show(target, context)?;
     context.out.warn_all(spec.warnings(&context.client).await?);
     Ok(())
 }
 
 pub(super) async fn replace_secret(args: SecretArgs, context: &Context) -> CommandResult {
-    let receivers = args.receiver.receivers(context).await?;
-    let protocol = match receivers.as_slice() {
-        [receiver] => Protocol::parse(&receiver.protocol),
+    let targets = args.receiver.receivers(context).await?;
+    let protocol = match targets.as_slice() {
+        [target] => Protocol::parse(&target.protocol),
         _ => None,
     };
     let protocol = protocol.ok_or_else(|| {
@@ -143,10 +143,10 @@ pub(super) async fn replace_secret(args: SecretArgs, context: &Context) -> Comma
     let secret = Secret::read(protocol, args.secret_file.as_deref())?;
     let app = args.receiver.app.name();
     let control = Control::Secret(secret.text.clone());
-    let receiver = context
+    let target = context
         .client
         .control_receiver(&app, protocol.as_str(), control);
-    secret.show(receiver.await?, context)
+    secret.show(target.await?, context)
 }
 
 pub(super) async fn replace_header(args: HeaderArgs, context: &Context) -> CommandResult {

@@ -46,7 +46,7 @@ pub(crate) struct TickArgs {
     undo: bool,
 }
 
-/// The lines of the receivers, and those of the other apps.
+/// The lines of the targets, and those of the other apps.
 #[derive(Serialize)]
 pub(crate) struct Receipt {
     pub(crate) receipt: Vec<Line>,
@@ -114,7 +114,7 @@ impl Line {
             Status::NoAccountFound => with_remark("no account found", &self.remark),
             Status::MarkedDone => {
                 let tick = format!("marked as done by {} at {}", self.ticked_by, self.tick_time);
-                // A receiver may say otherwise by now.
+                // A target may say otherwise by now.
                 if self.protocol.is_empty() {
                     tick
                 } else {
@@ -173,7 +173,7 @@ impl Receipt {
         lines.join("\n")
     }
 
-    /// Fails if a receiver has not confirmed, unless that is a manual step or is marked as done.
+    /// Fails if a target has not confirmed, unless that is a manual step or is marked as done.
     pub(crate) fn check(&self) -> CommandResult {
         let missing = self.apps_with(&[Status::Pending, Status::NotConfirmed]);
         let Some(first) = missing.first() else {

@@ -1,4 +1,4 @@
-//! Prints receivers, and what they would get.
+//! Prints targets, and what they would get.
 
 use std::{collections::BTreeMap, pin::pin};
 
@@ -18,85 +18,85 @@ use crate::shared::{
 #[derive(Args, Debug)]
 pub(crate) struct ListArgs {}
 
-fn describe(receiver: &Receiver) -> String {
+fn describe(target: &Receiver) -> String {
     let mut rows = Fields::default();
-    rows.push("app", &receiver.app);
-    rows.push(&receiver.protocol, &receiver.address);
+    rows.push("app", &target.app);
+    rows.push(&target.protocol, &target.address);
     rows.push(
         "state",
-        &format!("{}: {}", receiver.state, receiver.explanation),
+        &format!("{}: {}", target.state, target.explanation),
     );
     rows.push(
         "cursor",
         &format!(
             "revision {}, lag {} s",
-            receiver.cursor,
-            receiver.lag_ms / 1_000
+            target.cursor,
+            target.lag_ms / 1_000
         ),
     );
-    if !receiver.last_error.is_empty() {
+    if !target.last_error.is_empty() {
         rows.push(
             "last error",
-            &with_remark(&receiver.last_error, &time(receiver.last_error_time)),
+            &with_remark(&target.last_error, &time(target.last_error_time)),
         );
     }
-    if receiver.protocol == "scim" {
+    if target.protocol == "scim" {
         rows.push(
             "accounts",
             &format!(
                 "{} active, {} objects failed",
-                receiver.accounts, receiver.failed
+                target.accounts, target.failed
             ),
         );
     }
-    if receiver.read_time.is_some() {
-        rows.push("compared", &time(receiver.read_time));
+    if target.read_time.is_some() {
+        rows.push("compared", &time(target.read_time));
     }
-    if receiver.existing > 0 {
-        let advice = format!("quorid provisioning existing {}", receiver.app);
+    if target.existing > 0 {
+        let advice = format!("quorid provisioning existing {}", target.app);
         rows.push(
             "existing",
             &format!(
                 "{} users have an account in the app, but Quorid does not manage those accounts; \
                  to list them: {advice}",
-                receiver.existing
+                target.existing
             ),
         );
     }
-    if !receiver.lacks.is_empty() {
-        let names: Vec<_> = receiver
+    if !target.lacks.is_empty() {
+        let names: Vec<_> = target
             .lacks
             .iter()
             .map(|feature| feature.name.as_str())
             .collect();
         rows.push("lacks", &names.join(", "));
     }
-    if !receiver.header_fingerprint.is_empty() {
+    if !target.header_fingerprint.is_empty() {
         rows.push("header", "is set");
     }
-    if receiver.held_creations > 0 {
+    if target.held_creations > 0 {
         let advice = format!(
             "quorid provisioning approve {} {}",
-            receiver.app,
-            receiver.held + receiver.held_creations
+            target.app,
+            target.held + target.held_creations
         );
         rows.push(
             "held",
             &format!(
                 "{} creations and {} deactivations; to approve them: {advice}",
-                receiver.held_creations, receiver.held
+                target.held_creations, target.held
             ),
         );
-    } else if receiver.held > 0 {
+    } else if target.held > 0 {
         rows.push(
             "held",
             &format!(
                 "{0} deactivations; to approve them: quorid provisioning approve {1} {0}",
-                receiver.held, receiver.app
+                target.held, target.app
             ),
         );
     }
-    for failure in &receiver.failures {
+    for failure in &target.failures {
         let name = with_remark(&failure.name, &failure.group);
         rows.push(
             "failed",
@@ -110,19 +110,19 @@ fn describe(receiver: &Receiver) -> String {
     rows.to_text()
 }
 
-/// Prints a receiver after a change.
-pub(super) fn summary(receiver: Receiver, context: &Context) -> CommandResult {
+/// Prints a target after a change.
+pub(super) fn summary(target: Receiver, context: &Context) -> CommandResult {
     let text = format!(
         "{} ({}): {}",
-        receiver.app, receiver.protocol, receiver.explanation
+        target.app, target.protocol, target.explanation
     );
-    context.show(&receiver, escape(&text).into_owned())
+    context.show(&target, escape(&text).into_owned())
 }
 
 pub(super) async fn list(_: ListArgs, context: &Context) -> CommandResult {
-    let receivers = context.client.receivers(None).await?;
+    let targets = context.client.receivers(None).await?;
     let printed = context.out.table(
-        stream::iter(receivers.into_iter().map(Ok)),
+        stream::iter(targets.into_iter().map(Ok)),
         &[
             ("app", |row| row.app.clone()),
             ("protocol", |row| row.protocol.clone()),
@@ -136,8 +136,8 @@ pub(super) async fn list(_: ListArgs, context: &Context) -> CommandResult {
 }
 
 pub(super) async fn show(selection: Selection, context: &Context) -> CommandResult {
-    for receiver in selection.receivers(context).await? {
-        context.show(&receiver, describe(&receiver))?;
+    for target in selection.receivers(context).await? {
+        context.show(&target, describe(&target))?;
     }
     Ok(())
 }

@@ -86,7 +86,7 @@ causes! {
     Differs = "DIFFERS",
     /// `quorid salvage` could not bring back all changes.
     NotSalvaged = "NOT_SALVAGED",
-    /// The app has no receiver of deliveries.
+    /// The app has no provisioning target.
     NoReceiver = "NO_RECEIVER",
     /// An app has not confirmed a change or a test message.
     NotDelivered = "NOT_DELIVERED",

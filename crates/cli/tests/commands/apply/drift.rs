@@ -19,7 +19,7 @@ const STATE: [&str; 6] = [
 ];
 
 impl CliTestCluster {
-    /// Applies the usual file, with a SAML app and a SCIM receiver besides. Returns the path of an export.
+    /// Applies the usual file, with a SAML app and a SCIM target besides. Returns the path of an export.
     async fn exported() -> (Self, String) {
         let (directory, file) = Self::for_file().await;
         directory.apply(&file, &[]);

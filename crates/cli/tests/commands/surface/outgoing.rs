@@ -149,7 +149,7 @@ async fn webhooks_stay() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn requests_to_scim_receivers_stay() {
+async fn requests_to_scim_targets_stay() {
     let directory = start().await;
     directory.set_up_sso();
     let mut receiver = Receiver::listen(scim_app()).await;

@@ -280,7 +280,9 @@ impl<'a, V: StateView> Logins<'a, V> {
     /// The only loss for which servers of feature level 13 end a grant: the app would not have the local user as a user.
     fn is_outside(&self, user: &Applicant, app: &ObjectId) -> Result<bool, V::Error> {
         if let Some(app) = self.view.object(app)? {
-            return Ok(access::decide(self.view, user, Target::Receiver(&app), self.now)?.is_err());
+            return Ok(
+                access::decide(self.view, user, Target::Provisioning(&app), self.now)?.is_err(),
+            );
         }
         let groups = access::opening_groups(self.view, app)?;
         Ok(user.is_stranger || !groups.is_empty() && user.among(&groups).next().is_none())

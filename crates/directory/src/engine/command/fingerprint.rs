@@ -223,7 +223,7 @@ impl Command {
                 .number(cursor.passed.0)
                 .bytes(cursor.account.as_bytes()),
             Operation::PassDeadline => hash.tag(43),
-            Operation::ControlReceiver(control) => {
+            Operation::ControlTarget(control) => {
                 hash.tag(44)
                     .selector(&control.app)
                     .text(control.protocol.as_str());
@@ -239,7 +239,7 @@ impl Command {
                 }
             }
             Operation::ReportDeliveries(report) => hash.tag(45).number(report.after.0),
-            Operation::AskReceivers(question) => hash.tag(50).bytes(question.account.as_bytes()),
+            Operation::AskTargets(question) => hash.tag(50).bytes(question.account.as_bytes()),
             Operation::TickOff(tick) => hash
                 .tag(51)
                 .bytes(tick.account.as_bytes())

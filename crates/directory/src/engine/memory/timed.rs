@@ -7,7 +7,7 @@ use crate::{
     engine::deadline::DueTask,
     groups::{delegation::Notice, members::GroupMembership},
     model::{Revision, Time, id::ObjectId},
-    provisioning::{Checklist, Item, Receiver, RemoteCopy},
+    provisioning::{Checklist, Item, ProvisioningTarget, RemoteCopy},
 };
 
 impl MemoryState {
@@ -33,9 +33,9 @@ impl MemoryState {
         &self.ends
     }
 
-    /// All receivers of deliveries, in the order of their ids.
-    pub fn receivers(&self) -> impl Iterator<Item = &Receiver> {
-        self.receivers.values()
+    /// All provisioning targets, in the order of their ids.
+    pub fn provisioning_targets(&self) -> impl Iterator<Item = &ProvisioningTarget> {
+        self.targets.values()
     }
 
     /// The queue of mails about delegated groups.
@@ -48,7 +48,7 @@ impl MemoryState {
         &self.checklists
     }
 
-    /// All copies at SCIM receivers.
+    /// All copies at SCIM targets.
     pub fn copies(&self) -> &BTreeMap<(Revision, Item), RemoteCopy> {
         &self.copies
     }

@@ -169,10 +169,10 @@ pub(super) fn rows() -> Vec<SchemaAttribute> {
             .unique(),
         of_clients(48, "client_key", Oauth(OauthSyntax::PublicKey)).values_max(8),
         of_clients(49, "allows_registration", Flag).indexed(),
-        of_receivers(50, "scim_address", WebAddress),
-        of_receivers(51, "scim_adopts", Flag),
-        of_receivers(52, "scim_deletes", Flag),
-        of_receivers(53, "webhook_address", WebAddress),
+        of_targets(50, "scim_address", WebAddress),
+        of_targets(51, "scim_adopts", Flag),
+        of_targets(52, "scim_deletes", Flag),
+        of_targets(53, "webhook_address", WebAddress),
         of_joinable_groups(54, "may_join", AttributeSyntax::GroupReference)
             .values_max(16)
             .indexed(),
@@ -346,9 +346,9 @@ fn app_option(number: u32, name: &'static str, syntax: AttributeSyntax) -> Schem
     of_apps(number, name, syntax).level(FeatureLevel::APP_OPTIONS)
 }
 
-/// An option of a SCIM receiver that needs feature level 14.
+/// An option of a SCIM target that needs feature level 14.
 fn scim_option(number: u32, name: &'static str, syntax: AttributeSyntax) -> SchemaAttribute {
-    of_receivers(number, name, syntax).level(FeatureLevel::EVIDENCE)
+    of_targets(number, name, syntax).level(FeatureLevel::EVIDENCE)
 }
 
 /// An attribute that restricts an app, an API or a machine.
@@ -377,7 +377,7 @@ fn provider_permission(number: u32, name: &'static str) -> SchemaAttribute {
 }
 
 /// An attribute of apps that get deliveries. Only staff read it, because some URLs contain a key.
-fn of_receivers(number: u32, name: &'static str, syntax: AttributeSyntax) -> SchemaAttribute {
+fn of_targets(number: u32, name: &'static str, syntax: AttributeSyntax) -> SchemaAttribute {
     of_apps(number, name, syntax)
         .level(FeatureLevel::DELIVERIES)
         .staff_only()

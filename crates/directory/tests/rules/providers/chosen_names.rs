@@ -137,7 +137,7 @@ fn an_app_can_be_closed_to_unconfirmed_names() {
             let app =
                 DirectoryObject::draft_service([(number(FLAG), vec![value(FLAG, flag)])].into());
             let Ok(decision) =
-                access::decide(&log.directory, &ben, Target::Receiver(&app), Time(0));
+                access::decide(&log.directory, &ben, Target::Provisioning(&app), Time(0));
             assert_eq!(decision.err(), refusal);
         }
     }
@@ -240,7 +240,7 @@ fn a_name_from_an_address_in_the_providers_domain_opens_apps() {
     ] {
         log.run(modify("ben", "mail", mail)).expect("set");
         assert_eq!(
-            admits_ben(&log, Target::Receiver(&wiki)),
+            admits_ben(&log, Target::Provisioning(&wiki)),
             is_admitted,
             "{mail}"
         );
@@ -255,7 +255,7 @@ fn an_upgrade_keeps_an_opened_app_until_the_name_changes() {
     let (wiki, shop) = (stored(&log, WIKI), stored(&log, 9));
     let session = ben(&mut log);
     assert_eq!(open_wiki(&mut log, &session, 30), Ok(()));
-    assert!(admits_ben(&log, Target::Receiver(&shop)));
+    assert!(admits_ben(&log, Target::Provisioning(&shop)));
     for (app, preview) in [(&wiki, NameCheck::Kept), (&shop, NameCheck::Denied)] {
         assert_eq!(
             access::check_name(&log.directory, app, &stored(&log, BEN)),
@@ -265,10 +265,10 @@ fn an_upgrade_keeps_an_opened_app_until_the_name_changes() {
 
     raise_level(&mut log);
     assert_eq!(open_wiki(&mut log, &session, 31), Ok(()));
-    assert!(admits_ben(&log, Target::Receiver(&wiki)));
-    assert!(!admits_ben(&log, Target::Receiver(&shop)));
+    assert!(admits_ben(&log, Target::Provisioning(&wiki)));
+    assert!(!admits_ben(&log, Target::Provisioning(&shop)));
 
     log.run(rename(by_login("ben"), "j.smith"))
         .expect("renamed");
-    assert!(!admits_ben(&log, Target::Receiver(&wiki)));
+    assert!(!admits_ben(&log, Target::Provisioning(&wiki)));
 }

@@ -1,7 +1,7 @@
 //! Comparisons of all objects with their copies, after a change that may concern any number of them.
 //!
 //! One pass finds the users who lose access. Another finds everything else, and waits for the first. Each has a brake.
-//! Once a day, the receiver's own lists are read before them.
+//! Once a day, the target's own lists are read before them.
 
 use std::time::Duration;
 
@@ -18,7 +18,7 @@ const DAY_MS: u64 = 24 * 60 * 60 * 1_000;
 /// Pause after lists that could not be read.
 const LISTS_PAUSE: Duration = Duration::from_secs(10 * 60);
 
-/// The running and the requested comparisons of one receiver.
+/// The running and the requested comparisons of one target.
 #[derive(Default)]
 pub(super) struct Comparison {
     leavers: Pass,
@@ -146,7 +146,7 @@ impl Comparison {
                 .is_some_and(|copy| copy.state != CopyState::Inactive);
             outside.extend(is_active.then_some(id));
         }
-        let accounts = view.receiver.accounts;
+        let accounts = view.target.accounts;
         let (count, progress, app) = (
             outside.len() as u64,
             &mut sender.worker.progress,
@@ -210,7 +210,7 @@ impl Comparison {
     fn decide_on_arrivals(&mut self, sender: &mut Sender<'_>) -> Result<(), Stop> {
         let arrivals = std::mem::take(&mut self.arrivals);
         let count = arrivals.len() as u64;
-        let accounts = sender.worker.view()?.receiver.accounts;
+        let accounts = sender.worker.view()?.target.accounts;
         let (progress, app) = (&mut sender.worker.progress, &sender.worker.app);
         if brakes(count, accounts) && count > progress.allowed_creations {
             if std::mem::replace(&mut progress.held_creations, count) != count {

@@ -1,4 +1,4 @@
-//! The test of a SCIM receiver. It sends each kind of request that can change nothing.
+//! The test of a SCIM target. It sends each kind of request that can change nothing.
 
 use http::StatusCode;
 use quorid_directory::{
@@ -37,7 +37,7 @@ pub(in crate::deliveries) async fn examine(
     while !listing.is_over && users.len() < USERS_MAX {
         match listing.next(&mut remote).await {
             Ok(page) => users.extend(page),
-            Err(failure) if failure.is_refusal() && failure.blame != Blame::Receiver => break,
+            Err(failure) if failure.is_refusal() && failure.blame != Blame::Target => break,
             Err(failure) => return Err(failure),
         }
     }
@@ -56,8 +56,7 @@ pub(in crate::deliveries) async fn examine(
         remote.lacks.insert(Feature::Patch);
     }
 
-    let unreadable =
-        |fault: quorid_service::Fault| Failure::new(Blame::Receiver, fault.to_string());
+    let unreadable = |fault: quorid_service::Fault| Failure::new(Blame::Target, fault.to_string());
     let mut findings = Findings {
         lacks: remote.lacks.union(remote.options.lacks),
         namesakes: Vec::new(),
@@ -69,7 +68,7 @@ pub(in crate::deliveries) async fn examine(
         let stated = &remote.options;
         let is_named_by_address =
             !users.is_empty() && users.iter().all(Resource::is_named_by_address);
-        let hides_users = users.is_empty() && listing.is_whole && view.receiver.accounts > 0;
+        let hides_users = users.is_empty() && listing.is_whole && view.target.accounts > 0;
         for (applies, why, option) in [
             (
                 is_named_by_address && stated.user_name == UserName::LoginName,

@@ -1,4 +1,4 @@
-//! Changes a user or a group. The forms of the request are tried in turn until the receiver shows the result.
+//! Changes a user or a group. The forms of the request are tried in turn until the target shows the result.
 
 use http::{Method, StatusCode};
 use quorid_directory::provisioning::Feature;
@@ -21,7 +21,7 @@ enum Form {
     Pathless,
     /// A `PUT` of what was read, with the edits.
     Put,
-    /// A `PATCH` for each attribute, for a receiver that refuses all because it does not know one.
+    /// A `PATCH` for each attribute, for a target that refuses all because it does not know one.
     Singly,
 }
 
@@ -62,7 +62,7 @@ impl Update<'_> {
 }
 
 impl Remote {
-    /// Sends the values that a resource lacks. Returns the bits of those that the receiver keeps as they were, which is an
+    /// Sends the values that a resource lacks. Returns the bits of those that the target keeps as they were, which is an
     /// error only for `active`.
     pub(super) async fn update(&mut self, mut update: Update<'_>) -> Result<u32, Failure> {
         let all = edits(update.values, update.current.as_ref(), update.unowned);
@@ -79,7 +79,7 @@ impl Remote {
             if form == Form::Singly && first_failure.is_none() {
                 continue;
             }
-            // After an accepted request, only a `PUT` is worth trying for attributes that the receiver does not show.
+            // After an accepted request, only a `PUT` is worth trying for attributes that the target does not show.
             let is_settled = is_accepted
                 && update
                     .current
@@ -119,7 +119,7 @@ impl Remote {
                         "it accepts the deactivation, but does not show the user",
                     ));
                 }
-                // Some receivers delete a user instead of deactivating it.
+                // Some targets delete a user instead of deactivating it.
                 Lookup::Absent | Lookup::Unreadable => {
                     self.learn(&refused, form, feature);
                     return Ok(0);
@@ -153,7 +153,7 @@ impl Remote {
                 .is_some_and(|shown| shown.contradicts(edit))
         };
         let has_wrong_state = left.iter().any(|edit| edit.attribute == Attribute::Active);
-        // Many receivers have no place for it.
+        // Many targets have no place for it.
         if all
             .iter()
             .all(|edit| edit.attribute == Attribute::ExternalId)
@@ -326,7 +326,7 @@ impl Remote {
     }
 }
 
-/// Whether the receiver has refused an attribute itself, and not its value.
+/// Whether the target has refused an attribute itself, and not its value.
 fn is_unknown_attribute(edit: &Edit, failure: &Failure) -> bool {
     failure.is(StatusCode::NOT_IMPLEMENTED)
         || ["invalidPath", "mutability", "noTarget"].contains(&failure.scim_type.as_str())

@@ -1,4 +1,4 @@
-//! Finds out which resources at a receiver are those of a user or a group, and gives them their state.
+//! Finds out which resources at a target are those of a user or a group, and gives them their state.
 //!
 //! A resource is an object's own if its id is stored, if it has the object's id as `externalId`, or if it has a name that
 //! was free when its creation was sent. One that only has the name is a *namesake*, and is changed only with `scim_adopts`.
@@ -42,7 +42,7 @@ impl From<Stop> for Error {
     }
 }
 
-/// A user or a group that the receiver should have.
+/// A user or a group that the target should have.
 #[derive(Clone, Copy)]
 pub(super) struct Present<'a> {
     pub(super) object: ObjectId,
@@ -59,7 +59,7 @@ impl Present<'_> {
         }
     }
 
-    /// The values for a second attempt after a refusal, if the user has only one name. Several receivers need two.
+    /// The values for a second attempt after a refusal, if the user has only one name. Several targets need two.
     pub(super) fn with_family_name<T>(
         &self,
         values: &[Edit],
@@ -280,7 +280,7 @@ impl Sender<'_> {
         Ok(adoptable)
     }
 
-    /// Whether the receiver has given a stored id to another object, as it may after a restore of its own.
+    /// Whether the target has given a stored id to another object, as it may after a restore of its own.
     pub(super) fn is_reassigned(
         &self,
         kind: Kind,
@@ -348,7 +348,7 @@ pub(super) fn is_claimed(kind: Kind, resource: &Resource, copy: &RemoteCopy) -> 
         && resource.get(Attribute::ExternalId).is_empty()
 }
 
-/// Stores the id of a resource. Unless it was created from here, its values are the receiver's.
+/// Stores the id of a resource. Unless it was created from here, its values are the target's.
 pub(super) fn take_over(copy: &mut RemoteCopy, id: &str, is_created: bool) {
     if copy.namesake == id {
         copy.namesake.clear();

@@ -1,4 +1,4 @@
-//! The daily reading of a receiver's users and groups, for what somebody has changed or made there.
+//! The daily reading of a target's users and groups, for what somebody has changed or made there.
 //!
 //! It only marks copies as different, and notes namesakes. The comparison that follows repairs them, behind its brake.
 
@@ -8,7 +8,7 @@ use quorid_directory::{
     DirectoryObject, ObjectId, Revision,
     provisioning::{CopyChange, CopyState, Feature, Item, Observation, Plan, RemoteCopy, Wanted},
 };
-use quorid_service::{Fault, provisioning::ReceiverView};
+use quorid_service::{Fault, provisioning::TargetView};
 use tracing::warn;
 
 use super::{
@@ -31,14 +31,14 @@ pub(super) struct Lists {
     phase: Phase,
     failures: u32,
     users: Listing,
-    /// The local users by the receiver's ids of their users. Many receivers do not show
+    /// The local users by the target's ids of their users. Many targets do not show
     /// `externalId`.
     owners: BTreeMap<String, ObjectId>,
     /// The local users whose own user the list has.
     seen: BTreeSet<ObjectId>,
     /// The users for whom it has a namesake.
     namesakes: BTreeSet<ObjectId>,
-    /// The receiver's id and the members of each group that it has shown whole.
+    /// The target's id and the members of each group that it has shown whole.
     groups: BTreeMap<ObjectId, (String, BTreeSet<String>)>,
 }
 
@@ -125,7 +125,7 @@ impl Lists {
 
     fn collect_ids(
         &mut self,
-        view: &ReceiverView,
+        view: &TargetView,
         after: Option<ObjectId>,
     ) -> Result<Vec<CopyChange>, Fault> {
         let ids = view.objects(false, after, PAGE)?;
@@ -288,7 +288,7 @@ impl Lists {
         Ok(Ok(found))
     }
 
-    /// Finds a user that the receiver has lost, and a namesake that is no longer active.
+    /// Finds a user that the target has lost, and a namesake that is no longer active.
     fn check_copy(&self, id: ObjectId, before: RemoteCopy) -> Option<CopyChange> {
         if !self.users.is_whole {
             return None;
@@ -305,7 +305,7 @@ impl Lists {
         (copy != before).then(|| stored(id.into(), copy))
     }
 
-    /// Finds the memberships that the receiver lacks or should not have.
+    /// Finds the memberships that the target lacks or should not have.
     fn check_memberships(&self, id: ObjectId, user: &RemoteCopy, plan: &Plan) -> Vec<CopyChange> {
         if user.id.is_empty() {
             return Vec::new();
@@ -336,7 +336,7 @@ impl Lists {
 
 /// The local user whose name or address an active user has, unless the user is managed from here.
 pub(super) fn namesake_of(
-    view: &ReceiverView,
+    view: &TargetView,
     user: &Resource,
 ) -> Result<Option<DirectoryObject>, Fault> {
     let mut local_users = Vec::new();

@@ -1,4 +1,4 @@
-//! Adds users to a group at a receiver, and removes them.
+//! Adds users to a group at a target, and removes them.
 
 use http::{Method, StatusCode};
 use quorid_directory::provisioning::Feature;
@@ -37,7 +37,7 @@ impl Remote {
         {
             Ok(_) => return self.note_shown_members(group).await,
             Err(failure) if failure.is(StatusCode::CONFLICT) && users.len() == 1 => return Ok(()),
-            Err(failure) if failure.is_refusal() && failure.blame != Blame::Receiver => failure,
+            Err(failure) if failure.is_refusal() && failure.blame != Blame::Target => failure,
             Err(failure) => return Err(failure),
         };
         match self.group(group).await? {
@@ -230,7 +230,7 @@ impl Remote {
         }
     }
 
-    /// Finds out, after the first addition, whether the receiver shows members.
+    /// Finds out, after the first addition, whether the target shows members.
     async fn note_shown_members(&mut self, group: &str) -> Result<(), Failure> {
         if !self.proven.contains(Feature::MemberList)
             && !self.is_lacking(Feature::MemberList)

@@ -121,7 +121,7 @@ impl Sender<'_> {
             Ok(Lookup::Found(user)) => Some(user),
             Ok(Lookup::Unreadable) => None,
             // That the user cannot be read must not keep it active.
-            Err(failure) if failure.status.is_some() && failure.blame != Blame::Receiver => None,
+            Err(failure) if failure.status.is_some() && failure.blame != Blame::Target => None,
             Err(failure) => return Err(failure.into()),
         };
         let name = current.as_ref().map(|user| user.get(Attribute::UserName));

@@ -21,7 +21,7 @@ const RESERVED: &AsciiSet = &NON_ALPHANUMERIC
     .remove(b'_')
     .remove(b'~');
 
-/// A receiver's SCIM server.
+/// A target's SCIM server.
 pub(super) struct Remote {
     session: Session,
     address: String,
@@ -119,7 +119,7 @@ impl Remote {
         progress.shows_in_lists = self.shows_in_lists;
     }
 
-    /// Whether the admin or an earlier request says that the receiver lacks a feature.
+    /// Whether the admin or an earlier request says that the target lacks a feature.
     pub(super) fn is_lacking(&self, feature: Feature) -> bool {
         self.options.lacks.union(self.lacks).contains(feature)
     }
@@ -129,9 +129,9 @@ impl Remote {
         self.proven.insert(feature);
     }
 
-    /// Whether a failure may mean that the receiver lacks a feature. Some servers crash at what they do not know.
+    /// Whether a failure may mean that the target lacks a feature. Some servers crash at what they do not know.
     pub(super) fn may_lack(&self, feature: Feature, failure: &Failure) -> bool {
-        failure.blame != Blame::Receiver
+        failure.blame != Blame::Target
             && match failure.status.map(|status| status.as_u16()) {
                 Some(400 | 405 | 412 | 415 | 422 | 501) => true,
                 Some(500) => !self.proven.contains(feature),
@@ -147,7 +147,7 @@ impl Remote {
                     self.lacks.insert(Feature::Patch);
                 }
             }
-            Err(failure) if failure.blame == Blame::Receiver => return Err(failure),
+            Err(failure) if failure.blame == Blame::Target => return Err(failure),
             Ok(_) | Err(_) => {}
         }
         Ok(())
@@ -205,7 +205,7 @@ impl Remote {
             Login::Token(token) => token.clone(),
             Login::Oauth(tokens) => {
                 let token = tokens.token().await;
-                token.map_err(|error| Failure::new(Blame::Receiver, error.to_string()))?
+                token.map_err(|error| Failure::new(Blame::Target, error.to_string()))?
             }
         };
         let mut head = Request::builder()

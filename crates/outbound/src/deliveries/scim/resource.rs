@@ -1,4 +1,4 @@
-//! Users and groups as a receiver shows them, and the edits that give them the attributes which the directory owns.
+//! Users and groups as a target shows them, and the edits that give them the attributes which the directory owns.
 
 use std::collections::BTreeSet;
 
@@ -11,13 +11,13 @@ use sha2::{Digest as _, Sha256};
 
 use super::remote::Kind;
 
-/// Maximum length of an id of the receiver, in bytes. Ids are stored.
+/// Maximum length of an id of the target, in bytes. Ids are stored.
 const ID_BYTES_MAX: usize = 256;
 
 /// The bit of a group's `RemoteCopy::unowned` that says that it may have members which are not from here.
 pub(super) const FOREIGN_MEMBERS: u32 = 1 << 11;
 
-/// A user or a group at the receiver.
+/// A user or a group at the target.
 #[derive(Debug, Clone)]
 pub(super) struct Resource {
     pub(super) id: String,
@@ -138,9 +138,9 @@ impl Resource {
         !self.shows(edit) && !self.get(edit.attribute).is_empty()
     }
 
-    /// Whether somebody at the receiver has changed a value that is from here.
+    /// Whether somebody at the target has changed a value that is from here.
     pub(super) fn differs_from(&self, local_user: &ScimUser, unowned: u32) -> bool {
-        // Receivers make these their own way.
+        // Targets make these their own way.
         let mut unowned = unowned
             | Attribute::FormattedName.bit()
             | Attribute::Language.bit()
@@ -250,7 +250,7 @@ impl Edit {
         }
     }
 
-    /// The addresses of a user after an edit of `Mail`. The receiver's own ones stay.
+    /// The addresses of a user after an edit of `Mail`. The target's own ones stay.
     fn addresses(&self, user: &Value) -> Value {
         let mut addresses = entries(&user["emails"]).to_vec();
         match own_address(user) {
@@ -285,7 +285,7 @@ fn stated_values(local_user: &ScimUser) -> [Edit; 9] {
     ]
 }
 
-/// The values of a user. Missing parts of the name come from the real name, unless the receiver has parts that make it up.
+/// The values of a user. Missing parts of the name come from the real name, unless the target has parts that make it up.
 pub(super) fn user_values(local_user: &ScimUser, current: Option<&Resource>) -> Vec<Edit> {
     let (given, family) = current
         .map(|user| {

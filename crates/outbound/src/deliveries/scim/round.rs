@@ -38,12 +38,12 @@ const ITEMS_MAX: usize = 256;
 const FIRST_PAUSE: Duration = Duration::from_secs(1);
 const LONGEST_REFUSAL_PAUSE: Duration = Duration::from_secs(60 * 60);
 const LONGEST_PAUSE: Duration = Duration::from_secs(30);
-/// Number of objects that must fail in a row for the receiver to count as failing, although a search works.
+/// Number of objects that must fail in a row for the target to count as failing, although a search works.
 const SUSPECTS_MAX: usize = 3;
 /// Time after which an urgent change no longer waits for the answer to a request about another object.
 const PATIENCE: Duration = Duration::from_secs(2);
 
-/// Sends the rounds of one receiver.
+/// Sends the rounds of one target.
 pub(super) struct Sender<'a> {
     pub(super) worker: Worker,
     pub(super) remote: Remote,
@@ -91,7 +91,7 @@ impl<'a> Sender<'a> {
         self.remote.options.brakes_creation && self.worker.progress.is_synchronized
     }
 
-    /// Whether the receiver must not get a request now, or more urgent work waits.
+    /// Whether the target must not get a request now, or more urgent work waits.
     pub(super) fn must_yield(&self, is_urgent: bool) -> bool {
         self.worker.is_paused() || !is_urgent && !self.overtaking.is_empty()
     }
@@ -267,7 +267,7 @@ impl<'a> Sender<'a> {
         }
     }
 
-    /// Finds out whether a receiver that has refused a group has any.
+    /// Finds out whether a target that has refused a group has any.
     async fn check_groups(&mut self) {
         if !self.remote.proven.contains(Feature::MemberList)
             && self.remote.has_no_groups().await.unwrap_or(false)
@@ -372,7 +372,7 @@ impl<'a> Sender<'a> {
                 let sent = self.judge(&chunk[0].0, sent, is_urgent).await;
                 if chunk.len() > 1
                     && sent.as_ref().is_err_and(|failure| {
-                        failure.blame != Blame::Receiver
+                        failure.blame != Blame::Target
                             && (failure.status.is_some() || failure.is_refusal())
                     })
                 {
@@ -406,7 +406,7 @@ impl<'a> Sender<'a> {
         let mut failure = match sent {
             Err(failure) if failure.blame == Blame::Interrupted => return Err(failure),
             Err(failure) if failure.blame != Blame::Object => failure,
-            // The receiver has answered as it should.
+            // The target has answered as it should.
             answered => {
                 self.suspects.clear();
                 self.worker.succeed();
@@ -431,8 +431,8 @@ impl<'a> Sender<'a> {
                     return Err(failure);
                 }
                 // It may ask for a pause.
-                Err(probed) if probed.blame == Blame::Receiver => failure = probed,
-                Err(_) => failure.blame = Blame::Receiver,
+                Err(probed) if probed.blame == Blame::Target => failure = probed,
+                Err(_) => failure.blame = Blame::Target,
             }
         }
         self.worker.fail(&failure);
@@ -465,7 +465,7 @@ impl<'a> Sender<'a> {
                 copy.checked = if is_out { round.revision } else { Revision(0) };
             }
             Err(failure) => {
-                let is_of_object = failure.blame != Blame::Receiver;
+                let is_of_object = failure.blame != Blame::Target;
                 if is_of_object && copy.error != failure.text {
                     let (app, id, why) = (
                         &self.worker.app,

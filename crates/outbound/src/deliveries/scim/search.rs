@@ -22,9 +22,9 @@ pub(super) const NOBODY: &str = "00000000-0000-0000-0000-000000000000";
 /// The result of reading a resource by its id.
 pub(super) enum Lookup {
     Found(Resource),
-    /// The receiver works, and does not have it.
+    /// The target works, and does not have it.
     Absent,
-    /// The receiver cannot show it.
+    /// The target cannot show it.
     Unreadable,
 }
 
@@ -89,7 +89,7 @@ impl Filter<'_> {
 }
 
 impl Remote {
-    /// Checks that the receiver works, by a search that finds nothing.
+    /// Checks that the target works, by a search that finds nothing.
     pub(super) async fn probe(&mut self, kind: Kind) -> Result<(), Failure> {
         match self.page(&Filter::Name(NOBODY).query(kind)).await {
             Err(failure) if self.may_lack(Feature::NameFilter, &failure) => {
@@ -102,7 +102,7 @@ impl Remote {
         }
     }
 
-    /// Whether the receiver has users, but answers as if groups did not exist.
+    /// Whether the target has users, but answers as if groups did not exist.
     pub(super) async fn has_no_groups(&mut self) -> Result<bool, Failure> {
         let is_unknown = |failure: &Failure| {
             failure
@@ -177,7 +177,7 @@ impl Remote {
         {
             match self.get(&Kind::User.location(&user.id)).await {
                 Ok(shown) => self.shows_by_id = Resource::new(shown).is_some(),
-                Err(failure) if failure.is_refusal() && failure.blame != Blame::Receiver => {}
+                Err(failure) if failure.is_refusal() && failure.blame != Blame::Target => {}
                 Err(failure) => return Err(failure),
             }
         }
@@ -218,7 +218,7 @@ impl Remote {
         listing.matching(self, filters, LISTED_MAX).await
     }
 
-    /// The resources with a value; `None` if the receiver refuses the filter or ignores it.
+    /// The resources with a value; `None` if the target refuses the filter or ignores it.
     pub(super) async fn search(
         &mut self,
         kind: Kind,
@@ -399,7 +399,7 @@ impl Listing {
             .await
         {
             Ok(page) => page,
-            // The receiver has no list without a filter.
+            // The target has no list without a filter.
             Err(failure) if failure.blame == Blame::Object => {
                 self.is_over = true;
                 return Ok(Vec::new());

@@ -109,7 +109,7 @@ fn omit_largest_list(data: &mut Value) -> bool {
         return false;
     };
     let list = data[key].take();
-    // The key stays with its type, so that no receiver fails on it.
+    // The key stays with its type, so that no endpoint fails on it.
     data[key] = if list.is_array() {
         json!([])
     } else {

@@ -51,7 +51,7 @@ impl Document {
 async fn needs_flag(
     name: &str,
     redirect_uris: &[String],
-    receivers: &[Entry<ReceiverEntry>],
+    targets: &[Entry<ReceiverEntry>],
     names: &Names,
     client: &Client,
 ) -> Result<bool> {
@@ -59,15 +59,12 @@ async fn needs_flag(
         .iter()
         .map(|uri| (REDIRECT_URI, uri))
         .collect();
-    for Entry {
-        value: receiver, ..
-    } in receivers
-    {
-        if receiver.app == name {
-            urls.extend(receiver.scim.iter().map(|url| (SCIM_ADDRESS, url)));
-            urls.extend(receiver.webhook.iter().map(|url| (WEBHOOK_ADDRESS, url)));
+    for Entry { value: target, .. } in targets {
+        if target.app == name {
+            urls.extend(target.scim.iter().map(|url| (SCIM_ADDRESS, url)));
+            urls.extend(target.webhook.iter().map(|url| (WEBHOOK_ADDRESS, url)));
             urls.extend(
-                receiver
+                target
                     .token_address
                     .iter()
                     .map(|url| (SCIM_TOKEN_ADDRESS, url)),

@@ -1,4 +1,4 @@
-//! All that the directory has and a file does not: objects, receivers, attributes and secrets.
+//! All that the directory has and a file does not: objects, targets, attributes and secrets.
 
 use std::collections::BTreeSet;
 
@@ -185,9 +185,9 @@ fn surplus(kind: Kind, stored: &Stored) -> Difference {
     }
 }
 
-/// Whether the file has no entry for a stored receiver.
-pub(super) fn is_unlisted(receiver: &Receiver, document: &Document) -> bool {
-    let is_scim = receiver.protocol == Protocol::Scim.as_str();
+/// Whether the file has no entry for a stored target.
+pub(super) fn is_unlisted(target: &Receiver, document: &Document) -> bool {
+    let is_scim = target.protocol == Protocol::Scim.as_str();
     let mut entries = document.receiver.iter().map(|entry| &entry.value);
-    !entries.any(|entry| key(&entry.app) == key(&receiver.app) && entry.scim.is_some() == is_scim)
+    !entries.any(|entry| key(&entry.app) == key(&target.app) && entry.scim.is_some() == is_scim)
 }

@@ -19,7 +19,7 @@ use tokio::{
 use super::testbed::SsoTestbed;
 use crate::rights::group;
 
-/// Sends a control to the SCIM receiver of `gitea`, and waits for a status.
+/// Sends a control to the SCIM target of `gitea`, and waits for a status.
 async fn control(testbed: &SsoTestbed, control: Control, is_done: fn(&Receiver) -> bool) {
     let mut client = DeliveriesClient::new(testbed.admin.clone());
     let request = ControlReceiverRequest {

@@ -64,8 +64,8 @@ pub(crate) fn login_first(visit: &Visit, route: Path) -> Option<String> {
         | Path::RemoveServer => path,
         Path::Tokens if visit.is_form() => path,
         Path::NewProvider => Path::Providers.pattern(),
-        Path::NewReceiver => Path::Deliveries.pattern(),
-        Path::Secrets | Path::ReceiverSecret => path.rsplit_once('/')?.0,
+        Path::NewTarget => Path::Deliveries.pattern(),
+        Path::Secrets | Path::TargetSecret => path.rsplit_once('/')?.0,
         _ => return None,
     };
     let is_recent = if visit.is_form() {

@@ -134,7 +134,7 @@ fn stuck_provisioning(visit: &Visit) -> Result<Vec<Step>, ServiceError> {
         title: format!("Provisioning of {}", status.app),
         text: problem::sentence(&status.explanation()),
         fix: None,
-        action: PageLink::new("Show provisioning", Url::Receivers(status.id.app)),
+        action: PageLink::new("Show provisioning", Url::Targets(status.id.app)),
         tone: Tone::Warning,
     });
     Ok(steps.collect())

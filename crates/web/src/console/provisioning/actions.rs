@@ -6,7 +6,7 @@ use quorid_directory::{
     AttributeEdit, EditAction, ObjectId, ObjectSelector, Revision,
     provisioning::{Control, Protocol},
 };
-use quorid_plans::receiver::describe_findings;
+use quorid_plans::provisioning::describe_findings;
 use quorid_service::{
     ChangeRequest, ServiceError,
     provisioning::{Error, check_secret, webhook_secret},
@@ -31,7 +31,7 @@ pub(super) fn refuse(page: Page, error: &Error) -> Reply {
     })
 }
 
-/// Shows the form for a new receiver, or adds the receiver.
+/// Shows the form for a new target, or adds the target.
 pub(crate) async fn add(visit: &Visit) -> Result<Reply, ServiceError> {
     let Some(protocol) = protocol(visit) else {
         return Ok(not_found_page(visit).into());
@@ -47,11 +47,11 @@ pub(crate) async fn add(visit: &Visit) -> Result<Reply, ServiceError> {
         Err(error) => return Ok(refuse(page, &error)),
     };
     let client = visit.client(caller);
-    let receiver = match spec
+    let target = match spec
         .add(&secret, visit.form.get("header").trim(), &client)
         .await
     {
-        Ok(receiver) => receiver,
+        Ok(target) => target,
         Err(error) => {
             let (status, text) = problem::of_plan(&error)?;
             return Ok(Reply::Page(page.error(status, text)));
@@ -61,10 +61,10 @@ pub(crate) async fn add(visit: &Visit) -> Result<Reply, ServiceError> {
     let warnings = warnings.unwrap_or_else(|error| vec![error.message]);
     // The secret is stored, so it is shown even if the app cannot be read now.
     let app = client
-        .get_account(&AccountName::meant_by(&receiver.app), Read::Linearizable)
+        .get_account(&AccountName::meant_by(&target.app), Read::Linearizable)
         .await;
     let app = app.ok().and_then(|app| app.id.parse().ok());
-    let next = app.map_or(Url::Deliveries, Url::Receivers);
+    let next = app.map_or(Url::Deliveries, Url::Targets);
     let page = match (protocol, app) {
         (Protocol::Webhook, _) => secret_page(next, &secret),
         (Protocol::Scim, Some(app)) if !warnings.is_empty() => {
@@ -95,12 +95,12 @@ pub(crate) async fn replace_secret(visit: &Visit, app: ObjectId) -> Result<Reply
     let Some(protocol) = protocol(visit) else {
         return Ok(not_found_page(visit).into());
     };
-    let form = PageForm::new(Url::ReceiverSecret(app), "Replace the secret")
+    let form = PageForm::new(Url::TargetSecret(app), "Replace the secret")
         .hidden("protocol", protocol)
         .field((protocol == Protocol::Scim).then(token_field))
         .field(confirmation::field(visit));
     let page = Page::new("Replace the secret")
-        .link("Cancel", Url::Receivers(app))
+        .link("Cancel", Url::Targets(app))
         .section(PageSection::default().form(form));
     if !visit.is_form() {
         return Ok(Reply::Page(page));
@@ -108,25 +108,25 @@ pub(crate) async fn replace_secret(visit: &Visit, app: ObjectId) -> Result<Reply
     let replace = async {
         let caller = confirmation::caller(visit)?;
         let secret = secret(visit, protocol)?;
-        let receiver = (&ObjectSelector::AccountId(app), protocol);
+        let target = (&ObjectSelector::AccountId(app), protocol);
         let deliveries = visit.service().deliveries();
         deliveries
-            .set_secret(&caller, receiver, &secret, None)
+            .set_secret(&caller, target, &secret, None)
             .await?;
         Ok(match protocol {
-            Protocol::Scim => Reply::To(Url::Receivers(app).done("saved")),
-            Protocol::Webhook => Reply::Page(secret_page(Url::Receivers(app), &secret)),
+            Protocol::Scim => Reply::To(Url::Targets(app).done("saved")),
+            Protocol::Webhook => Reply::Page(secret_page(Url::Targets(app), &secret)),
         })
     };
     Ok(replace.await.unwrap_or_else(|error| refuse(page, &error)))
 }
 
 pub(crate) async fn replace_header(visit: &Visit, app: ObjectId) -> Result<Reply, ServiceError> {
-    let form = PageForm::new(Url::ReceiverHeader(app), "Replace the header")
+    let form = PageForm::new(Url::TargetHeader(app), "Replace the header")
         .field(header_field())
         .field(confirmation::field(visit));
     let page = Page::new("Replace the header")
-        .link("Cancel", Url::Receivers(app))
+        .link("Cancel", Url::Targets(app))
         .section(
             PageSection::default()
                 .lead("Leave the field empty to remove the current header.")
@@ -137,19 +137,19 @@ pub(crate) async fn replace_header(visit: &Visit, app: ObjectId) -> Result<Reply
     }
     let replace = async {
         let caller = confirmation::caller(visit)?;
-        let receiver = (&ObjectSelector::AccountId(app), Protocol::Webhook);
+        let target = (&ObjectSelector::AccountId(app), Protocol::Webhook);
         let header = visit.form.get("header").trim();
         visit
             .service()
             .deliveries()
-            .set_header(&caller, receiver, header, None)
+            .set_header(&caller, target, header, None)
             .await?;
-        Ok(Reply::To(Url::Receivers(app).done("saved")))
+        Ok(Reply::To(Url::Targets(app).done("saved")))
     };
     Ok(replace.await.unwrap_or_else(|error| refuse(page, &error)))
 }
 
-/// Tests a receiver, and shows what was found on its page.
+/// Tests a target, and shows what was found on its page.
 async fn test(visit: &Visit, app: ObjectId, protocol: Protocol) -> Result<Reply, ServiceError> {
     let client = visit.client(visit.caller.clone());
     let name = AccountName::meant_by(&app.to_string());
@@ -179,7 +179,7 @@ pub(crate) async fn control(visit: &Visit, app: ObjectId) -> Result<Reply, Servi
         return test(visit, app, protocol).await;
     }
     match try_control(visit, &ObjectSelector::AccountId(app), protocol).await {
-        Ok(done) => Ok(Reply::To(Url::Receivers(app).done(done))),
+        Ok(done) => Ok(Reply::To(Url::Targets(app).done(done))),
         Err(error) => Ok(refuse(app_page(visit, app).await?, &error)),
     }
 }
@@ -238,14 +238,14 @@ pub(crate) async fn plan(visit: &Visit, app: ObjectId) -> Result<Reply, ServiceE
     } else {
         Page::new("Dry run").lead("This is a preview of what would be sent next. Nothing was sent.")
     };
-    let page = page.link("Back", Url::Receivers(app));
-    let receiver = (&ObjectSelector::AccountId(app), protocol);
+    let page = page.link("Back", Url::Targets(app));
+    let target = (&ObjectSelector::AccountId(app), protocol);
     let preview = match visit
         .service()
         .deliveries()
         .preview(
             &visit.caller,
-            receiver,
+            target,
             visit.query.get("after"),
             lists_namesakes,
         )
@@ -268,7 +268,7 @@ pub(crate) async fn plan(visit: &Visit, app: ObjectId) -> Result<Reply, ServiceE
             "Next page",
             format!(
                 "{}{}&after={}",
-                protocol_url(Url::ReceiverPlan(app), protocol),
+                protocol_url(Url::TargetPlan(app), protocol),
                 if lists_namesakes { "&existing" } else { "" },
                 preview.next
             ),

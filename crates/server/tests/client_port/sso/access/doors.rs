@@ -27,8 +27,8 @@ use crate::sso::{
     testbed::ISSUER,
 };
 
-/// Apps with a SCIM receiver. They have no secret for it, so nothing is sent, and the plan has everybody in scope.
-const RECEIVERS: [Key; 2] = ["gitea", "crm"];
+/// Apps with a SCIM target. They have no secret for it, so nothing is sent, and the plan has everybody in scope.
+const TARGETS: [Key; 2] = ["gitea", "crm"];
 
 /// What the apps and APIs hold between steps.
 pub(super) struct Doors {
@@ -66,7 +66,7 @@ impl Doors {
                 )
                 .await;
         }
-        for app in RECEIVERS {
+        for app in TARGETS {
             world
                 .site
                 .set(app, "scim_address", &format!("http://{host}/{app}"))
@@ -107,7 +107,7 @@ impl Doors {
                 admitted.insert((client, api));
             }
         }
-        for app in RECEIVERS.into_iter().filter(|app| world.model.exists(app)) {
+        for app in TARGETS.into_iter().filter(|app| world.model.exists(app)) {
             check_deliveries(world, app).await;
         }
         admitted

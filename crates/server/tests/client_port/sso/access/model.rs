@@ -151,7 +151,7 @@ impl Model {
         (self.now_s < token.access.until_s).then(|| access.limit(token.access.until_s))
     }
 
-    /// Whether a local user is an active user at the SCIM receiver of an app.
+    /// Whether a local user is an active user at the SCIM target of an app.
     pub(super) fn is_delivered(&self, user: Key, app: Key) -> bool {
         self.is_active(user)
             && self.open_until(&self.groups(user), app).is_some()

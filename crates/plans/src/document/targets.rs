@@ -1,4 +1,4 @@
-//! The receivers of a file. Each is a few attributes of its app, and a secret.
+//! The targets of a file. Each is a few attributes of its app, and a secret.
 
 use quorid_api::{
     AccountName, Client, Password, Receiver, proto::control_receiver_request::Control,
@@ -15,9 +15,9 @@ use super::{
     file::ReceiverEntry,
     object::Object,
 };
-use crate::{Change, Error, Result, receiver::ScimOptions};
+use crate::{Change, Error, Result, provisioning::ScimOptions};
 
-/// A receiver that is added, changed or removed.
+/// A target that is added, changed or removed.
 pub(super) struct Step {
     pub(super) difference: Difference,
     app: Object,
@@ -27,12 +27,12 @@ pub(super) struct Step {
 }
 
 impl Step {
-    /// Checks an entry, and compares it. `None` if the stored receiver equals it.
+    /// Checks an entry, and compares it. `None` if the stored target equals it.
     pub(super) fn new(
         entry: &ReceiverEntry,
         place: &str,
         directory: &Directory,
-        receivers: &[Receiver],
+        targets: &[Receiver],
     ) -> Result<Option<Self>> {
         let options = ScimOptions {
             preset: entry.preset.clone(),
@@ -75,10 +75,10 @@ impl Step {
             Some(address),
             &options,
         )?;
-        let stored = receivers.iter().find(|receiver| {
-            receiver.app.eq_ignore_ascii_case(&entry.app) && receiver.protocol == protocol.as_str()
+        let stored = targets.iter().find(|target| {
+            target.app.eq_ignore_ascii_case(&entry.app) && target.protocol == protocol.as_str()
         });
-        let fingerprint = stored.map_or("", |receiver| &receiver.secret_fingerprint);
+        let fingerprint = stored.map_or("", |target| &target.secret_fingerprint);
         let secret = entry.secret.clone();
         match &secret {
             Some(secret) => check_secret(protocol, secret.reveal())
@@ -95,7 +95,7 @@ impl Step {
             let normal =
                 normal_header(text.reveal()).map_err(|why| Error::input(why.to_string()))?;
             let fingerprint = secret_fingerprint(normal.as_bytes());
-            if stored.is_some_and(|receiver| receiver.header_fingerprint == fingerprint) {
+            if stored.is_some_and(|target| target.header_fingerprint == fingerprint) {
                 header = None;
             }
         }
@@ -128,13 +128,9 @@ impl Step {
         }))
     }
 
-    pub(super) fn removal(
-        receiver: &Receiver,
-        protocol: Protocol,
-        schema: &Schema,
-    ) -> Result<Self> {
-        let name = receiver.app.clone();
-        let sources = vec![Kind::Service.history(&receiver.app)];
+    pub(super) fn removal(target: &Receiver, protocol: Protocol, schema: &Schema) -> Result<Self> {
+        let name = target.app.clone();
+        let sources = vec![Kind::Service.history(&target.app)];
         Ok(Self {
             app: object(
                 schema,
@@ -156,7 +152,7 @@ impl Step {
 
     pub(super) async fn execute(&self, client: &Client) -> Result {
         let done = async {
-            // An app may have two receivers, so each needs the newest etag.
+            // An app may have two targets, so each needs the newest etag.
             let directory = Directory::read(client).await?;
             let stored = self
                 .app
@@ -169,7 +165,7 @@ impl Step {
                     self.app.changes(&directory.schema, Some(stored)),
                 )
                 .await?;
-            // Nothing is sent to a new receiver before it has its secret.
+            // Nothing is sent to a new target before it has its secret.
             let header = self
                 .header
                 .iter()
@@ -194,7 +190,7 @@ impl Step {
     }
 }
 
-/// The attributes of a receiver's app.
+/// The attributes of a target's app.
 fn object(
     schema: &Schema,
     name: &str,

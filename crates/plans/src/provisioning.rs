@@ -1,4 +1,4 @@
-//! Adds a receiver of deliveries to an app.
+//! Adds a provisioning target to an app.
 
 mod options;
 
@@ -16,9 +16,9 @@ use crate::{Error, Result, names::Names};
 /// Maximum number of users that a warning names.
 const NAMED_MAX: usize = 10;
 
-/// Requested properties of a new receiver.
+/// Requested properties of a new target.
 #[derive(Debug)]
-pub struct ReceiverSpec {
+pub struct TargetSpec {
     /// Name or id of its app. A webhook gets a service account if there is none.
     pub app: String,
     /// How changes are sent.
@@ -31,7 +31,7 @@ pub struct ReceiverSpec {
     pub paused: bool,
 }
 
-impl ReceiverSpec {
+impl TargetSpec {
     /// Checks the address. `what` names it in the message.
     pub fn checked_address(&self, what: &str) -> Result<String> {
         let address = AttributeSyntax::WebAddress.parse(&self.address);
@@ -39,7 +39,7 @@ impl ReceiverSpec {
         Ok(address.to_string())
     }
 
-    /// Adds the receiver with its token or secret, and a webhook with its `header`, which may be empty. Nothing is sent before
+    /// Adds the target with its token or secret, and a webhook with its `header`, which may be empty. Nothing is sent before
     /// the secret is set, which is the last step.
     pub async fn add(&self, secret: &str, header: &str, client: &Client) -> Result<Receiver> {
         let protocol = self.protocol;
@@ -86,15 +86,15 @@ impl ReceiverSpec {
             .await?)
     }
 
-    /// Refuses an app that has such a receiver, and creates the missing service account of a webhook.
+    /// Refuses an app that has such a target, and creates the missing service account of a webhook.
     async fn prepare_app(&self, client: &Client) -> Result {
         let Self { app, protocol, .. } = self;
         // An earlier run may have ended before it set the secret.
-        let is_complete = |receiver: &Receiver| {
-            receiver.protocol == protocol.as_str() && receiver.state != State::NoSecret.as_str()
+        let is_complete = |target: &Receiver| {
+            target.protocol == protocol.as_str() && target.state != State::NoSecret.as_str()
         };
         match client.receivers(Some(&AccountName::meant_by(app))).await {
-            Ok(receivers) if receivers.iter().any(is_complete) => Err(Error::invalid(format!(
+            Ok(targets) if targets.iter().any(is_complete) => Err(Error::invalid(format!(
                 "{app} already has a {protocol} endpoint"
             ))
             .hint(format!("quorid provisioning secret {app}"))
@@ -116,7 +116,7 @@ impl ReceiverSpec {
         }
     }
 
-    /// Tests the added receiver if it uses SCIM, and returns what the admin should know.
+    /// Tests the added target if it uses SCIM, and returns what the admin should know.
     pub async fn warnings(&self, client: &Client) -> Result<Vec<String>> {
         let mut warnings = Vec::new();
         let app = AccountName::meant_by(&self.app);
@@ -138,7 +138,7 @@ impl ReceiverSpec {
     }
 }
 
-/// The findings at a receiver that works, as lines for the admin.
+/// The findings at a target that works, as lines for the admin.
 #[must_use]
 pub fn describe_findings(findings: &TestReceiverResponse) -> Vec<String> {
     let lacks = findings

@@ -1,4 +1,4 @@
-//! The options of a SCIM receiver, as command line, files and console take them.
+//! The options of a SCIM target, as command line, files and console take them.
 
 use clap::{Args, builder::PossibleValuesParser};
 use quorid_directory::{
